@@ -15,13 +15,25 @@ interface Step {
   readonly act: (world: ProxyRegions) => unknown;
   /** The routes that each proxy should come to have, nearest first. */
   readonly routes: readonly string[];
+  /** Whether the witness should come to report a stalled member. If absent, it is not asked. */
+  readonly isStalled?: boolean;
 }
+
+type Wait = (
+  what: string,
+  holds: () => boolean | Promise<boolean>,
+  everyMs?: number,
+) => Promise<void>;
+
+/** The node that is asked about the host that cannot store. */
+const witness = "oregon";
 
 const firstRoutes = [
   "london-1 virginia-1 oregon-1",
   "virginia-1 oregon-1 london-1",
   "oregon-1 virginia-1 london-1",
 ];
+const lastRoutes = ["london-2 oregon-1", "oregon-1 london-2", "oregon-1 london-2"];
 const steps: readonly Step[] = [
   { title: "Every region has a healthy instance", act: () => {}, routes: firstRoutes },
   {
@@ -47,7 +59,32 @@ const steps: readonly Step[] = [
   {
     title: "The whole host of virginia-1 dies",
     act: (world) => world.killHost("virginia-b", "virginia-1"),
-    routes: ["london-2 oregon-1", "oregon-1 london-2", "oregon-1 london-2"],
+    routes: lastRoutes,
+  },
+  {
+    title: "London's host can no longer store: another program locks its database",
+    act: (world) => {
+      world.lockDatabase("london");
+      // A node notices only when it has something to store, and this cluster is otherwise idle.
+      return world.register("virginia", { name: "worker" });
+    },
+    routes: lastRoutes,
+    isStalled: true,
+  },
+  {
+    title: "The instance london-2 dies while its host cannot store",
+    act: (world) => world.kill("london-2"),
+    routes: ["oregon-1", "oregon-1", "oregon-1"],
+    isStalled: true,
+  },
+  {
+    title: "The lock is released, and a new instance, london-3, is deployed",
+    act: (world) => {
+      world.unlockDatabase();
+      return world.deploy("london", "london-3");
+    },
+    routes: lastRoutes.map((routes) => routes.replace("london-2", "london-3")),
+    isStalled: false,
   },
 ];
 
@@ -55,6 +92,8 @@ const requestsPerSec = 20;
 const postEvery = 10;
 /** A step goes on for this many requests after the last proxy knows, to show the new routes in use. */
 const lastRequests = 10;
+/** Routes are in memory, but each question to the witness is a request. */
+const askEveryMs = 100;
 
 /** What one proxy did during one step. */
 interface Tally {
@@ -78,15 +117,15 @@ export async function proxyDemo(
   const world = await ProxyRegions.create(dir);
   let isInterrupted = false;
   void interrupted.then(() => (isInterrupted = true));
-  const wait = (holds: () => boolean) =>
+  const wait: Wait = (what, holds, everyMs = 5) =>
     until(
-      "the proxies' routes",
+      what,
       () => {
         if (isInterrupted || world.failure !== null)
           throw new CliError(exitCodes.failure, `${world.failure}; the logs are in ${dir}`);
         return holds();
       },
-      { everyMs: 5 },
+      { everyMs },
     );
   try {
     print(introduction);
@@ -99,17 +138,18 @@ export async function proxyDemo(
     );
     terminal.progress("measuring round trips…");
     const isRanked = ({ proxy }: Edge) => proxy.routes.every(({ rank }, i) => rank === i);
-    await wait(() =>
+    await wait("the proxies' routes", () =>
       world.edges.every((edge, i) => isRanked(edge) && routesOf(edge) === firstRoutes[i]),
     );
     const results = [];
     for (const step of steps) {
       print(`\n${terminal.paint("bold", step.title)}`);
-      terminal.progress("  sending requests until the proxies know…");
-      const proxies = await play(world, step, wait);
+      terminal.progress("  sending requests…");
+      const { proxies, stall } = await play(world, step, wait);
       print(terminal.paint("dim", line("proxy in", "knew after", "failed", "answered by")));
       for (const tally of proxies) print(tallyLine(tally));
-      results.push({ title: step.title, proxies });
+      if (stall !== undefined) print(`  ${witness} reports: ${stall ?? "no member is stalled"}`);
+      results.push({ title: step.title, proxies, stall });
     }
     if (flags.json) terminal.print(JSON.stringify({ steps: results }));
     print(summary(results.flatMap(({ proxies }) => proxies)));
@@ -133,8 +173,8 @@ const routesOf = ({ proxy }: Edge): string => proxy.routes.map(({ id }) => id).j
 async function play(
   world: ProxyRegions,
   step: Step,
-  wait: (holds: () => boolean) => Promise<void>,
-): Promise<Tally[]> {
+  wait: Wait,
+): Promise<{ proxies: Tally[]; stall: string | null | undefined }> {
   const watched = world.edges.map((edge, i) => {
     const tally: Tally = { proxy: edge.region, knewMs: null, answered: {}, sent: 0, failed: 0 };
     return { url: edge.url, tally, knows: () => routesOf(edge) === step.routes[i] };
@@ -144,14 +184,25 @@ async function play(
   const startMs = performance.now();
   const learning = watched.map(async ({ tally, knows }) => {
     if (knows()) return;
-    await wait(knows);
+    await wait("the proxies' routes", knows);
     tally.knewMs = performance.now() - startMs;
   });
   const timer = setInterval(sendAll, 1000 / requestsPerSec);
-  await Promise.all([step.act(world), ...learning]).finally(() => clearInterval(timer));
+  let stall: string | null | undefined;
+  const isReported = async () => {
+    stall = await world.stallSeenBy(witness);
+    return (stall !== null) === step.isStalled;
+  };
+  try {
+    await Promise.all([Promise.try(step.act, world), ...learning]);
+    if (step.isStalled !== undefined)
+      await wait(`the report of ${witness}`, isReported, askEveryMs);
+  } finally {
+    clearInterval(timer);
+  }
   for (let i = 0; i < lastRequests; i++) await sleep(1000 / requestsPerSec).then(sendAll);
   await Promise.all(requests);
-  return watched.map(({ tally }) => tally);
+  return { proxies: watched.map(({ tally }) => tally), stall };
 }
 
 async function send(url: string, tally: Tally): Promise<void> {

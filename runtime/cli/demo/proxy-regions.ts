@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import Database from "better-sqlite3";
 import { EdgeProxy } from "../../../experiments/examples/proxy/proxy.ts";
 import { PatinaClient } from "../../client/client.ts";
 import { LocalCluster } from "../../lab/cluster/local-cluster.ts";
@@ -36,6 +37,7 @@ export class ProxyRegions {
   readonly #cluster: LocalCluster;
   readonly #instances = new Map<string, Server>();
   #cutOff: Region | null = null;
+  #lock: Database.Database | null = null;
 
   private constructor(network: UdpNetwork, cluster: LocalCluster) {
     this.#network = network;
@@ -96,8 +98,11 @@ export class ProxyRegions {
     this.#instances.set(id, server);
     const port = await listen(server);
     const check = { http: `http://127.0.0.1:${port}/health`, interval: "1s" };
-    const service = { name: "web", id, port, check };
-    const client = new PatinaClient({ address: this.#cluster.node(to).api });
+    await this.register(host, { name: "web", id, port, check });
+  }
+
+  async register(host: Host, service: object): Promise<void> {
+    const client = new PatinaClient({ address: this.#cluster.node(hosts.indexOf(host)).api });
     await client.changeServices("register", { service }).finally(() => client.close());
   }
 
@@ -119,7 +124,26 @@ export class ProxyRegions {
     this.#network.cut([...sides.values()]);
   }
 
+  /** Keeps the node from storing anything. Unlike a full disk, a lock needs no privileges and works on every system. */
+  lockDatabase(host: Host): void {
+    const { dbPath } = this.#cluster.plan(hosts.indexOf(host));
+    this.#lock = new Database(dbPath, { fileMustExist: true });
+    this.#lock.exec("BEGIN IMMEDIATE");
+  }
+
+  unlockDatabase(): void {
+    this.#lock?.close();
+    this.#lock = null;
+  }
+
+  /** What the host's node says about stalled members; null if it knows of none. */
+  async stallSeenBy(host: Host): Promise<string | null> {
+    const { problems } = await this.#cluster.node(hosts.indexOf(host)).status();
+    return problems?.find(({ code }) => code === "member_stalled")?.message ?? null;
+  }
+
   async stop(): Promise<void> {
+    this.unlockDatabase();
     for (const { client, proxy } of this.edges) {
       client.close();
       proxy.server.close().closeAllConnections();

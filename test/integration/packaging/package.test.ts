@@ -135,15 +135,33 @@ describe("the package", () => {
     });
   });
 
-  test("the example's proxies route around a dead instance, a region that is cut off and a dead host", async () => {
+  test("the example's proxies route around a dead instance, a region that is cut off and a dead host, and follow a host that cannot store", async () => {
     const out = await node(program, "demo", "--proxy", "--once", "--dir", join(folder, "demo"));
     // The instances that answered London's proxy, step by step. A slow machine adds retries at others.
-    const answered = ["london-1", "virginia-1", "oregon-1", "london-2", "london-2", "london-2"];
+    const answered = [
+      "london-1",
+      "virginia-1",
+      "oregon-1",
+      "london-2",
+      "london-2",
+      "london-2",
+      "london-2",
+      "oregon-1",
+      "london-3",
+    ];
     expect(out.match(/^  london .* of .*/gm)).toEqual(
       answered.map((id) => expect.stringContaining(id)),
     );
     expect(out).toMatch(/cut off from.*\n.*\n.*\n  virginia .* \d+ +virginia-1 \(\d+\)\n/);
     expect(out).toMatch(/whole host.*\n.*\n.*\n  virginia .*oregon-1/);
+    const step = (title: string) => out.split("\n\n").find((text) => text.includes(title)) ?? "";
+    const [locked, died] = [step("can no longer store"), step("dies while its host cannot store")];
+    expect(locked).toMatch(/^  london +no change +0 of \d+ +london-2 \(\d+\)$/m);
+    // All three proxies drop the instance, including the one whose own node is stalled.
+    expect(died.match(/^  \w+ +[\d.]+ m?s +\d+ of \d+ .*oregon-1/gm)).toHaveLength(3);
+    for (const text of [locked, died])
+      expect(text).toContain("oregon reports: member london is stalled");
+    expect(step("lock is released")).toContain("oregon reports: no member is stalled");
     expect(out).toContain("patina/experiments/examples/proxy/proxy.ts");
   });
 
