@@ -7,11 +7,12 @@ import { deep } from "../../depth.ts";
 import { replaceHosts } from "../../search/hosts/replace-hosts.ts";
 import { runSoak } from "../../search/soak/soak.ts";
 
-test("no acknowledged write is lost, and all agree, through kills, pauses and restarts", async () => {
+test("no acknowledged write is lost, and all agree, through kills, pauses and restarts beside a sick host", async () => {
   const said: string[] = [];
   const result = await runSoak({
     seed: "suite",
     nodes: 3,
+    hasSickHost: true,
     network: "proxies",
     ms: deep(6_000),
     dir: mkdtempSync(join(tmpdir(), "patina-soak-")),

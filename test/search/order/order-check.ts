@@ -22,6 +22,8 @@ import { markOthers, type Row, views } from "../../../bench/order/script.ts";
 export interface OrderOptions {
   /** The nodes that clients use now. Default: all. */
   readonly nodes?: () => readonly number[];
+  /** Whether `during` writes at a node. The others are only read. Default: true. */
+  readonly isWritten?: (node: number) => boolean;
   /** Default: as the node's configuration says. */
   readonly dbPath?: (node: number) => string;
   /** Between two looks at a node. Default: 500. */
@@ -64,6 +66,7 @@ export class OrderCheck {
     this.#options = {
       nodes: () => [...cluster.plans.keys()],
       dbPath: (node) => cluster.plan(node).dbPath,
+      isWritten: () => true,
       lookEveryMs: 500,
       ...options,
     };
@@ -84,19 +87,21 @@ export class OrderCheck {
 
   /** The arguments that give a node the PostgreSQL port which `migrate` needs. */
   argsOf(node: number): string[] {
-    return ["--set", `api.pg.addr=${this.#postgresAddress(node)}`];
+    return ["--set", `api.pg.addr=${this.postgresAddress(node)}`];
   }
 
   /** Call `settle` between two migrations at different nodes. */
   migrate(node: number): Promise<void> {
     this.#hasMigrated = true;
-    return migrate(this.#postgresAddress(node));
+    return migrate(this.postgresAddress(node));
   }
 
   /** Writes at every running node for as long as `work` takes. */
   async during(pauseMs: number, work: () => Promise<unknown>): Promise<void> {
     const over = new AbortController();
-    const writers = this.#repeat(pauseMs, over.signal, (node) => this.write(node, 3));
+    const writers = this.#repeat(pauseMs, over.signal, async (node) => {
+      if (this.#options.isWritten(node)) await this.write(node, 3);
+    });
     await work().finally(() => over.abort());
     await writers;
   }
@@ -284,7 +289,7 @@ export class OrderCheck {
     return `http://${this.#cluster.plan(node).api}`;
   }
 
-  #postgresAddress(node: number): string {
+  postgresAddress(node: number): string {
     return this.#cluster.plan(node).api.replace(/\d+$/, String(this.#ports[node]));
   }
 }

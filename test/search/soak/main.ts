@@ -13,7 +13,7 @@ import { replaceHosts } from "../hosts/replace-hosts.ts";
 import { releases } from "../../../bench/common/releases.ts";
 
 const usage =
-  "usage: npm run soak -- [--minutes M] [--seed S] [--only features|faults|hosts|careless] [--from RELEASE] [--nodes N] [--network none|proxies|namespaces] [--pause SECONDS] [--write-every MS]";
+  "usage: npm run soak -- [--minutes M] [--seed S] [--only features|faults|hosts|careless] [--from RELEASE] [--nodes N] [--sick] [--network none|proxies|namespaces] [--pause SECONDS] [--write-every MS]";
 const { values } = scriptOptions(usage, {
   options: {
     minutes: { type: "string", default: "5" },
@@ -21,6 +21,7 @@ const { values } = scriptOptions(usage, {
     from: { type: "string" },
     only: { type: "string" },
     nodes: { type: "string", default: "5" },
+    sick: { type: "boolean", default: false },
     network: { type: "string", default: "proxies" },
     pause: { type: "string", default: "60" },
     "write-every": { type: "string", default: "5" },
@@ -32,9 +33,10 @@ const [minutes, nodes, pause, writeEvery] = [
   Number(values.pause),
   Number(values["write-every"]),
 ];
-const { network, only, seed } = values;
+const { network, only, seed, sick } = values;
 if (![undefined, "features", "faults", "hosts", "careless"].includes(only))
   wrongUse("--only takes features, faults, hosts or careless", usage);
+if (sick && (only ?? "faults") !== "faults") wrongUse("--sick applies only to faults", usage);
 // The first three have no locks or sequences.
 const upgradable = releases.slice(3);
 const from = upgradable.find((release) => release === values.from);
@@ -94,10 +96,12 @@ async function features(): Promise<boolean> {
 }
 
 async function faults(network: SoakNetwork): Promise<boolean> {
-  say(`faults on ${nodes} nodes for ${shareMs / 60_000} min, network ${network}, seed ${seed}`);
+  const where = `${nodes} nodes${sick ? " and a sick host" : ""}`;
+  say(`faults on ${where} for ${shareMs / 60_000} min, network ${network}, seed ${seed}`);
   const result = await runSoak({
     seed,
     nodes,
+    hasSickHost: sick,
     ms: shareMs,
     dir: join(dir, "faults"),
     network,
@@ -110,7 +114,7 @@ async function faults(network: SoakNetwork): Promise<boolean> {
     `${result.random.done} transactions of random SQL, ${result.random.refused} refused; ${result.acknowledged} writes acknowledged, ${result.retried} of them at a second try, ${result.refused} refused; ${result.agreed.answered} agreed requests answered, ${result.agreed.unknown} with unknown outcome; ${counts.join(", ")}`,
   );
   say(orderText(result.order));
-  const again = `npm run soak -- --only faults --minutes ${shareMs / 60_000} --seed ${seed} --nodes ${nodes} --network ${network} --pause ${pause} --write-every ${writeEvery}`;
+  const again = `npm run soak -- --only faults --minutes ${shareMs / 60_000} --seed ${seed} --nodes ${nodes} --network ${network} --pause ${pause} --write-every ${writeEvery}${sick ? " --sick" : ""}`;
   say(
     result.wrong === null
       ? "✓ No node ended, every acknowledged write is on every node, all show equal tables and the living services, every row is sound, and the agreed keys are linearizable."

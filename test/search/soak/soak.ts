@@ -36,12 +36,15 @@ import { AgreedLoad, agreedPrefix } from "./agreed-load.ts";
 import { GrowingSchema } from "./growing-schema.ts";
 import { RandomWriters } from "./random-writers.ts";
 import { SchemaFiles } from "./schema-files.ts";
+import { SickHost } from "./sick-host.ts";
 
 export type SoakNetwork = "none" | "proxies" | "namespaces";
 
 export interface SoakPlan {
   readonly seed: string;
   readonly nodes: number;
+  /** Adds a host that can store nothing until the other faults are over. */
+  readonly hasSickHost?: boolean;
   /** How long faults and writes go on. */
   readonly ms: number;
   /** Is made, and removed when all went well. */
@@ -94,25 +97,25 @@ const orderPauseMs = 500;
 const schema = loadSchema + orderSchema;
 
 export async function runSoak(plan: SoakPlan): Promise<SoakResult> {
-  const network = await networkOf(plan);
-  const { dir, nodes } = plan;
+  const { dir } = plan;
+  const nodes = plan.nodes + (plan.hasSickHost ? 1 : 0);
+  const network = await networkOf({ ...plan, nodes });
   // Nodes in namespaces are asked from outside; the proxies carry UDP alone.
   const settings = { "api.open": true, "catalog.enabled": true };
   const cluster = await LocalCluster.create({ dir, nodes, schema, settings, network });
   const soak = new Soak(plan, network, cluster);
-  const order = await OrderCheck.open(cluster, { dbPath: (i) => soak.dbPath(i) });
+  const order = await OrderCheck.open(cluster, {
+    dbPath: (i) => soak.dbPath(i),
+    // These writers never give up, and a write to a locked file waits for minutes.
+    isWritten: (i) => i < plan.nodes,
+  });
   const { argsOf } = cluster;
   cluster.argsOf = (i) => [...argsOf(i), ...order.argsOf(i)];
   let wrong: string | null = "it did not come to an end";
   try {
-    const { consul } = await startGroup(cluster, { prefixes: [agreedPrefix] });
-    await soak.run(
-      new AgreedLoad(
-        cluster.plans.map((_, i) => consul(i)),
-        plan.seed,
-      ),
-      order,
-    );
+    const voters = plan.nodes < 3 ? 1 : 3;
+    const { consul } = await startGroup(cluster, { voters, prefixes: [agreedPrefix] });
+    await soak.run(consul, order);
     wrong = await soak.verdict(order);
     return { ...soak.counts, order: order.counts, wrong };
   } finally {
@@ -142,6 +145,9 @@ class Soak {
   readonly #faults: Record<Fault, number>;
   readonly #disk: SmallDisk | null;
   readonly #services: Services;
+  readonly #sick: SickHost | null;
+  /** The nodes that get new schema files. The sick host gets their tables from the cluster, once it is cured. */
+  readonly #healthy: readonly number[];
   #agreed: AgreedLoad | null = null;
   #load: Load | null = null;
   #writers: RandomWriters | null = null;
@@ -165,7 +171,10 @@ class Soak {
       () => {},
     );
     this.#growing = new GrowingSchema(plan.seed);
-    this.#files = new SchemaFiles(plan.dir, schema, this.#growing, plan.nodes);
+    this.#files = new SchemaFiles(plan.dir, schema, this.#growing, cluster.plans.length);
+    const failure = () => this.#failure;
+    this.#sick = plan.hasSickHost ? new SickHost({ ...plan, cluster, failure }) : null;
+    this.#healthy = [...cluster.plans.keys()].slice(0, plan.nodes);
     const none = [...nodeFaults, ...networkFaults, schemaFault].map((kind) => [kind, 0]);
     this.#faults = Object.fromEntries(none) as Record<Fault, number>;
     this.#disk = whyNoSmallDisk() === null ? new SmallDisk(join(plan.dir, "disk")) : null;
@@ -180,7 +189,10 @@ class Soak {
   }
 
   /** Writes and faults side by side, until the time is over and the last fault with it. */
-  async run(agreed: AgreedLoad, order: OrderCheck): Promise<void> {
+  async run(consul: (node: number) => string, order: OrderCheck): Promise<void> {
+    await this.#withSickHost((sick) => sick.fallSick());
+    const urls = this.#cluster.plans.map((_, i) => consul(i));
+    const agreed = new AgreedLoad(urls, this.#plan.seed);
     this.#agreed = agreed;
     agreed.start(100);
     const untilMs = performance.now() + this.#plan.ms;
@@ -188,7 +200,7 @@ class Soak {
     this.#load = new Load({ nodes, pauseMs: this.#plan.writePauseMs ?? 5 });
     this.#writers = new RandomWriters({
       seed: this.#plan.seed,
-      nodes,
+      nodes: nodes.slice(0, this.#plan.nodes),
       shapes: (node) => this.#files.shapes(node),
       pauseMs: randomPauseMs,
       // The disk of the first node is full now and then.
@@ -199,14 +211,28 @@ class Soak {
         this.#nodeFaults(untilMs),
         this.#networkFaults(untilMs),
         this.#schemaChanges(untilMs),
-        ...this.#cluster.plans.map((_, i) => this.#serviceChanges(i, untilMs)),
+        this.#withSickHost((sick) => sick.judgeUnderFaults(consul, untilMs)),
+        // A host with a full disk acknowledges no registration.
+        ...this.#healthy.map((i) => this.#serviceChanges(i, untilMs)),
       ]),
     );
     this.#network?.heal();
-    await Promise.all([this.#load.stop(), this.#writers.stop(), agreed.stop()]);
+    const stopped = this.#load.stop();
+    // The last write at a sick host may wait for its cure.
+    await Promise.all([this.#writers.stop(), agreed.stop(), this.#sick === null ? stopped : null]);
     if (this.#failure === null) this.#wrong = await agreed.verdict();
     this.#growing.grow();
-    for (const i of this.#cluster.plans.keys()) await this.#giveSchema(i);
+    for (const i of this.#healthy) await this.#giveSchema(i);
+    await this.#withSickHost(async (sick) => {
+      await sick.judgeAlone(consul, (i) => order.postgresAddress(i));
+      await sick.cure(consul);
+      await stopped;
+    });
+  }
+
+  async #withSickHost(step: (sick: SickHost) => Promise<void>): Promise<void> {
+    if (this.#sick === null || this.#failure !== null) return;
+    await step(this.#sick).catch((error: Error) => (this.#wrong ??= error.message));
   }
 
   get #failure(): string | null {
@@ -220,7 +246,7 @@ class Soak {
     while (performance.now() < untilMs && this.#failure === null) {
       await sleep(1000 + draw(15_000));
       this.#growing.grow();
-      const reached = [...this.#cluster.plans.keys()].filter(() => draw(4) > 0);
+      const reached = this.#healthy.filter(() => draw(4) > 0);
       this.#note(schemaFault, `${this.#growing.last} for ${reached.join(",")}`);
       await Promise.all(
         reached.map(async (i) => {
@@ -240,7 +266,10 @@ class Soak {
 
   async #giveSchema(i: number): Promise<void> {
     this.#files.write(i);
-    this.#wrong ??= await this.#files.reload(this.#cluster.running(i));
+    if (this.#wrong !== null) return;
+    // `??= await` would overwrite a failure that was noted meanwhile.
+    const refusal = await this.#files.reload(this.#cluster.running(i));
+    this.#wrong ??= refusal;
   }
 
   async #nodeFaults(untilMs: number): Promise<void> {
@@ -281,7 +310,7 @@ class Soak {
       } else {
         // One node at least on each side.
         const groups: [number[], number[]] = [[0], [1]];
-        for (let i = 2; i < this.#plan.nodes; i++) (groups[draw(2)] as number[]).push(i);
+        for (let i = 2; i < this.#cluster.plans.length; i++) (groups[draw(2)] as number[]).push(i);
         this.#note("cut", groups.map((group) => group.join(",")).join(" | "));
         network.cut(groups);
       }
@@ -352,6 +381,7 @@ class Soak {
     await this.#cluster.stopAll("SIGKILL");
     await Promise.all([this.#load?.stop(), this.#writers?.stop(), this.#agreed?.stop()]);
     this.#disk?.remove();
+    this.#sick?.close();
   }
 
   #below(n: number): number {
@@ -364,18 +394,19 @@ class Soak {
   }
 
   dbPath(i: number): string {
-    return this.#smallDiskPath(i) ?? this.#cluster.plan(i).dbPath;
-  }
-
-  /** The first node's database is on a disk that can be filled. */
-  #smallDiskPath(i: number): string | null {
-    return i !== 0 || this.#disk === null ? null : join(this.#disk.path, "n0.db");
+    if (i === this.#sick?.index) return this.#sick.dbPath;
+    // The first node's database is on a disk that can be filled.
+    if (i === 0 && this.#disk !== null) return join(this.#disk.path, "n0.db");
+    return this.#cluster.plan(i).dbPath;
   }
 
   #args(i: number): string[] {
-    const path = this.#smallDiskPath(i);
-    const database = path === null ? [] : ["--set", `db.path=${path}`];
-    return ["--set", `db.schema_paths=${this.#files.path(i)}`, ...database];
+    return [
+      "--set",
+      `db.schema_paths=${this.#files.path(i)}`,
+      "--set",
+      `db.path=${this.dbPath(i)}`,
+    ];
   }
 
   async #nodeFault(): Promise<void> {
