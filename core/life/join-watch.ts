@@ -113,13 +113,16 @@ export class JoinWatch {
   #surroundings(nowMs: number): Surroundings {
     const { replica, isReseeded } = this.#options;
     const { catchUp, membership, regional } = replica;
+    // Versions that only a stalled or revoked peer holds may never come.
+    const canSend = (peer: Address): boolean =>
+      !replica.stallOf(peer) && !replica.retired.has(peer);
     const isRegionSilent = regional !== null && regional.peers > 0 && regional.catchUp.peers === 0;
     return {
       peers: membership.aliveCount,
       seeds: this.seeds,
       isReseeded,
       told: isRegionSilent && nowMs - this.#beganMs < regionHasMs ? 0 : catchUp.peers,
-      missing: catchUp.missing() + (regional?.catchUp.missing() ?? 0),
+      missing: catchUp.missing(canSend) + (regional?.catchUp.missing(canSend) ?? 0),
       staged: replica.ledger.stagedVersions + (regional?.ledger.stagedVersions ?? 0),
       total: catchUp.total + (regional?.catchUp.total ?? 0),
     };

@@ -269,6 +269,9 @@ export class LifeCycle {
         continue;
       }
       if (nowMs - sinceMs < behindAfterMs) return null;
+      // The backlog of a stalled node is of its own making, and a newcomer only shows it.
+      const isStalled = this.#replica.stallOf(membership.identity.address) !== null;
+      if (isStalled && this.state.hasData && !ahead.wasEmpty) return null;
       // It took itself for a new cluster, so it has no data to serve if the peer goes away again.
       if (ahead.wasEmpty && holdings === peerHoldings && this.state.phase === "ready")
         this.#arrival = new Arrival(nowMs, this.#replica);

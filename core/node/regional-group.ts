@@ -28,12 +28,14 @@ import type { QueueSize } from "./queue-sizes.ts";
 import { markOf, type RegionMark, regionalAuthor } from "./region.ts";
 import type { ActorHoldings, Chunk, StoreSummary } from "./store.ts";
 import type { Authors } from "../sync/stalls.ts";
+import type { StallOf } from "../stall/stall.ts";
 
 export interface RegionOptions {
   readonly self: Address;
   readonly name: string;
   /** The members of the whole cluster. */
   readonly members: Members & Peers;
+  readonly stallOf?: StallOf | undefined;
   readonly authors: Authors;
   readonly author: ActorId;
   readonly holdings: readonly ActorHoldings[];
@@ -86,6 +88,7 @@ export class RegionalGroup {
       self,
       members: this.#members,
       authors: options.authors,
+      stallOf: options.stallOf,
       ledger: this.ledger,
       state,
       ids,

@@ -147,6 +147,7 @@ export class Replica {
     const state = new StateView(summary, hashOfHex(options.schema ?? noSchema));
     this.#authors = new KnownAuthors(this.membership);
     this.#all = new ReplicationGroup({
+      stallOf: (member) => this.stallOf(member),
       authors: this.#authors,
       self: self.address,
       members: this.membership,
@@ -545,6 +546,7 @@ export class Replica {
       members: this.membership,
       authors: this.#authors,
       author: this.#actor,
+      stallOf: (member) => this.stallOf(member),
       holdings,
       state,
       config,

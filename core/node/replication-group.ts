@@ -19,10 +19,12 @@ import { IdSource, machineOf, machines } from "./ids.ts";
 import { PushIntake } from "./push-intake.ts";
 import { type QueueSize, queueSizes } from "./queue-sizes.ts";
 import type { Chunk } from "./store.ts";
+import type { StallOf } from "../stall/stall.ts";
 
 export interface GroupOptions {
   readonly self: Address;
   readonly members: Members & Peers;
+  readonly stallOf?: StallOf | undefined;
   readonly authors: SyncOptions["authors"];
   readonly ledger: Ledger;
   readonly state: StateView;
@@ -56,6 +58,7 @@ export class ReplicationGroup {
       state,
       members,
       authors: options.authors,
+      stallOf: options.stallOf,
       authorWatch,
       batching: this.#batching,
       config: config.sync,

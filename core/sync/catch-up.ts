@@ -14,9 +14,14 @@ const maxRanges = 65_536;
 /** Maximum peers counted: hearing from this many is enough. */
 const maxPeers = 64;
 
+type Wanted = Map<ActorLedger, IntervalSet>;
+
 export class CatchUp {
   readonly #ledger: Ledger;
-  readonly #wanted = new Map<ActorLedger, IntervalSet>();
+  /** By the peer that has listed them. */
+  readonly #wanted = new Map<Address | undefined, Wanted>();
+  /** All that were ever wanted, so that `total` counts each once. */
+  readonly #counted: Wanted = new Map();
   readonly #peers = new Set<Address>();
   #ranges = 0;
   #over = false;
@@ -33,13 +38,15 @@ export class CatchUp {
   }
 
   /** Adds a page of a peer's holdings. */
-  page(entries: readonly HoldingsEntry[]): void {
+  page(entries: readonly HoldingsEntry[], peer?: Address): void {
     if (this.#over) return;
+    const wanted = this.#wanted.get(peer) ?? new Map();
+    this.#wanted.set(peer, wanted);
     for (const { actor, held } of entries) {
       const ledger = this.#ledger.open(actor);
       if (ledger === null) continue;
       for (const [from, to] of held) {
-        for (const [low, high] of ledger.lacking(from, to)) this.#want(ledger, low, high);
+        for (const [low, high] of ledger.lacking(from, to)) this.#want(wanted, ledger, low, high);
       }
     }
   }
@@ -49,17 +56,21 @@ export class CatchUp {
     if (!this.#over && this.#peers.size < maxPeers) this.#peers.add(peer);
   }
 
-  /** How many of the awaited versions are not held yet. */
-  missing(): number {
+  /**
+   * How many of the awaited versions are not held yet.
+   * @param canSend what only other peers have listed is not awaited, once a peer that can send has told its holdings
+   */
+  missing(canSend: (peer: Address) => boolean = () => true): number {
+    const hasSource = this.#peers.values().some(canSend);
+    const missing: Wanted = new Map();
     let count = 0;
-    for (const [ledger, wanted] of this.#wanted) {
-      const left = new IntervalSet();
-      for (const [from, to] of wanted.ranges()) {
-        for (const [low, high] of ledger.lacking(from, to)) left.add(low, high);
+    for (const [peer, wanted] of this.#wanted) {
+      if (peer !== undefined && hasSource && !canSend(peer)) continue;
+      for (const [ledger, versions] of wanted) {
+        const left = versions.ranges().flatMap(([from, to]) => [...ledger.lacking(from, to)]);
+        if (left.length === 0) wanted.delete(ledger);
+        for (const [from, to] of left) count += add(missing, ledger, from, to);
       }
-      if (left.isEmpty) this.#wanted.delete(ledger);
-      else this.#wanted.set(ledger, left);
-      count += left.count;
     }
     return count;
   }
@@ -68,17 +79,21 @@ export class CatchUp {
   end(): void {
     this.#over = true;
     this.#wanted.clear();
+    this.#counted.clear();
     this.#peers.clear();
   }
 
-  #want(ledger: ActorLedger, from: number, to: number): void {
+  #want(wanted: Wanted, ledger: ActorLedger, from: number, to: number): void {
     if (this.#ranges >= maxRanges) return;
-    let set = this.#wanted.get(ledger);
-    if (set === undefined) {
-      set = new IntervalSet();
-      this.#wanted.set(ledger, set);
-    }
     this.#ranges++;
-    this.total += set.add(from, to);
+    add(wanted, ledger, from, to);
+    this.total += add(this.#counted, ledger, from, to);
   }
+}
+
+/** @returns how many of the versions are new */
+function add(wanted: Wanted, ledger: ActorLedger, from: number, to: number): number {
+  const versions = wanted.get(ledger) ?? new IntervalSet();
+  wanted.set(ledger, versions);
+  return versions.add(from, to);
 }

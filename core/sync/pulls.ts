@@ -20,12 +20,16 @@ import type { MarkerPool } from "./marker-pool.ts";
 import { type OpenRequest, Pull } from "./pull.ts";
 import { type AskedWant, choosePartWants, chooseWants, unask, wireWants } from "./wants.ts";
 import type { Stalls } from "./stalls.ts";
+import type { StallOf } from "../stall/stall.ts";
 
 /** Maximum listings of holdings in one pull: a peer that changes faster than it is read is left alone for a while. */
 const maxRounds = 8;
 
 /** Maximum answers in a row that bring none of the versions the peer offered. */
 const maxEmptyAnswers = 3;
+
+/** A stalled peer that can still read, as on a full disk, answers within this time. */
+const stalledAnswerMs = 500;
 
 /** How a pull ended. */
 export interface PullEnd {
@@ -44,6 +48,7 @@ export class Pulls {
   readonly #stalls: Stalls;
   readonly #config: SyncConfig;
   readonly #batching: BatchDelay;
+  readonly #stallOf: StallOf;
   /** The running pulls. The array is replaced, never mutated, so that it can be iterated during changes. */
   #pulls: readonly Pull[] = [];
   readonly #ended: PullEnd[] = [];
@@ -64,7 +69,9 @@ export class Pulls {
     config: SyncConfig,
     rng: Rng,
     batching: BatchDelay,
+    stallOf: StallOf = () => null,
   ) {
+    this.#stallOf = stallOf;
     this.#batching = batching;
     this.#ledger = ledger;
     this.catchUp = new CatchUp(ledger);
@@ -145,7 +152,7 @@ export class Pulls {
     pull.nextPage++;
     pull.touchedMs = now.monoMs;
     for (const entry of message.entries) pull.offer(this.#ledger, entry);
-    this.catchUp.page(message.entries);
+    this.catchUp.page(message.entries, from);
     if (!message.last) return null;
     this.catchUp.told(from);
     pull.stage = "fetching";
@@ -238,6 +245,7 @@ export class Pulls {
   /** Sends more requests where the limits allow, and ends finished pulls. */
   pump(now: Now, out: Effect[]): void {
     if (this.#blocked) return;
+    this.#relieveStalled(now);
     for (const pull of this.#pulls) {
       if (pull.stage !== "fetching" || now.monoMs < pull.askFromMs) continue;
       // Such a pull ends, to leave its place to a peer with a free link. A later digest starts it again.
@@ -253,6 +261,15 @@ export class Pulls {
       } else {
         this.#end(pull, false);
       }
+    }
+  }
+
+  /** A request reserves its versions. A stalled peer must not keep them from one that could send them (SY28). */
+  #relieveStalled({ monoMs }: Now): void {
+    const isAble = ({ stage, peer }: Pull): boolean => stage === "fetching" && !this.#stallOf(peer);
+    for (const pull of this.#pulls) {
+      const isLate = pull.requests.length > 0 && monoMs >= pull.touchedMs + stalledAnswerMs;
+      if (isLate && this.#stallOf(pull.peer) && this.#pulls.some(isAble)) this.#end(pull, false);
     }
   }
 

@@ -37,6 +37,7 @@ import { Repair } from "./repair.ts";
 import { Serving } from "./serving.ts";
 import type { StateView } from "./state-view.ts";
 import { type Authors, Stalls } from "./stalls.ts";
+import type { StallOf } from "../stall/stall.ts";
 
 /** An unreadable version is requested again after this long, in case this node or the peer has been upgraded. */
 const forgiveAfterMs = 10_000;
@@ -49,6 +50,7 @@ export interface SyncOptions {
   readonly inbox: Inbox;
   readonly state: StateView;
   readonly members: Members;
+  readonly stallOf?: StallOf | undefined;
   readonly authors: Authors;
   readonly config: SyncConfig;
   readonly rng: Rng;
@@ -96,6 +98,7 @@ export class Sync {
       config,
       rng.fork("pulls"),
       options.batching,
+      options.stallOf,
     );
     this.peerHoldings = new PeerHoldings(ledger, rng.fork("reports"));
     this.#serving = new Serving(ledger, config, ids);

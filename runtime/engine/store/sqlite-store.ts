@@ -197,7 +197,8 @@ export class SqliteStore implements Store {
       if (error instanceof SchemaRefusedError || error instanceof StoreOpenError) throw error;
       if (error instanceof InconsistencyError)
         throw new StoreOpenError(`${this.#path}: ${error.message}`);
-      throw new StoreOpenError(storeError(this.#path, error)?.message ?? (error as Error).message);
+      const failure = storeError(this.#path, error);
+      throw new StoreOpenError((failure ?? (error as Error)).message, failure?.code);
     }
   }
 

@@ -368,6 +368,8 @@ export type StoreAnswer =
       readonly type: "failed";
       readonly why: string;
       readonly code: "schema" | "open" | "damaged" | "disk" | "bug";
+      /** With `open`: SQLite's result code. */
+      readonly sqlite?: string | null | undefined;
       readonly mentions?: Mention | null;
     };
 

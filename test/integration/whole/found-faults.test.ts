@@ -100,3 +100,32 @@ test("CT21 a purge that a member with a full disk holds up lets a new host becom
     },
     /the disk is full/,
   ));
+
+test("RD08 a node with a full disk goes on serving when a newcomer holds far more", () =>
+  expectToPass(
+    {
+      nodes: 2,
+      faults: [
+        { kind: "full-disk", atMs: 300, node: 1, stays: true },
+        { kind: "load", atMs: 500, untilMs: 6000, node: 0, variant: "steady" },
+        { kind: "join", atMs: 6000 },
+      ],
+    },
+    /the disk is full/,
+  ));
+
+test("SY28 a new host does not wait for versions that it has requested from a stalled member", () =>
+  expectToPass(
+    {
+      seed: "sweep/165",
+      network: { latencyMs: { min: 40, max: 80 }, loss: 0.01 },
+      faults: [
+        { kind: "operator", atMs: 0, node: 0, variant: "purge" },
+        { kind: "operator", atMs: 219, node: 1, variant: "voters" },
+        { kind: "hung-writer", atMs: 876, node: 0, stays: true },
+        { kind: "file-lock", atMs: 1067, node: 0, stays: true },
+        { kind: "join", atMs: 1190 },
+      ],
+    },
+    /the writer process is not responding/,
+  ));

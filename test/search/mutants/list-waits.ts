@@ -96,7 +96,7 @@ export const waitMutants: readonly Mutant[] = [
   {
     name: "ready-while-behind",
     file: "core/life/join-watch.ts",
-    find: "missing: catchUp.missing() + (regional?.catchUp.missing() ?? 0),",
+    find: "missing: catchUp.missing(canSend) + (regional?.catchUp.missing(canSend) ?? 0),",
     replace: "missing: 0,",
     fault: "a node is ready before it holds what its peers reported",
     ...sales,

@@ -57,7 +57,11 @@ export class NodeTurn {
    * Resolves when the members have fenced the claim's tables, and their writes to those are here. `end` must follow.
    * @throws ServiceError
    */
-  hold(claim: Claim, timeoutMs: number, signal = new AbortController().signal): Promise<HeldTurn> {
+  hold(
+    claim: Claim,
+    timeoutMs: number,
+    signal: AbortSignal = new AbortController().signal,
+  ): Promise<HeldTurn> {
     return claim.during(async () => {
       await this.#network.ready();
       const untilMs = performance.now() + timeoutMs;

@@ -17,6 +17,7 @@ import {
   type StoreCommand,
 } from "../messages.ts";
 import { afterBug, changes, type Job, JobQueue, type Lane, mayRepeat } from "./job-queue.ts";
+import { classOfCode } from "../../../base/sqlite/error-class.ts";
 import { beginProgress, forgetMerging, readMerging } from "../progress.ts";
 import { maxExits } from "../../store/database/isolation.ts";
 import type { History } from "../../../../core/lineage/greeting.ts";
@@ -43,6 +44,8 @@ export interface StoreClientOptions {
   /** Called when the cluster's schema has changed and this node has followed. */
   followed(news: Extract<StoreAnswer, { type: "followed" }>): void;
   wantsRanges?(): void;
+  /** Called when the disk or a lock has kept a new writer process from opening the file. Another will try. */
+  cannotReopen?(why: string): void;
   history?(history: History): void;
   claims?(claims: readonly Claim[]): void;
   log(level: "info" | "warn" | "error", message: string, fields?: object): void;
@@ -69,8 +72,11 @@ const maxRestarts = 5;
 const restartWindowMs = 60_000;
 /** How long to wait at startup for another process to release the file lock. */
 const lockWaitMs = 10_000;
-/** The same for a restart of the writer process: another program may be running a long VACUUM. */
-const lockWaitAgainMs = 600_000;
+/** The same for a restart of the writer process. After that the node says that it cannot store, and goes on trying. */
+const lockWaitAgainMs = 2000;
+const reopenAfterMs = 3000;
+const mayPass = ({ code, sqlite }: FailedAnswer): boolean =>
+  code === "disk" || ["full", "disk", "locked"].includes(classOfCode(sqlite) ?? "");
 const uncertain = (sent: StoreCommand): string =>
   sent.type === "operate" && sent.command.type === "retryVersions"
     ? "the writer process exited during the retry: run patina quarantine to see which versions still fail"
@@ -419,6 +425,8 @@ export class StoreClient {
     // Keep the file's schema: a reload may have changed it since the node started.
     const options = { ...this.#openOptions(), schema: null, lockWaitMs: lockWaitAgainMs };
     const opened = await this.#sendDuringStart({ type: "open", options });
+    if (opened.type === "failed" && mayPass(opened) && !this.#isClosing)
+      return this.#reopenLater(opened.why);
     if (opened.type !== "opened") {
       this.#end(opened.type === "failed" ? opened : { why: opened.type, code: "bug" });
       return;
@@ -439,6 +447,15 @@ export class StoreClient {
       await this.#sendDuringStart({ type: "admit", clientSocket });
     this.#ready = true;
     this.#pump();
+  }
+
+  /** The node goes on without a writer, since it can still answer queries and run its health checks. */
+  #reopenLater(why: string): void {
+    const child = this.#child;
+    this.#options.cannotReopen?.(why);
+    setTimeout(() => {
+      if (this.#child === child) this.#kill();
+    }, reopenAfterMs).unref();
   }
 
   /** Admits client transactions. Call it once the author that they will be written as is settled. */

@@ -515,7 +515,8 @@ function failed(error: unknown): FailedAnswer {
   if (error instanceof SchemaRefusedError) return { type: "failed", why, code: "schema" };
   if (error instanceof CommandRefusedError)
     return { type: "failed", why, code: "schema", mentions: error.mentions };
-  if (error instanceof StoreOpenError) return { type: "failed", why, code: "open" };
+  if (error instanceof StoreOpenError)
+    return { type: "failed", why, code: "open", sqlite: error.sqlite };
   if (error instanceof StoreError) {
     return { type: "failed", why, code: error.damaged ? "damaged" : "disk" };
   }

@@ -43,7 +43,7 @@ export class Circumstances {
   /** Whether every member runs, and reaches every other. Some may be sick. */
   get areAllPresent(): boolean {
     const { cuts } = this.bridge.world.network;
-    return !cuts.active && this.members.every((node) => this.runs(node));
+    return !cuts.active && this.members.every((node) => this.runs(node) && node.live);
   }
 
   /** @param node any node by default */

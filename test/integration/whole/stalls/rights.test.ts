@@ -53,6 +53,23 @@ test("ST01: a hung writer is replaced, and the write that waited for it runs", (
     await listNothing(a, b);
   }));
 
+test.each(["a full disk", "a locked file"] as const)(
+  "ST01: a node that has %s outlives its writer process",
+  (sickness) =>
+    onWholeNodes(two, async ([a, b]) => {
+      const cure = sicknesses[sickness](b);
+      b.child("writer")!.kill("SIGKILL");
+      await insert(a, 1);
+      await sleep(90_000);
+      expect(await b.rows("SELECT count(*) FROM other")).toEqual([[0]]);
+      await lists(a, "member_stalled");
+      cure();
+      await poll(() => b.rows("SELECT id FROM items")).toEqual([[1]]);
+      await listNothing(a, b);
+      expect(b.log).not.toContain("the node is exiting");
+    }),
+);
+
 test("TU05, TU06: a write that a stalled member makes before it has the migration is converted", () =>
   onWholeNodes(two, async ([a, b]) => {
     await insert(a, 1, "?wait=all");

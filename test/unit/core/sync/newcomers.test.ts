@@ -41,6 +41,17 @@ test("SY24: versions that peers held count as missing until they are held here",
   expect([catchUp.peers, catchUp.missing()]).toEqual([0, 0]);
 });
 
+test("RD01: what only a stalled or revoked peer holds is not awaited, once another has told", () => {
+  const catchUp = new CatchUp(new Ledger([]));
+  const isB = (peer: string) => peer === b;
+  catchUp.page([{ actor: author, held: [[1, 30]], partial: [] }], a);
+  catchUp.told(a);
+  expect(catchUp.missing(isB)).toBe(30);
+  catchUp.page([{ actor: author, held: [[1, 28]], partial: [] }], b);
+  catchUp.told(b);
+  expect([catchUp.missing(isB), catchUp.missing(), catchUp.total]).toEqual([28, 30, 30]);
+});
+
 test("SY23: a peer's different schema is reported once, and again when it matches", () => {
   const schemas = new OtherSchemas();
   const out: Effect[] = [];
