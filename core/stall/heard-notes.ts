@@ -3,6 +3,7 @@ import type { ActorId, Address } from "../base/ids.ts";
 import { maxNotesSize, type Note, sizeOfNotes } from "../wire/bulletin-messages.ts";
 import type { Head } from "../wire/turn-messages.ts";
 import type { StallEffect } from "./port.ts";
+import { settleMs } from "./stall.ts";
 
 type Heard = Note & { readonly actor: ActorId };
 
@@ -15,7 +16,8 @@ export class HeardNotes {
   readonly #holds: (head: Head) => boolean;
   /** By origin and key, oldest first. */
   readonly #notes = new Map<Address, Map<string, Heard>>();
-  #isStalled = false;
+  /** Until then all notes are kept. */
+  #settledMs = -Infinity;
 
   constructor(holds: (head: Head) => boolean) {
     this.#holds = holds;
@@ -23,8 +25,7 @@ export class HeardNotes {
 
   /** A stalled node keeps all notes: their rows may have been written by a deputy, in a version that no note names. */
   setStalled(nowMs: number, isStalled: boolean): void {
-    this.#isStalled = isStalled;
-    this.dueMs = isStalled ? Infinity : nowMs + sweepMs;
+    this.dueMs = this.#settledMs = isStalled ? Infinity : nowMs + settleMs;
   }
 
   /** Call with the notes of each new bulletin, and with none when its origin has started again. */
@@ -39,12 +40,13 @@ export class HeardNotes {
     }
     let excess = sizeOfNotes([...kept.values()]) - maxSize;
     for (const [key, note] of kept) {
-      if (excess <= 0 && !this.#isInFile(note)) continue;
+      if (excess <= 0 && !this.#isInFile(nowMs, note)) continue;
       excess -= sizeOfNotes([note]);
       kept.delete(key);
     }
     this.#replace(origin, kept, out);
-    if (kept.size > 0 && !this.#isStalled) this.dueMs = Math.min(this.dueMs, nowMs + sweepMs);
+    if (kept.size > 0 && nowMs >= this.#settledMs)
+      this.dueMs = Math.min(this.dueMs, nowMs + sweepMs);
   }
 
   forget(origin: Address, out: StallEffect[]): void {
@@ -55,14 +57,14 @@ export class HeardNotes {
     if (nowMs < this.dueMs) return;
     this.dueMs = Infinity;
     for (const [origin, notes] of this.#notes) {
-      const kept = new Map(notes.entries().filter(([, note]) => !this.#isInFile(note)));
+      const kept = new Map(notes.entries().filter(([, note]) => !this.#isInFile(nowMs, note)));
       if (kept.size < notes.size) this.#replace(origin, kept, out);
       if (kept.values().some(({ version }) => version !== null)) this.dueMs = nowMs + sweepMs;
     }
   }
 
-  #isInFile({ actor, version }: Heard): boolean {
-    return version !== null && !this.#isStalled && this.#holds({ actor, version });
+  #isInFile(nowMs: number, { actor, version }: Heard): boolean {
+    return version !== null && nowMs >= this.#settledMs && this.#holds({ actor, version });
   }
 
   #replace(about: Address, notes: Map<string, Heard>, out: StallEffect[]): void {

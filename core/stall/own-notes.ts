@@ -49,14 +49,15 @@ export class OwnNotes {
     this.#undecided.delete(key);
   }
 
-  decide(nowMs: number, isAnyStalled: boolean): void {
+  /** @param mayBeLate whether some member may be slow to store any version */
+  decide(nowMs: number, mayBeLate: boolean): void {
     for (const [key, dueMs] of this.#undecided) {
       if (dueMs > nowMs) return;
       this.#undecided.delete(key);
       const entry = this.#entries.get(key) as Entry;
       // Members that have the former note would otherwise go on showing it.
       const wasAnnounced = nowMs < entry.untilMs;
-      if (entry.note.version === null || isAnyStalled || wasAnnounced) this.#announce(nowMs, entry);
+      if (entry.note.version === null || mayBeLate || wasAnnounced) this.#announce(nowMs, entry);
     }
   }
 

@@ -7,6 +7,9 @@ export type { Stall };
 /** A node is stalled when work has waited this long for its store. */
 export const stalledAfterMs = 2000;
 
+/** For this long after a stall, the store may still be applying changes that notes have overtaken. */
+export const settleMs = 3000;
+
 /** Null for a node that makes progress, does not run, or is of a release that announces nothing. */
 export type StallOf = (member: Address) => Stall | null;
 

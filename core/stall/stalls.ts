@@ -22,6 +22,9 @@ import type { Stall, StallOf } from "./stall.ts";
 const pauseMs = { least: 50, most: 1000 };
 /** A member may have been behind for a while before it stalled. */
 const behindMs = 30_000;
+/** After a stall or a large version, later versions may queue behind a transfer for this long before anybody stalls. */
+const aftermathMs = 60_000;
+const largeVersionBytes = 1024 * 1024;
 /** Leaves room above any serial that a peer makes up. */
 const maxSerial = 2 ** 48;
 
@@ -35,6 +38,7 @@ export class Stalls {
   #serial = 0;
   #isChanged = false;
   #notBeforeMs = -Infinity;
+  #calmFromMs = -Infinity;
 
   /** @param holds whether the store has applied a version */
   constructor(members: Members, holds: (head: Head) => boolean, rng: Rng) {
@@ -67,6 +71,11 @@ export class Stalls {
   setNotes(nowMs: number, notes: readonly OwnNote[], withdrawn: readonly string[]): void {
     for (const note of notes) this.#own.set(nowMs, note);
     for (const key of withdrawn) this.#own.withdraw(nowMs, key);
+  }
+
+  /** Call with the size of each version that this node commits. */
+  committed(nowMs: number, bytes: number): void {
+    if (bytes >= largeVersionBytes) this.#calmFromMs = nowMs + aftermathMs;
   }
 
   message(nowMs: number, from: Address, message: BulletinMessage, out: StallEffect[]): void {
@@ -104,7 +113,7 @@ export class Stalls {
 
   tick(nowMs: number, out: StallEffect[]): void {
     if (this.#members.leaving) return;
-    this.#own.decide(nowMs, this.#stalls.size > 0);
+    this.#own.decide(nowMs, this.#stalls.size > 0 || nowMs < this.#calmFromMs);
     const isDue = (this.#isChanged || this.#own.isChanged) && nowMs >= this.#notBeforeMs;
     if (isDue) this.#publish(nowMs, out);
     this.#heard.tick(nowMs, out);
@@ -130,6 +139,7 @@ export class Stalls {
     const before = this.stallOf(about);
     if (stall === null) this.#stalls.delete(about);
     else this.#stalls.set(about, stall);
+    if (before !== null && stall === null) this.#calmFromMs = nowMs + aftermathMs;
     if (before === null && stall !== null) this.#own.recall(nowMs, stall.sinceMs - behindMs);
     if (before?.cause !== stall?.cause || before?.detail !== stall?.detail)
       out.push({ type: "stall", about });

@@ -110,7 +110,7 @@ export class Catalog {
     this.checks = new CheckRunner(this.registry, this.#probes.probe, log);
     this.distances = new Distances(node, self);
     const changed = this.#notedChanged.bind(this);
-    this.#noted = new NotedRows({ node, notes, members, reader, changed });
+    this.#noted = new NotedRows({ node, notes, self: self.addr, members, reader, changed });
     const { lacking } = this.#noted;
     this.#deputy = new Deputy({ node, self: self.addr, members, lacking, log });
     this.#follower = new TableFollower(node, new NotedReader(path, log, lacking), this.state, log);
@@ -247,7 +247,9 @@ export class Catalog {
     const result = heartbeat();
     if (rows.changes === changes) return result;
     const shown = rows.written().then(() => this.#follower.settled());
-    await endsWithin(shown, this.#waitMs).catch(() => {});
+    const isStored = await endsWithin(shown, this.#waitMs).catch(() => false);
+    // Otherwise a restart would bring the former status back, for as long as its TTL lasts.
+    if (!isStored) await endsWithin(this.#carried.update(), notedMs).catch(() => {});
     return result;
   }
 
@@ -261,7 +263,8 @@ export class Catalog {
   async #carry(): Promise<void> {
     const why = await endsWithin(this.#carried.update(), carryMs).then(
       (isDone) => (isDone ? null : "the disk is not responding"),
-      (error: NodeJS.ErrnoException) => error.code ?? error.message,
+      ({ code, message }: NodeJS.ErrnoException) =>
+        code === "ENOSPC" ? "the disk is full" : (code ?? message),
     );
     if (why === null) return;
     throw new ServiceError("disk_full", `could not save the node's registrations: ${why}`, {

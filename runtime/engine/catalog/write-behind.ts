@@ -2,8 +2,15 @@
  * Writes changed entries to the database, all that are waiting in one transaction. A write that fails is retried. If a
  * constraint or trigger of the user's schema refuses it, the entries at fault are singled out, and the others are written.
  */
+import { announceAfterMs } from "../../../core/stall/own-notes.ts";
+import { machineMs } from "../../base/process/clock.ts";
 import type { Logger } from "../observe/logger.ts";
-import { type NodeService, ServiceError, type Statement } from "../service/node-service.ts";
+import {
+  type NodeService,
+  ServiceError,
+  type Statement,
+  type TransactRequest,
+} from "../service/node-service.ts";
 import { classOfCode, isFileTrouble } from "../../base/sqlite/error-class.ts";
 
 const retryMs = 1000;
@@ -14,7 +21,7 @@ const timeoutMs = 60_000;
 export async function commit(
   node: Pick<NodeService, "transact">,
   statements: readonly Statement[],
-  options: { readonly writesMirror?: boolean; readonly isOwn?: boolean } = {},
+  options: Pick<TransactRequest, "writesMirror" | "isOwn" | "startByMs"> = {},
 ): Promise<number | null> {
   if (statements.length === 0) return null;
   const result = await node.transact({ statements, timeoutMs, idempotencyKey: null, ...options });
@@ -107,12 +114,12 @@ export class WriteBehind {
   }
 
   async #write(): Promise<void> {
-    const keys = [...this.#changed];
+    const keys = this.#changed;
     this.#changed = new Set();
     this.#next = null;
     this.#isWriting = true;
     try {
-      await this.#writeApart(keys);
+      await this.#writeCurrent(keys);
       this.#failure = null;
     } catch (error) {
       for (const key of keys) this.#changed.add(key);
@@ -132,9 +139,26 @@ export class WriteBehind {
     }
   }
 
+  /**
+   * A write that has waited for the writer would put back values that notes have replaced on every node. So it is made
+   * anew, but only once, since a writer under steady load makes every write wait.
+   * @param keys gains those that have changed meanwhile
+   */
+  async #writeCurrent(keys: Set<string>): Promise<void> {
+    const beganMs = machineMs();
+    try {
+      await this.#writeApart([...keys], beganMs + announceAfterMs);
+    } catch (error) {
+      const isLate = error instanceof ServiceError && error.code === "timeout";
+      if (!isLate || this.#isClosed || machineMs() - beganMs >= timeoutMs) throw error;
+      for (const key of this.#changed) keys.add(key);
+      await this.#writeApart([...keys]);
+    }
+  }
+
   /** Halves a refused write until the entries at fault are alone. */
-  async #writeApart(keys: Keys): Promise<void> {
-    const { refusal, version } = await this.#commit(this.#entries.statements(keys));
+  async #writeApart(keys: Keys, startByMs?: number): Promise<void> {
+    const { refusal, version } = await this.#commit(this.#entries.statements(keys), startByMs);
     if (refusal === null) {
       for (const key of keys) this.#refused.delete(key);
       const unchanged = keys.filter((key) => !this.#changed.has(key));
@@ -156,9 +180,13 @@ export class WriteBehind {
   /** @throws errors that are not the fault of the statements */
   async #commit(
     statements: readonly Statement[],
+    startByMs?: number,
   ): Promise<{ refusal: ServiceError | null; version: number | null }> {
     try {
-      return { refusal: null, version: await commit(this.#node, statements, { isOwn: true }) };
+      return {
+        refusal: null,
+        version: await commit(this.#node, statements, { isOwn: true, startByMs }),
+      };
     } catch (error) {
       const isSql = error instanceof ServiceError && error.code === "sql";
       if (!isSql || isFileTrouble(error.sqlite) || isDelay(error)) throw error;

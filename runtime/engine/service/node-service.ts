@@ -131,6 +131,8 @@ export interface TransactRequest {
   readonly writesMirror?: boolean;
   /** Set by the node for its own registrations, which it repairs later: the write does not wait for readiness. */
   readonly isOwn?: boolean;
+  /** A `machineMs` time. If the writer comes to the transaction only after it, the transaction fails as timed out. */
+  readonly startByMs?: number | undefined;
   /**
    * By default a write waits for a migration of its tables. With `fail` it returns that migration's `fence` instead.
    * Given that number, it begins by waiting.

@@ -84,6 +84,8 @@ export interface GroupTransaction {
   readonly statements: readonly PlainStatement[];
   /** The transaction must not start at or after this `machineMs` time; null for no deadline. */
   readonly deadlineMs: number | null;
+  /** See `TransactRequest`. */
+  readonly startByMs?: number | undefined;
   readonly key: string | null;
   /** If set, the transaction runs only with this schema version. */
   readonly schemaVersion?: number | undefined;

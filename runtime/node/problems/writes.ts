@@ -40,7 +40,7 @@ export function* writeProblems(
     yield problem(
       "versions_waiting",
       listed(waits, "; "),
-      "reconnect the node that made the earlier write; if it is lost for good, run patina members forget NAME",
+      "wait if the earlier write is large, or else reconnect the node that made it; if it is lost for good, run patina members forget NAME",
     );
   if (db.quarantined > failed)
     yield* quarantineProblems(db.quarantined - failed, db.quarantinedFor);

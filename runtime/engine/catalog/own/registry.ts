@@ -94,7 +94,9 @@ export class Registry {
     }
     this.#attempts.add(attempt);
     const isCommitted = await endsWithin(this.rows.written(), waitMs)
-      .catch((error: Error) => (isDelay(error) ? false : Promise.reject(error)))
+      .catch((error: ServiceError) =>
+        isDelay(error) || error.code === "disk_full" ? false : Promise.reject(error),
+      )
       .finally(() => this.#attempts.delete(attempt));
     if (attempt.refusal !== null) throw attempt.refusal;
     return { result, isCommitted };

@@ -1,5 +1,6 @@
 /** Finds the rows that their nodes have announced in notes, and that this node's file lacks. */
 import { isDeepStrictEqual } from "node:util";
+import { settleMs } from "../../../../core/stall/stall.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
 import type { Notes } from "./notes.ts";
 import type { MemberInfo, NodeService, TableChange } from "../../service/node-service.ts";
@@ -14,6 +15,8 @@ export type Rows = ReadonlyMap<string, AnyRecord | null>;
 export interface NotedRowsOptions {
   readonly node: Pick<NodeService, "onChange">;
   readonly notes: Notes;
+  /** This node's address. */
+  readonly self: string;
   readonly members: ReadonlyMap<string, MemberInfo>;
   readonly reader: TableReader;
   /** These keys of a node have entered `lacking`, changed in it or left it. */
@@ -38,6 +41,12 @@ export class NotedRows {
   readonly #compared = new Map<string, ReadonlyMap<string, string>>();
   readonly #stale = new Set<string>();
   #timer: NodeJS.Timeout | null = null;
+  /**
+   * Whether a note counts even if the file agrees with it. After a stall, the file goes through the changes that it has
+   * missed, so it may yet show a failure that is long over.
+   */
+  #distrustsFile = false;
+  #settling: NodeJS.Timeout | undefined;
   #isClosed = false;
 
   constructor(options: NotedRowsOptions) {
@@ -48,6 +57,22 @@ export class NotedRows {
   }
 
   memberChanged(addr: string): void {
+    const { self, members } = this.#options;
+    if (addr === self && members.get(self)?.stall) this.#distrust(true);
+    else if (addr === self && this.#distrustsFile)
+      this.#settling ??= setTimeout(() => this.#distrust(false), settleMs).unref();
+    this.#compareAgain(addr);
+  }
+
+  #distrust(distrustsFile: boolean): void {
+    clearTimeout(this.#settling);
+    this.#settling = undefined;
+    if (distrustsFile === this.#distrustsFile) return;
+    this.#distrustsFile = distrustsFile;
+    this.#fileChanged(null);
+  }
+
+  #compareAgain(addr: string): void {
     if (!this.#options.notes.heard.has(addr)) return;
     this.#compared.delete(addr);
     this.#mark(addr);
@@ -65,7 +90,7 @@ export class NotedRows {
     const isAny = changes?.some(({ keys }) => keys === null) ?? true;
     const nodes = new Set(changes?.flatMap(({ keys }) => keys?.map(([node]) => node) ?? []));
     for (const addr of notes.heard.keys())
-      if (isAny || nodes.has(members.get(addr)?.name)) this.memberChanged(addr);
+      if (isAny || nodes.has(members.get(addr)?.name)) this.#compareAgain(addr);
   }
 
   #mark(addr: string): void {
@@ -130,11 +155,10 @@ export class NotedRows {
     if (record === undefined) return undefined;
     const [kind, id] = splitKey(key);
     const row = key === nodeKey ? reader.node(node) : reader[kind](node, id);
-    if (record === null) return row === null ? undefined : null;
+    const ifAgreed = this.#distrustsFile ? row : undefined;
+    if (record === null) return row === null ? ifAgreed : null;
     if ("node" in record && reader.isRemoved(node, record.registration)) return undefined;
     const hasForeignTags = "service" in record && record.tagOverride && row && "service" in row;
-    return agrees(row, hasForeignTags ? { ...record, tags: row.tags } : record)
-      ? undefined
-      : record;
+    return agrees(row, hasForeignTags ? { ...record, tags: row.tags } : record) ? ifAgreed : record;
   }
 }

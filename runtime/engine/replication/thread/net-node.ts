@@ -311,7 +311,10 @@ export class NetNode {
       }),
       ownHead: () => this.#parts.host?.ownHead ?? 0,
       regionalHead: () => this.#parts.host?.regionalHead ?? 0,
-      committed: (chunks, summary) => this.#parts.host?.committed(chunks, summary),
+      committed: (chunks, summary) => {
+        this.#parts.stalls?.committed(chunks);
+        this.#parts.host?.committed(chunks, summary);
+      },
       cannotReopen: (why) => this.#parts.storeFailures.note(performance.now(), why),
       wantsRanges: () => this.#requests.ranges.wake(),
       history: (history) => (this.#admission.history = history),

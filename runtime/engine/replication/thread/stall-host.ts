@@ -2,6 +2,7 @@
 import type { Address } from "../../../../core/base/ids.ts";
 import type { Notice } from "../../../../core/node/event.ts";
 import type { Replica } from "../../../../core/node/replica.ts";
+import type { Chunk } from "../../../../core/node/store.ts";
 import type { OwnNote } from "../../../../core/stall/own-notes.ts";
 import type { StallEffect } from "../../../../core/stall/port.ts";
 import { type Stall, stalledAfterMs } from "../../../../core/stall/stall.ts";
@@ -47,6 +48,11 @@ export class StallHost {
 
   setNotes(notes: readonly OwnNote[], withdrawn: readonly string[]): void {
     this.#run((nowMs) => this.#machine.setNotes(nowMs, notes, withdrawn));
+  }
+
+  committed(chunks: readonly Chunk[]): void {
+    const bytes = chunks.reduce((sum, { payload }) => sum + payload.length, 0);
+    this.#machine.committed(performance.now(), bytes);
   }
 
   notice(notice: Notice): void {

@@ -149,7 +149,7 @@ export class TransactionClient {
   /** Transactions that are queued together share a commit. */
   transact(request: TransactRequest): Promise<TransactResult> {
     const { timeoutMs, idempotencyKey: key, schemaVersion, mustChange, limit } = request;
-    const { withdrawal = null, replay, writesMirror } = request;
+    const { withdrawal = null, replay, writesMirror, startByMs } = request;
     const statements = request.statements.map(({ sql, parameters }) => [sql, parameters] as const);
     const deadlineMs = timeoutMs === null ? null : machineMs() + timeoutMs;
     this.#ask();
@@ -158,6 +158,7 @@ export class TransactionClient {
         transaction: {
           statements,
           deadlineMs,
+          startByMs,
           key,
           schemaVersion,
           mustChange,

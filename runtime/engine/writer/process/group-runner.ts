@@ -288,8 +288,8 @@ export class GroupRunner {
     // Report progress before reading the clock. A parent that sees no such report after the deadline then knows that
     // the transaction will not start.
     this.#begins(group, index);
-    const { deadlineMs, schemaVersion } = member;
-    if (deadlineMs !== null && machineMs() >= deadlineMs) attempt.result = timedOut(0);
+    const { deadlineMs, startByMs = Infinity, schemaVersion } = member;
+    if (machineMs() >= Math.min(deadlineMs ?? Infinity, startByMs)) attempt.result = timedOut(0);
     else if (this.#withdrawn.get(group)?.has(index) === true)
       attempt.result = failedResult(0, refusals.withdrawn, 0);
     else if (

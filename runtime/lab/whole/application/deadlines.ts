@@ -16,6 +16,7 @@ export const bounds = {
   "hung-writer": ["progress", 15],
   "busy-unready": ["progress", 5],
   "failed-check": ["discovery", 3],
+  flap: ["discovery", 3],
   "failed-check-stalled": ["discovery", 5],
   "dead-service": ["discovery", 10],
   "dead-host": ["discovery", 15],

@@ -43,6 +43,7 @@ export class Judges {
     if (this.#mustServe(instance)) this.#judgeProgress(instance);
     else if (this.#hasData(node)) this.#judgeSickNode(instance);
     if (this.#hasData(node)) this.#judgeDiscovery(instance);
+    this.#judgeDrops(instance);
     if (node.live) this.#judgeProblems(instance);
   }
 
@@ -172,6 +173,22 @@ export class Judges {
           failedMs,
         );
       }
+    }
+  }
+
+  /** A live query also shows the mistakes that are over before the next round. */
+  #judgeDrops({ node, lookups }: Instance): void {
+    const now = this.#now;
+    const isCalm = !outages.some((kind) => now.hasHad(kind)) && !now.hasHad("operator");
+    for (const { droppedUs } of lookups.values()) {
+      for (const [other, { service }] of isCalm ? this.#instances : []) {
+        const atUs = droppedUs.get(other.host.machine.ip);
+        if (atUs === undefined || atUs >= service.failsUs) continue;
+        const text = `the check on ${other.name} had passed, and yet a live query dropped its instance`;
+        const passedMs = (atUs - (service.recoveredUs ?? -Infinity)) / 1000;
+        this.#deadlines.wrong("flap", node, text, other.name, passedMs);
+      }
+      droppedUs.clear();
     }
   }
 

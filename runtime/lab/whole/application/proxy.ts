@@ -14,13 +14,15 @@ export class Lookup extends Attempts {
   offered: readonly string[] = [];
   /** When that answer was asked for. */
   askedUs = 0;
+  /** Of a live query: when each address has left it, however briefly. The judge clears this. */
+  readonly droppedUs = new Map<string, number>();
 }
 
 /** Asks until the signal is aborted. @returns the lookups by name */
 export function startProxy(host: WholeHost, signal: AbortSignal): Map<string, Lookup> {
   let live: LiveRows | null = null;
   let whyEnded = "no rows yet";
-  const ways: Record<string, () => Promise<readonly string[]>> = {
+  const ways: Record<string, (lookup: Lookup) => Promise<readonly string[]>> = {
     SQL: async () => (await host.rows(routes, options)).flat(),
     async DNS() {
       const { code, addresses } = await host.dig("web.service.consul");
@@ -32,9 +34,10 @@ export function startProxy(host: WholeHost, signal: AbortSignal): Map<string, Lo
       const entries = answer.required().json as { Node: { Address: string } }[];
       return entries.map(({ Node }) => Node.Address);
     },
-    "a live query"() {
+    "a live query"({ droppedUs }) {
       if (live === null) {
         live = new LiveRows(host.api, routes, signal);
+        live.deleted = ([address]) => void droppedUs.set(address, running().nowUs);
         void live.ended.then((answer) => ([live, whyEnded] = [null, answer.toString()]));
       }
       const { rows } = live;
@@ -47,7 +50,7 @@ export function startProxy(host: WholeHost, signal: AbortSignal): Map<string, Lo
     lookups.set(name, lookup);
     void lookup.repeat(everyMs, signal, async () => {
       const { nowUs } = running();
-      lookup.offered = await ask();
+      lookup.offered = await ask(lookup);
       lookup.askedUs = nowUs;
     });
   }

@@ -14,6 +14,8 @@ export interface Service {
   isUp(): boolean;
   /** From when its check fails, unless the instance shows itself again. */
   failsUs: number;
+  /** When the instance last showed itself after its check had failed. */
+  recoveredUs?: number;
 }
 
 /** Runs until the signal is aborted. While `isUp` is false, the instance answers nobody and sends nothing. */
@@ -22,9 +24,15 @@ export async function serve(
   service: Service,
   signal: AbortSignal,
 ): Promise<void> {
+  const passUntil = (failsUs: number): void => {
+    const { nowUs } = running();
+    if (service.failsUs <= nowUs) service.recoveredUs = nowUs;
+    service.failsUs = failsUs;
+  };
   const server = createServer((socket) => {
     socket.on("error", () => {});
-    service.failsUs = service.isUp() ? Infinity : Math.min(service.failsUs, running().nowUs);
+    if (service.isUp()) passUntil(Infinity);
+    else service.failsUs = Math.min(service.failsUs, running().nowUs);
     if (!service.isUp()) socket.destroy();
     else socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n"));
   }).listen({ machine, port });
@@ -35,7 +43,7 @@ export async function serve(
     (await consul.put(`/v1/agent/${path}`, body, { timeoutMs: heartbeatMs })).status === 200;
   for (let isRegistered = false; !signal.aborted; await sleep(heartbeatMs)) {
     if (!service.isUp()) continue;
-    if (check === beating) service.failsUs = running().nowUs + ttlSeconds * 1e6;
+    if (check === beating) passUntil(running().nowUs + ttlSeconds * 1e6);
     if (!isRegistered) isRegistered = await put("service/register", instance);
     else if (check === beating) await put("check/pass/service:web");
   }

@@ -5,6 +5,8 @@ import type { HttpAnswer, HttpClient } from "./http.ts";
 export class LiveRows {
   /** Resolves when the stream has ended. */
   readonly ended: Promise<HttpAnswer>;
+  /** Called with each row that leaves the result. */
+  deleted: (cells: Any[]) => void = () => {};
   readonly #rows = new Map<number, Any[]>();
   #isCurrent = false;
 
@@ -23,7 +25,9 @@ export class LiveRows {
   #take({ row, change, eoq }: Record<string, Any>): void {
     const [verb, id, cells] = change ?? ["insert", ...(row ?? [])];
     if (eoq !== undefined) this.#isCurrent = true;
-    else if (verb === "delete") this.#rows.delete(id);
-    else if (id !== undefined) this.#rows.set(id, cells);
+    else if (verb === "delete") {
+      this.deleted(this.#rows.get(id) ?? []);
+      this.#rows.delete(id);
+    } else if (id !== undefined) this.#rows.set(id, cells);
   }
 }

@@ -76,6 +76,42 @@ test.each(Object.entries(sicknesses))(
     }),
 );
 
+test.each(Object.entries(sicknesses))(
+  "CA11: no former status returns at the end of %s",
+  (_, sicken) =>
+    onWholeNodes({ ...options, hosts: 2 }, async (hosts) => {
+      for (const host of hosts) await register(host);
+      await sleep(1000);
+      const cure = sicken(hosts[0]);
+      for (const status of ["fail", "pass"]) {
+        for (const host of hosts) await agent(host, `check/${status}/service:web`);
+        await sleep(2000);
+      }
+      const { signal } = new AbortController();
+      const live = hosts.map(({ api }) => new LiveRows(api, byKey, signal));
+      await poll(() => live.map(({ rows }) => rows?.length)).toEqual([2, 2]);
+      cure();
+      for (let ms = 0; ms < 8000; ms++) {
+        if (live.some(({ rows }) => rows?.length !== 2)) break;
+        await sleep(1);
+      }
+      expect(live.map(({ rows }) => rows?.length)).toEqual([2, 2]);
+      await poll(() => hosts.map(inFile)).toEqual(hosts.map(() => addressesOf(...hosts)));
+    }),
+);
+
+test("CA12: a failure that a stalled node has acknowledged survives its restart", () =>
+  onWholeNodes({ ...options, hosts: 1 }, async ([a]) => {
+    await register(a);
+    sicknesses["an endless write"](a);
+    await sleep(100);
+    await agent(a, "check/fail/service:web");
+    await a.stop("SIGKILL");
+    await start(a);
+    await sleep(2000);
+    expect(inFile(a)).toBe("");
+  }));
+
 test("CA12: while all writers are busy, services register, stay listed and survive a crash", () =>
   onWholeNodes({ ...options, hosts: 2 }, async ([a, b]) => {
     await register(a);

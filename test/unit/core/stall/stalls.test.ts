@@ -84,6 +84,22 @@ test("ST03: a change that is stored at once costs a healthy cluster no message",
   expect(fleet.messages).toBe(0);
 });
 
+test("ST03: for a minute after a stall, a change is announced although it is stored", () => {
+  const fleet = new StallingFleet(2);
+  for (const cause of ["busy", null] as const) {
+    fleet.stall(0, cause);
+    fleet.run(5000);
+  }
+  fleet.note(0, "early", "critical", 7);
+  fleet.run(60_000);
+  fleet.note(0, "late", "critical", 8);
+  fleet.run(1000);
+  expect(["early", "late"].map((key) => fleet.valuesOf(0, key)[1])).toEqual([
+    "critical",
+    undefined,
+  ]);
+});
+
 test("ST03, ST04: a stalled node is told of earlier changes, and keeps them until it holds their version", () => {
   const fleet = new StallingFleet(3);
   for (const { store } of fleet.nodes.slice(0, 2)) store.held = 8;
@@ -96,7 +112,9 @@ test("ST03, ST04: a stalled node is told of earlier changes, and keeps them unti
   expect(fleet.valuesOf(0, "check")).toEqual([undefined, undefined, "critical"]);
   fleet.stall(2, null);
   fleet.nodes[2]!.store.held = 7;
-  fleet.run(1000);
+  fleet.run(2000);
+  expect(fleet.valuesOf(0, "check")[2]).toBe("critical");
+  fleet.run(2000);
   expect(fleet.valuesOf(0, "check")[2]).toBeUndefined();
   expect(fleet.valuesOf(0, "other")[2]).toBe("passing");
 });
