@@ -152,19 +152,30 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
   }
 
   async revoke(node: HostedNode): Promise<void> {
-    await this.#remove(node, () => this.#run(this.#issuer, `members revoke ${node.name}`));
+    const wasRemoved = node.isRemoved;
+    try {
+      await this.#remove(node, () => this.#run(this.#issuer, `members revoke ${node.name}`));
+    } catch (error) {
+      // A revocation that is half done shuts the host out too.
+      if (node.isRemoved && !wasRemoved) this.#switchOff(node);
+      throw error;
+    }
     await sleep(5000);
     const id = `revoked ${node.name}`;
     await node.host.write([`INSERT INTO events (id) VALUES ('${id}')`], "", { timeoutMs: 2000 });
     await sleep(2000);
+    this.#switchOff(node);
+    const lacksRow = async ({ host }: HostedNode): Promise<boolean> =>
+      (await host.rows(`SELECT 1 FROM events WHERE id = '${id}'`).catch(() => [])).length === 0;
+    await this.#expectOfAll("revocation", `holds a later write of ${node.name}`, lacksRow);
+  }
+
+  #switchOff(node: HostedNode): void {
     const { world } = this.#now.bridge;
     this.#now.bridge.inWorld(() => {
       world.agreement.gone(node);
       world.stop(node);
     });
-    const lacksRow = async ({ host }: HostedNode): Promise<boolean> =>
-      (await host.rows(`SELECT 1 FROM events WHERE id = '${id}'`).catch(() => [])).length === 0;
-    await this.#expectOfAll("revocation", `holds a later write of ${node.name}`, lacksRow);
   }
 
   get #issuer(): HostedNode {
