@@ -190,7 +190,8 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
       await command();
     } catch (error) {
       // A revocation that is half done already shuts the member out.
-      node.isRemoved = node.life === "left" || /connections of .* are refused/.test(String(error));
+      const revoked = new RegExp(`"name":"${node.name}".*a member is revoked`);
+      node.isRemoved = node.life === "left" || revoked.test(this.#issuer.host.log);
       throw error;
     }
   }
