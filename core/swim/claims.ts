@@ -175,7 +175,8 @@ export class Claims {
 
   /** Extends all suspicions by a time in which refutations could not arrive. */
   postpone(now: Now, byMs: number, out: Effect[]): void {
-    this.#context.suspicions.postpone(byMs);
+    const { suspicions, config } = this.#context;
+    suspicions.postpone(byMs, now.monoMs + config.periodMs);
     this.#armSuspicion(now, 0, out);
   }
 

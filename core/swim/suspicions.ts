@@ -108,9 +108,13 @@ export class Suspicions {
     return Math.max(0, count - 1);
   }
 
-  /** Extends the deadlines by the time in which this node could not receive messages. */
-  postpone(byMs: number): void {
+  /**
+   * Extends the deadlines by the time in which this node could not receive messages.
+   * @param latestStartMs limits this for a suspicion that began only afterwards, from a message that had waited
+   */
+  postpone(lostMs: number, latestStartMs = Infinity): void {
     for (let i = 0; i < this.#size; i++) {
+      const byMs = Math.min(lostMs, Math.max(0, latestStartMs - this.startedAt(i)));
       this.#cells[i * words + startedWord] = this.startedAt(i) + byMs;
       this.#cells[i * words + deadlineWord] = this.deadlineAt(i) + byMs;
     }

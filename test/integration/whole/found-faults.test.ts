@@ -129,3 +129,16 @@ test("SY28 a new host does not wait for versions that it has requested from a st
     },
     /the writer process is not responding/,
   ));
+
+test("a suspicion that a node learns of after a pause is not extended by the pause", () =>
+  expectToPass(
+    {
+      nodes: 4,
+      durationMs: 20_000,
+      faults: [
+        { kind: "pause", atMs: 500, node: 1 },
+        { kind: "crash", atMs: 900, node: 2, stays: true },
+      ],
+    },
+    /a member is down/,
+  ));
