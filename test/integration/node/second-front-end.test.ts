@@ -144,6 +144,7 @@ describe("a front end of lines over TCP", () => {
     const { ask, service } = await served([lines()], { maxConcurrent: 1 });
     service.running.enter();
     expect(await ask("SELECT 1")).toBe("overloaded");
+    service.slots.of.writer.enter();
     expect(await ask("INSERT INTO shown VALUES ('a', 1)")).toBe("overloaded");
     service.running.leave();
     expect(await ask("SELECT 1")).toEqual([[1]]);
