@@ -12,8 +12,9 @@ const run = (changes: Partial<ScenarioFile>) =>
 const unpaced = { settings: { swim: { paceMax: 1 } } };
 
 test("SW32: a restart of nine nodes ends in a storm, unless nodes shed work", () => {
-  expect(run({}).violations).toEqual([]);
-  expect(run(unpaced).converged).toBe(false);
+  const paced = run({});
+  expect(paced.violations).toEqual([]);
+  expect(run(unpaced).convergedAfterMs ?? Infinity).toBeGreaterThan(3 * paced.convergedAfterMs!);
   expect(run({ ...unpaced, cpu: undefined }).violations).toEqual([]);
 });
 

@@ -107,18 +107,22 @@ describe("transactions", () => {
     const gate = new Promise<void>((resolve) => {
       go = resolve;
     });
-    served.node.beforeTransact = () => gate;
+    const arrived = Promise.withResolvers<void>();
+    served.node.beforeTransact = () => {
+      arrived.resolve();
+      return gate;
+    };
     const first = overHttp1(served, posted("/v1/transactions", insert("a")));
-    let answer = await overHttp1(served, posted("/v1/queries", "SELECT 1"));
-    // The first may be a moment late.
-    while (answer.status === 200)
-      answer = await overHttp1(served, posted("/v1/queries", "SELECT 1"));
+    await arrived.promise;
+    // Queries have a limit of their own.
+    expect((await overHttp1(served, posted("/v1/queries", "SELECT 1"))).status).toBe(200);
+    const answer = await overHttp1(served, posted("/v1/transactions", insert("b")));
     expect([answer.status, json(answer)["code"]]).toEqual([503, "overloaded"]);
     expect(answer.headers["retry-after"]).toBe("1");
     expect((await overHttp1(served, { path: "/readyz" })).status).toBe(200);
     go();
     expect((await first).status).toBe(200);
-    expect((await overHttp1(served, posted("/v1/queries", "SELECT 1"))).status).toBe(200);
+    expect((await overHttp1(served, posted("/v1/transactions", insert("b")))).status).toBe(200);
   });
 
   test("parameter names include their prefix", async () => {
@@ -443,6 +447,7 @@ describe("health", () => {
         "/v1/schema/apply",
         "/v1/schema/draft",
         "/v1/schema/plan",
+        "/v1/schema/terminate",
         "/v1/schema/undo",
         "/v1/services/register",
         "/v1/services/deregister",

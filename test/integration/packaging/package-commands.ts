@@ -65,6 +65,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "schema plan": { args: [at("more.sql"), ...node], says: "to apply" },
     "schema apply": { args: [at("more.sql"), ...node], says: "added: 1 table (more)" },
     "schema adopt": { args: node, says: "no rows are waiting" },
+    "schema terminate": { args: ["1", ...node], says: "no such session" },
     "schema show": { args: node, says: "CREATE TABLE more" },
     "schema undo": { args: ["--allow-destructive", ...node], says: "more" },
     "canary start": { args: ["kv", ...node], says: "every member would be a canary" },

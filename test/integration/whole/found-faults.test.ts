@@ -130,7 +130,7 @@ test("SY28 a new host does not wait for versions that it has requested from a st
     /the writer process is not responding/,
   ));
 
-test("a suspicion that a node learns of after a pause is not extended by the pause", () =>
+test("SW12 a suspicion that a node learns of after a pause is not extended by the pause", () =>
   expectToPass(
     {
       nodes: 4,
