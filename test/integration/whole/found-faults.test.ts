@@ -15,7 +15,7 @@ async function expectToPass(file: Partial<ScenarioFile>, situation: RegExp) {
   expect(situation.test(trace), `the trace has ${situation}`).toBe(true);
 }
 
-test("RV08 a member that is revoked while it is stopped is no longer waited for", () =>
+test("RV08: a member that is revoked while it is stopped is no longer waited for", () =>
   expectToPass(
     {
       faults: [
@@ -39,7 +39,7 @@ test("a replacement of the authority waits for a suspect member, and leaves no p
     /refused by this node: the certificate was not issued.*patina tls replace-authority"/s,
   ));
 
-test("LN07 a rebuilt node keeps its origin, so a member that cannot store need not change its own", () =>
+test("LN07: a rebuilt node keeps its origin, so a member that cannot store need not change its own", () =>
   expectToPass(
     {
       nodes: 2,
@@ -88,7 +88,7 @@ test("a locked file during an operator's command is not taken for a bug", () =>
     /canary/,
   ));
 
-test("CT21 a purge that a member with a full disk holds up lets a new host become ready", () =>
+test("CT21: a purge that a member with a full disk holds up lets a new host become ready", () =>
   expectToPass(
     {
       faults: [
@@ -101,7 +101,7 @@ test("CT21 a purge that a member with a full disk holds up lets a new host becom
     /the disk is full/,
   ));
 
-test("RD08 a node with a full disk goes on serving when a newcomer holds far more", () =>
+test("RD08: a node with a full disk goes on serving when a newcomer holds far more", () =>
   expectToPass(
     {
       nodes: 2,
@@ -114,7 +114,7 @@ test("RD08 a node with a full disk goes on serving when a newcomer holds far mor
     /the disk is full/,
   ));
 
-test("SY28 a new host does not wait for versions that it has requested from a stalled member", () =>
+test("SY28: a new host does not wait for versions that it has requested from a stalled member", () =>
   expectToPass(
     {
       seed: "sweep/165",
@@ -130,7 +130,7 @@ test("SY28 a new host does not wait for versions that it has requested from a st
     /the writer process is not responding/,
   ));
 
-test("SW12 a suspicion that a node learns of after a pause is not extended by the pause", () =>
+test("SW12: a suspicion that a node learns of after a pause is not extended by the pause", () =>
   expectToPass(
     {
       nodes: 4,
