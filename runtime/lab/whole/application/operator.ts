@@ -154,7 +154,11 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
   async revoke(node: HostedNode): Promise<void> {
     const wasRemoved = node.isRemoved;
     try {
-      await this.#remove(node, () => this.#run(this.#issuer, `members revoke ${node.name}`));
+      await this.#remove(node, () => {
+        // Like any write, the command waits for as long as its node's writer is busy.
+        const givenUp = sleep(30_000).then(() => Promise.reject(new Refusal()));
+        return Promise.race([this.#run(this.#issuer, `members revoke ${node.name}`), givenUp]);
+      });
     } catch (error) {
       // A revocation that is half done shuts the host out too.
       if (node.isRemoved && !wasRemoved) this.#switchOff(node);
