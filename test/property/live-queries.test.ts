@@ -5,18 +5,20 @@ import { Draw } from "../../sim/random-schema/draw.ts";
 import { createRng } from "../../sim/kernel/rng.ts";
 import { deep } from "../depth.ts";
 import { LiveWorld, lowLimits } from "../search/live/live-world.ts";
+import { layered } from "../search/live/random-query.ts";
 
 test("LQ01, LQ06: clients have what a new run gives, amid writes, merges, schema changes, restarts and crashes", async () => {
-  const worlds = deep(12);
+  const worlds = deep(16);
   let changes = 0;
   let schemaChanges = 0;
   for (let n = 0; n < worlds; n++) {
     const world = new LiveWorld(
       new Draw(createRng(`live queries ${n}`)),
       0,
-      n % 6 === 4,
+      n % 5 === 4,
       n % 2 === 0 ? defaultLimits : lowLimits,
     );
+    if (n % 4 >= 2) world.queries = layered;
     try {
       for (let i = 0; i < 60; i++) await world.step();
     } catch (error) {

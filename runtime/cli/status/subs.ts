@@ -23,9 +23,17 @@ export async function subsCommand(flags: SubsFlags, terminal: Terminal): Promise
       const rows = [head, ...subscriptions.map(cellsOf)];
       const aligns = ["right", "right", "right", "right", "left", "left", "left"] as const;
       for (const line of formatTable(rows, aligns)) terminal.print(line);
+      const notes = subscriptions.flatMap(noteOf);
+      for (const line of notes.length === 0 ? [] : ["", ...notes]) terminal.print(line);
     }
     return exitCodes.ok;
   });
+}
+
+function noteOf({ id, asks, full_runs_for: part }: Followed): string[] {
+  if (part === undefined || part === null) return [];
+  const when = asks === "keys" ? "after some writes" : "after each write that may affect it";
+  return [`${id} runs in full ${when}, because of ${part.replace(/\s+/g, " ")}`];
 }
 
 function cellsOf({ listeners, lag, cost, rows, asks, runs, id, sql }: Followed): string[] {

@@ -251,6 +251,8 @@ export interface Followed {
   readonly asks: "keys" | "all";
   /** Where its last run was: in the process that all subscriptions share, or in a reader process. `queued`: it waits for one. */
   readonly runs: "shared" | "reader" | "queued";
+  /** The part of its SQL for which some or all writes need a full run, such as `LIMIT`; null if there is none. */
+  readonly full_runs_for?: string | null;
 }
 
 /** The voters that agree on locks and chosen keys. */

@@ -8,7 +8,7 @@ interface Weighed {
 }
 
 const rowBytes = 100;
-const keyBytes = 400;
+const keyBytes = 250;
 const sortBytes = 40;
 
 export function bytesOfRow({ cells, keys, sort }: Weighed): number {

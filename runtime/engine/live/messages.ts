@@ -101,8 +101,13 @@ export type LiveAnswer =
       readonly sql: string;
       readonly error: PlainError;
     }
-  /** The tables to watch for changes, in lower case; null for all. */
-  | { readonly type: "tables"; readonly tables: readonly string[] | null }
+  | {
+      readonly type: "tables";
+      /** The tables to watch for changes, in lower case; null for all. */
+      readonly tables: readonly string[] | null;
+      /** See `ChangeFilter.former`. */
+      readonly former: readonly (readonly [table: string, columns: readonly string[]])[];
+    }
   /** The process is starting this subscription's query, which may take long. */
   | ({ readonly type: "begun" } & Begun)
   /** The number of subscriptions has changed. */

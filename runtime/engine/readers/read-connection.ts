@@ -6,6 +6,7 @@
  */
 import type { Db, Statement } from "../../base/sqlite/db.ts";
 import { openReader } from "../store/local/reader.ts";
+import { hasLocalCommits, localCommits } from "../store/database/local-commits.ts";
 import type { Overlay } from "./overlay.ts";
 import { Shadows } from "./shadows.ts";
 
@@ -20,6 +21,7 @@ interface Open {
   readonly prepared: Map<string, Statement>;
   schemaVersion: number;
   hasSnapshot: boolean;
+  commitSql?: string;
   /** Absent until there has been an overlay. */
   shadows?: Shadows;
 }
@@ -112,7 +114,9 @@ export class ReadConnection {
 
   /** The last commit that the open snapshot contains, as the store's reports of changes number them. */
   get commit(): number {
-    return this.prepare(lastCommit).pluck().safeIntegers(false).get() as number;
+    const open = this.#connect();
+    open.commitSql ??= hasLocalCommits(this) ? `${lastCommit} + ${localCommits}` : lastCommit;
+    return this.prepare(open.commitSql).pluck().safeIntegers(false).get() as number;
   }
 
   /** Prepares a statement. Call within a snapshot. */

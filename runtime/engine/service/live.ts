@@ -103,12 +103,16 @@ export interface LiveInfo {
   readonly change: number;
   /** How long a change has been waiting to be processed, in seconds; 0 if none is waiting. */
   readonly lagSeconds: number;
+  /** How long the changes of its last run had waited. */
+  readonly lastLagSeconds?: number;
   /** The subscription's share of a core in the last minute, from 0 to 1. */
   readonly cost: number;
   /** How changes are found: by querying only the written rows, or by rerunning the whole query. */
   readonly asks: "keys" | "all";
   /** Where its last run was: in the live query process, or in a reader. `queued`: it waits for a reader. */
   readonly runs: "shared" | "reader" | "queued";
+  /** The part of its SQL for which some or all writes need a full run; null if there is none. */
+  readonly obstacle?: string | null;
 }
 
 export interface LiveQueries {

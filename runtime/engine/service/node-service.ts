@@ -98,13 +98,15 @@ export type PeersWanted = number | "all" | "decided";
 /** The changed rows of a table. */
 export interface TableChange {
   readonly table: string;
-  /**
-   * The primary keys of the changed rows. Null if any row may have changed, as after a large transaction or in a local
-   * table.
-   */
+  /** The primary keys of the changed rows. Null if any row may have changed, as after a large transaction. */
   readonly keys: readonly (readonly Value[])[] | null;
   /** What happened to each row. Present if the listener asked for `exact` changes. */
   readonly fates?: readonly ("insert" | "update" | "delete")[];
+  /** What the rows that existed held before the commit. Present if some listener asked for it, and it is known. */
+  readonly former?: {
+    readonly columns: readonly string[];
+    readonly rows: readonly (readonly Value[])[];
+  };
 }
 
 /** The tables whose changes a listener wants. Other tables cost nothing. */
@@ -113,6 +115,8 @@ export interface ChangeFilter {
   readonly tables: ReadonlySet<string> | null;
   /** Whether to list every row, however many there are, with what happened to it. */
   readonly exact?: boolean;
+  /** By table in lower case, the columns whose values before each commit are wanted. */
+  readonly former?: ReadonlyMap<string, readonly string[]>;
 }
 
 /** The statements and options of one transaction, for `NodeService.transact`. */

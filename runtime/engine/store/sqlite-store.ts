@@ -66,7 +66,7 @@ import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { serveVersions } from "./merge/serve.ts";
 import { parseStatement } from "./local/statement-form.ts";
 import { afterDamage, InconsistencyError, storeError } from "../../base/sqlite/store-error.ts";
-import type { ChangeListener } from "./tables/change-feed.ts";
+import type { ChangeListener, FormerColumns } from "./tables/change-feed.ts";
 import { TableChanges } from "./migration/table-changes.ts";
 import { readTable } from "./local/table-rows.ts";
 import type { SqliteStoreOptions } from "./store-options.ts";
@@ -584,18 +584,20 @@ export class SqliteStore implements Store {
    * @param listener null stops the reports.
    * @param tables the tables to watch, in lower case; null for all.
    * @param exact the tables for which every row is reported, with what happened to it.
+   * @param former the columns whose values before each commit are reported too.
    */
   onChanges(
     listener: ChangeListener | null,
     tables: ReadonlySet<string> | null = null,
     exact: ReadonlySet<string> = new Set(),
+    former: FormerColumns = new Map(),
   ): void {
-    this.#work.guard(() => this.#engine.changes.listen(listener, tables, exact));
+    this.#work.guard(() => this.#engine.changes.listen(listener, tables, exact, former));
   }
 
   /** The id of the last commit (see `ChangeListener`). */
   get lastCommit(): number {
-    return this.#engine.lastId;
+    return this.#engine.changes.commitOf(this.#engine.lastId);
   }
 
   /** Live rows that violate a CHECK or a foreign key after a merge. */

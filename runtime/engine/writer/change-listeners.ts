@@ -6,7 +6,7 @@
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { SqliteStore } from "../store/sqlite-store.ts";
 import type { ChangeFilter } from "../service/node-service.ts";
-import type { TableChange } from "../store/tables/change-feed.ts";
+import type { FormerColumns, TableChange } from "../store/tables/change-feed.ts";
 
 export type TableChanges = readonly TableChange[] | null;
 /** For each actor, the version up to which all its writes are applied here. A listener always gets all actors. */
@@ -16,6 +16,7 @@ export type Versions = Readonly<Record<string, number>>;
 export interface ListenOrder {
   readonly tables: ReadonlySet<string> | null;
   readonly exact: ReadonlySet<string>;
+  readonly former?: FormerColumns;
 }
 
 /** See `NodeService.onChange`. */
@@ -100,21 +101,27 @@ export class ChangeListeners {
     }
     let tables: Set<string> | null = new Set();
     const exact = new Set<string>();
+    const former = new Map<string, readonly string[]>();
     for (const { wish } of this.#all) {
+      for (const [table, columns] of wish.former ?? [])
+        former.set(table, [...new Set([...(former.get(table) ?? []), ...columns])]);
       if (wish.tables === null) tables = null;
       for (const table of wish.tables ?? []) {
         tables?.add(table);
         if (wish.exact === true) exact.add(table);
       }
     }
-    this.#covered = { tables, exact };
+    this.#covered = { tables, exact, former };
     this.#orders++;
     this.#order(this.#covered);
   }
 }
 
-function covers(covered: ListenOrder | null, { tables, exact = false }: ChangeFilter): boolean {
+function covers(covered: ListenOrder | null, wish: ChangeFilter): boolean {
   if (covered === null) return false;
+  const { tables, exact = false, former = [] } = wish;
+  for (const [table, columns] of former)
+    if (!columns.every((column) => covered.former?.get(table)?.includes(column))) return false;
   if (tables === null) return covered.tables === null;
   return [...tables].every((table) => {
     return (covered.tables?.has(table) ?? true) && (!exact || covered.exact.has(table));
@@ -134,7 +141,7 @@ export function listenTo(
   const known = new Map<string, number>();
   const onChanges = (changes: TableChanges, commit: number | null): void =>
     listeners.take(changes, completeSince(store, known), commit);
-  store.onChanges(onChanges, order.tables, order.exact);
+  store.onChanges(onChanges, order.tables, order.exact, order.former);
   onChanges(null, store.lastCommit);
 }
 

@@ -10,7 +10,7 @@ import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
 /** With less free space than this, the next large transaction may not fit. */
 export const lowDiskBytes = 1e9;
 const largeWalBytes = 1e9;
-const lateSeconds = 5;
+const lateSeconds = 2;
 /** By then a node that may found a cluster has done so. Any other waits for an operator. */
 const joinSeconds = 45;
 /** Renewal begins long before a certificate ends, so an issuer may be away for a day. */
@@ -140,11 +140,15 @@ export function expiryProblem(
 }
 
 export function* liveProblems(queries: readonly LiveInfo[]): Generator<NodeProblem> {
-  const late = queries.filter(({ lagSeconds }) => lagSeconds > lateSeconds).length;
+  // The lag starts from zero after each run, although the next run will be as late as the last.
+  const late = queries.filter(
+    ({ lagSeconds, lastLagSeconds = 0 }) =>
+      lagSeconds > 0 && Math.max(lagSeconds, lastLagSeconds) > lateSeconds,
+  ).length;
   if (late > 0)
     yield problem(
       "live_queries_late",
       `${plural(late, "live query is", "live queries are")} more than ${lateSeconds} s late`,
-      "find them with patina subs; an index may make them cheaper",
+      "patina subs lists them, with the part of their SQL that forces full runs",
     );
 }

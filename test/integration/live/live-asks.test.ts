@@ -64,23 +64,25 @@ const byKeys = [
   "SELECT * FROM users JOIN notes ON users.id = notes.user",
   "SELECT u.name, text FROM notes AS n, users AS u WHERE n.user = u.id AND u.team IN (1, 2)",
   "SELECT * FROM users CROSS JOIN notes",
+  "SELECT DISTINCT team FROM users",
+  "SELECT name FROM users LEFT JOIN notes ON user = id",
+  "SELECT a.name FROM users a JOIN users b ON a.id = b.team",
+  "SELECT name FROM users WHERE id IN (SELECT user FROM notes)",
+  "SELECT name, (SELECT count(*) FROM notes WHERE user = id) FROM users",
+  "SELECT user, count(*) FROM notes GROUP BY 1 HAVING count(*) > 1",
+  "SELECT name FROM staff",
+  "SELECT * FROM seen",
+  "WITH u AS (SELECT * FROM users) SELECT * FROM u",
+  "SELECT name, value FROM users, json_each('[1]')",
 ];
 const all = [
   "SELECT count(*) FROM users",
   "SELECT max(name) FROM users",
-  "SELECT DISTINCT team FROM users",
   "SELECT name FROM users ORDER BY name LIMIT 3",
-  "SELECT name FROM users LEFT JOIN notes ON user = id",
-  "SELECT a.name FROM users a JOIN users b ON a.id = b.team",
-  "SELECT name FROM users WHERE id IN (SELECT user FROM notes)",
   "SELECT name, row_number() OVER (ORDER BY id) FROM users",
   "SELECT rowid, name FROM users",
   "SELECT name FROM main.users",
-  "SELECT name FROM staff",
-  "SELECT * FROM seen",
   "SELECT name FROM users UNION SELECT text FROM notes",
-  "WITH u AS (SELECT * FROM users) SELECT * FROM u",
-  "SELECT name, value FROM users, json_each('[1]')",
 ];
 
 test("rows that come straight from tables are re-run by key", async () => {

@@ -26,7 +26,7 @@ import type { Draw } from "../../../sim/random-schema/draw.ts";
 import { keyOf, type SchemaShape, schemaSql } from "../../../sim/random-schema/shape.ts";
 import { makeStages } from "../../../sim/random-schema/stages.ts";
 import { firstRows, makeTransaction } from "../../../sim/random-schema/statements.ts";
-import { makeStatement } from "./random-query.ts";
+import { makeQuery, makeStatement } from "./random-query.ts";
 import { editSchema } from "./schema-edits.ts";
 import { Subscriber } from "./subscriber.ts";
 import { TableFollower } from "./table-follower.ts";
@@ -53,6 +53,8 @@ export const lowLimits: RunLimits = {
   rowsOfRun: 6,
   visitsOfRun: 12,
   bytesOfRun: 300,
+  timesOfKey: 2,
+  rowsOfPath: 12,
   changesOfMessage: 2,
 };
 
@@ -86,6 +88,8 @@ export class LiveWorld {
   #wallMs = t0;
   /** What was done, to be read when something is wrong. */
   readonly story: string[] = [];
+  /** Draws the queries that are followed. */
+  queries = makeQuery;
   /** Changes that clients were told. */
   changes = 0;
   /** Times that rows were compared, and those of them that had some. */
@@ -276,7 +280,7 @@ export class LiveWorld {
 
   async #follow(): Promise<void> {
     const draw = this.#draw;
-    const statement = makeStatement(draw, this.#schema);
+    const statement = makeStatement(draw, this.#schema, this.queries);
     const ordered = draw.chance(35);
     const client = new Subscriber(ordered);
     await this.#subscribe({

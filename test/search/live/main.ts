@@ -7,6 +7,7 @@ import { Draw } from "../../../sim/random-schema/draw.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 import { scriptOptions, wrongUse } from "../../script-options.ts";
 import { LiveWorld, lowLimits } from "./live-world.ts";
+import { layered } from "./random-query.ts";
 
 const stepsOfWorld = 60;
 
@@ -27,6 +28,7 @@ for (let n = 0; n < worlds; n++) {
     true,
     n % 2 === 0 ? defaultLimits : lowLimits,
   );
+  if (n % 4 >= 2) world.queries = layered;
   try {
     for (let i = 0; i < stepsOfWorld; i++) await world.step();
   } catch (error) {

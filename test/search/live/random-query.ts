@@ -107,6 +107,29 @@ const grouped: Make = (draw, { tables }) => {
   return `SELECT ${group}, ${sums} FROM ${table.name} GROUP BY ${group}${having}`;
 };
 
+/** Outer joins, groups and subqueries within each other, as views have them. */
+export const layered: Make = (draw, { tables }) => {
+  const [one, two, three] = [draw.one(tables), draw.one(tables), draw.one(tables)];
+  const [p, q, r] = [under("p", one), under("q", two), under("r", three)];
+  const counted = `(SELECT count(*) FROM ${three.name} AS r WHERE ${draw.one(r)} = ${draw.one([...p, ...q])})`;
+  const guarded = `CASE WHEN ${keyed(draw, two, "q")} THEN ${counted} END`;
+  const how = draw.one(["LEFT JOIN", "LEFT JOIN", "JOIN"]);
+  const on = `${draw.one(q)} ${draw.one(["= #", "= #", "IN (#, 1, '')"]).replace("#", draw.one(p))}`;
+  const inner = `SELECT ${draw.one(p)} AS a, ${draw.one(q)} AS b, ${draw.one([counted, guarded, draw.one(p)])} AS c
+    FROM ${one.name} AS p ${how} ${two.name} AS q ON ${on}`;
+  const [name, other] = [draw.one(["a", "b"]), draw.one(["a", "b", "c"])];
+  const groups = `SELECT ${name} AS g, count(${other}) AS n FROM v GROUP BY ${name}`;
+  const outer = draw.one([
+    "SELECT * FROM v",
+    `SELECT * FROM v WHERE ${name} = ${keyValue(draw, draw.one(one.columns))}`,
+    `SELECT count(*) FROM v WHERE a = ${keyValue(draw, draw.one(one.columns))}`,
+    `SELECT count(*), count(${other}) FROM v GROUP BY ${name}`,
+    `SELECT ${draw.one(r)}, v.* FROM ${three.name} AS r ${how} v ON ${name} = ${draw.one(r)}`,
+    `SELECT ${draw.one(r)}, n FROM ${three.name} AS r ${how} (${groups}) ON g = ${draw.one(r)}`,
+  ]);
+  return `WITH v AS (${inner}) ${outer}`;
+};
+
 const combined: Make = (draw, { tables }) => {
   const [one, two] = [draw.one(tables), draw.one(tables)];
   const [a, b] = [draw.one(namesOf(one)), draw.one(namesOf(two))];
@@ -187,8 +210,8 @@ export function makeQuery(draw: Draw, schema: SchemaShape): string {
 }
 
 /** As programs send it: some values stand beside the text. */
-export function makeStatement(draw: Draw, schema: SchemaShape): Statement {
-  const sql = makeQuery(draw, schema);
+export function makeStatement(draw: Draw, schema: SchemaShape, make = makeQuery): Statement {
+  const sql = make(draw, schema);
   if (draw.chance(60)) return { sql, parameters: [] };
   const parameters: Value[] = [];
   const sign = draw.one(["?", "?", "?1", "?1", ":p1"]);

@@ -6,7 +6,7 @@ import { functionOf, type Instruction, type Program } from "./bytecode.ts";
 
 /** The opcodes that may precede the call in a loop, because none of them skips a row. */
 const loopHead =
-  /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
+  /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|SeekHit|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
 
 /**
  * Functions of which one call may take long. The number has a bit for each argument that must be constant to rule that
@@ -22,24 +22,30 @@ const slowUnlessConstant = new Map([
 ]);
 
 /**
- * Whether the query can be stopped. It must have no subqueries.
+ * What keeps the query from being stopped; null if nothing does. It must not be recursive, nor read a virtual table of unbounded size.
  * @param check the SQL function that throws when the query has run long enough.
  */
-export function isStoppable(program: Program, check: string): boolean {
-  if (program.some(mayBeSlow)) return false;
+export function findUnstoppable(program: Program, check: string): string | null {
+  const slow = program.find(mayBeSlow);
+  if (slow !== undefined) return `${functionOf(slow)}() with a computed argument`;
   const cursorsOf = (opcodes: RegExp): ReadonlySet<number> =>
     new Set(program.filter(({ opcode }) => opcodes.test(opcode)).map(({ p1 }) => p1));
-  const tables = cursorsOf(/^(?:OpenRead|ReopenIdx|OpenAutoindex)$/);
+  // The stored rows of a subquery have no description of a key, unlike an IN list.
+  const stored = program.filter(({ opcode, p4 }) => opcode === "OpenEphemeral" && p4 === null);
+  const tables = cursorsOf(/^(?:OpenRead|ReopenIdx|OpenAutoindex)$/).union(
+    new Set(stored.map(({ p1 }) => p1)),
+  );
   const opened = cursorsOf(/^OpenRead$/);
   // An index of a WITHOUT ROWID table looks its row up with `NotFound`, and always finds it.
   const skipsNoRow = ({ opcode, p1 }: Instruction): boolean =>
     loopHead.test(opcode) || (opcode === "NotFound" && opened.has(p1));
-  return program.every(({ opcode, p1, p2: loopStart }) => {
+  const isCounted = program.every(({ opcode, p1, p2: loopStart }) => {
     // Other loops read an IN list, or rows that were counted before they were sorted.
     if ((opcode !== "Next" && opcode !== "Prev") || !tables.has(p1)) return true;
     const first = program.slice(loopStart).find((one) => !skipsNoRow(one));
     return first !== undefined && functionOf(first) === check;
   });
+  return isCounted ? null : "a loop of SQLite's plan that cannot be stopped";
 }
 
 /** Whether a function call may be slow. SQLite sets a bit in the call's `p1` for each constant argument. */

@@ -278,7 +278,10 @@ export class LiveProcess implements LiveQueries {
         this.#over(answer);
         break;
       case "tables":
-        this.#reports.watch(answer.tables === null ? null : new Set(answer.tables));
+        this.#reports.watch(
+          answer.tables === null ? null : new Set(answer.tables),
+          new Map(answer.former),
+        );
         break;
       case "count":
         this.subscriptions = answer.subscriptions;

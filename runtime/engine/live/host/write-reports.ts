@@ -1,5 +1,5 @@
 /** Reports written rows to the live query process, for the tables that its queries read. */
-import type { NodeService, TableChange } from "../../service/node-service.ts";
+import type { ChangeFilter, NodeService, TableChange } from "../../service/node-service.ts";
 import type { LiveCommand, ActorVersions } from "../messages.ts";
 
 type Report = Extract<LiveCommand, { type: "changed" }>;
@@ -24,7 +24,7 @@ export class WriteReports {
   }
 
   /** Sets the tables to watch. The engine re-runs the queries that read a newly added table. */
-  watch(tables: ReadonlySet<string> | null): void {
+  watch(tables: ReadonlySet<string> | null, former: ChangeFilter["former"] = new Map()): void {
     const before = this.#unwatch;
     const known = this.#tables;
     this.#tables = tables;
@@ -54,7 +54,7 @@ export class WriteReports {
       if (!began) before?.();
       began = true;
     };
-    const stop = this.#node.onChange(changed, { tables });
+    const stop = this.#node.onChange(changed, { tables, former });
     this.#unwatch = () => {
       stop();
       if (!began) before?.();

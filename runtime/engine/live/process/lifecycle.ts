@@ -83,15 +83,15 @@ export class Lifecycle {
     list?: ResultList,
   ): Subscription {
     const { runner, subscriptions, scheduler } = this.#parts;
-    const query: SubscribedQuery = new SubscribedQuery(
-      runner,
-      request,
-      (table, key, holds) => scheduler.relevance.holds(query, table, key, holds),
-      list,
-    );
+    const query = new SubscribedQuery(runner, request, list);
     const live = subscriptions.add(query, known);
     query.isSlow = this.#slow === "all" || this.#slow.includes(live.hash);
     query.isWanted = () => live.listeners.size > 0;
+    query.analyzed = () => {
+      if (!subscriptions.has(live)) return;
+      scheduler.relevance.add(query);
+      this.reportTables();
+    };
     scheduler.relevance.add(query);
     return live;
   }
@@ -130,11 +130,15 @@ export class Lifecycle {
 
   /** Call when the tables that a query reads may have changed. */
   reportTables(): void {
-    const tables = this.#parts.scheduler.relevance.tables?.toSorted() ?? null;
-    const text = JSON.stringify(tables);
+    const { relevance } = this.#parts.scheduler;
+    const watched = {
+      tables: relevance.tables?.toSorted() ?? null,
+      former: relevance.formerColumns,
+    };
+    const text = JSON.stringify(watched);
     if (text === this.#watched) return;
     this.#watched = text;
-    this.#parts.send({ type: "tables", tables });
+    this.#parts.send({ type: "tables", ...watched });
   }
 
   #reportCount(): void {

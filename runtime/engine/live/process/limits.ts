@@ -10,6 +10,10 @@ export interface RunLimits {
   readonly visitsOfRun: number;
   /** The same limit for the bytes of its values. */
   readonly bytesOfRun: number;
+  /** A re-run of one key may visit this many times as many rows, since a group may be large and cannot be split. */
+  readonly timesOfKey: number;
+  /** Written rows that lead to more rows than this on their way to the keys cause a full run. */
+  readonly rowsOfPath: number;
   /** The maximum number of changes in one message. */
   readonly changesOfMessage: number;
 }
@@ -20,5 +24,7 @@ export const defaultLimits: RunLimits = {
   rowsOfRun: 2000,
   visitsOfRun: 20_000,
   bytesOfRun: 2 * 1024 * 1024,
+  timesOfKey: 5,
+  rowsOfPath: 20_000,
   changesOfMessage: 200,
 };

@@ -11,6 +11,7 @@ import { EngineSubscribers } from "./delivery/engine-subscribers.ts";
 import { LiveLog } from "../live-log.ts";
 import type { LiveAnswer, LiveCalls, LiveCommand, LiveOptions } from "../messages.ts";
 import { defaultLimits } from "./limits.ts";
+import { overlayChanges } from "./overlay-changes.ts";
 import { PageRate } from "./delivery/page-rate.ts";
 import { Publisher } from "./delivery/publisher.ts";
 import { QueryRunner } from "./scheduling/query-runner.ts";
@@ -97,8 +98,7 @@ export class LiveEngine {
         this.#changed(command);
         break;
       case "overlay": {
-        const tables = [runner.overlay.value, command.overlay].flatMap((one) => one?.tables ?? []);
-        const changes = tables.map(({ name }) => ({ table: name, keys: null }));
+        const changes = overlayChanges(runner.overlay.value, command.overlay);
         runner.overlay.set(command.overlay);
         scheduler.heard(changes, null);
         break;

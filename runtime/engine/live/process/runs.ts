@@ -41,7 +41,6 @@ export class Runs {
     live.running = { staleMs: performance.now() };
     live.versions = this.versions;
     const schemaChanges = this.#schemaChanges;
-    const assumed = query.sources;
     let replacing: Replacing;
     try {
       this.#announce(live);
@@ -62,20 +61,12 @@ export class Runs {
     log.begin({ n, id, request, columns, heardMs: live.heardMs });
     await this.#inBackground(live, publisher.keepRows(live));
     log.flush();
-    // The first run has worked out more exactly what the query depends on.
-    scheduler.relevance.add(query);
     assert(live.lastChange === 0, "a first run publishes no changes");
     live.opening = null;
     live.running = null;
     live.busy = false;
     // The schema changed during the first run.
     if (schemaChanges !== this.#schemaChanges) scheduler.outdate(live);
-    else if (assumed !== null && query.sources?.isSubsetOf(assumed) !== true) {
-      // Writes to the other tables, such as those that fill a virtual table, went unnoticed so far.
-      query.forget();
-      scheduler.mark(live);
-    }
-    this.#lifecycle.reportTables();
     scheduler.soon();
   }
 
@@ -91,7 +82,7 @@ export class Runs {
     const sinceMs = live.staleMs;
     live.staleMs = null;
     try {
-      if (live.query.schemaText === null) this.#adopt(live.query);
+      if (live.query.schemaText === null) live.query.adopt(this.#parts.runner.schema);
       if (live.query.mayRunInline()) this.#runNow(live, sinceMs);
       else void this.#runLater(live, sinceMs);
     } catch (error) {
@@ -115,7 +106,6 @@ export class Runs {
     scheduler.ran(live);
     if (replacing === null) {
       live.staleMs = sinceMs;
-      scheduler.relevance.setChanging(query, query.isUnderWay);
       scheduler.mark(live);
       return;
     }
@@ -152,15 +142,12 @@ export class Runs {
     assert(!live.busy, "a subscription has one run at a time");
     live.busy = true;
     live.running = { staleMs };
-    this.#parts.scheduler.relevance.setChanging(live.query, true);
   }
 
   #end(live: Subscription): void {
-    const { scheduler } = this.#parts;
     live.busy = false;
     live.running = null;
-    scheduler.relevance.setChanging(live.query, false);
-    scheduler.soon();
+    this.#parts.scheduler.soon();
   }
 
   *#publish(live: Subscription, replacing: Replacing, versions: ActorVersions): Steps {
@@ -168,6 +155,7 @@ export class Runs {
     const changes = yield* replacing;
     if (!this.#lifecycle.fits(live)) return;
     yield* this.#parts.publisher.publish(live, changes, versions);
+    live.lastLagMs = performance.now() - (live.running?.staleMs ?? performance.now());
     wake(live, null);
     this.#end(live);
   }
@@ -209,12 +197,6 @@ export class Runs {
       if (opening === null && (query.schemaText !== text || readsSchema(query)))
         scheduler.outdate(live);
     }
-  }
-
-  #adopt(query: SubscribedQuery): void {
-    query.adopt(this.#parts.runner.schema);
-    this.#parts.scheduler.relevance.add(query);
-    this.#lifecycle.reportTables();
   }
 
   /**

@@ -30,8 +30,12 @@ export interface Subscription {
   heardMs: number;
   /** When the oldest unprocessed change arrived; null if it is up to date. */
   staleMs: number | null;
+  /** How long the changes of its last run had waited when they were sent. */
+  lastLagMs: number;
   /** No full run starts before this time. */
   restsUntilMs: number;
+  /** When the pauses for all its full runs so far would end. */
+  owesUntilMs: number;
   /** The versions reported to listeners as reflected in the rows. */
   versions: ActorVersions;
   wantVersions: boolean;
@@ -68,7 +72,9 @@ export function subscriptionOf(
     keptChange: 0,
     heardMs,
     staleMs: null,
+    lastLagMs: 0,
     restsUntilMs: 0,
+    owesUntilMs: 0,
     versions: {},
     wantVersions: false,
     busy: false,
@@ -90,7 +96,7 @@ export function isOpenTo({ shown }: Subscription, { mayRead }: LiveStart): boole
 
 /** Its entry in the list of subscriptions. @param nowMs the value of `performance.now`. */
 export function infoOf(
-  { id, hash, query, listeners, lastChange, staleMs, running, cost }: Subscription,
+  { id, hash, query, listeners, lastChange, staleMs, running, lastLagMs, cost }: Subscription,
   nowMs: number,
 ): LiveInfo {
   const sinceMs = running?.staleMs ?? staleMs;
@@ -104,9 +110,11 @@ export function infoOf(
     rows: query.result.size,
     change: lastChange,
     lagSeconds: isBehind ? Math.max(0.001, (nowMs - sinceMs) / 1000) : 0,
+    lastLagSeconds: lastLagMs / 1000,
     cost: cost.part(nowMs - (query.readingSinceMs ?? nowMs)),
-    asks: query.asksKeys ? "keys" : "all",
+    asks: query.plan.areKeysSafe ? "keys" : "all",
     runs: query.place,
+    obstacle: query.obstacle,
   };
 }
 

@@ -36,7 +36,7 @@ export class Subscriptions implements Iterable<Subscription> {
   /** Updates the memory estimate. Call when the subscription's rows have changed. */
   weigh(live: Subscription): void {
     const { text, query } = live;
-    const prepared = Math.max(emptyBytes, instructionBytes * query.instructions);
+    const prepared = Math.max(emptyBytes, instructionBytes * query.plan.instructions);
     const bytes = prepared + textCopies * text.length + query.result.bytes;
     this.#bytes += bytes - live.bytes;
     live.bytes = bytes;

@@ -9,6 +9,10 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowKey } from "../clocks/clock-index.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
+import { encodeNullableKey } from "../../../base/sqlite/nullable-key.ts";
+import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { FormerRows, reportedKeyOf } from "./former-rows.ts";
+import { countedLocalCommits, countLocalCommit } from "../database/local-commits.ts";
 import { ExactRows, type RowFate } from "./exact-rows.ts";
 import { reshapedTables, type TableShapes, tableShapes } from "./tables-to-recheck.ts";
 import type { TablePlan } from "./table-plan.ts";
@@ -16,15 +20,27 @@ import { mark } from "../../../base/process/marks.ts";
 
 export interface TableChange {
   readonly table: string;
-  /** Primary keys of the rows. Null if any row may have changed, as for large transactions and local tables. */
+  /** Primary keys of the rows. Null if any row may have changed, as for large transactions. */
   readonly keys: readonly (readonly Value[])[] | null;
   /** What happened to each row. Only for tables that are watched exactly. */
   readonly fates?: readonly RowFate[];
+  /** What the rows held before the commit. Only for tables whose former values are wanted, and if they are known. */
+  readonly former?: FormerValues;
 }
+
+export interface FormerValues {
+  readonly columns: readonly string[];
+  /** One for each row that existed. If a commit is reported in parts, the table's first part has them all. */
+  readonly rows: readonly (readonly Value[])[];
+}
+
+/** By table in lower case, the columns whose values before each commit are reported. */
+export type FormerColumns = ReadonlyMap<string, readonly string[]>;
 
 /**
  * Called for each commit, even if it changed no watched table.
- * @param commit the last log id at that point, which identifies the commit; null if more of the same commit follows.
+ * @param commit identifies the commit: the last log id plus the count of `local-commits.ts`. Null if more of the same
+ * commit follows.
  */
 export type ChangeListener = (changes: readonly TableChange[], commit: number | null) => void;
 
@@ -37,13 +53,22 @@ interface ChangedRow {
 export class ChangeFeed {
   readonly #db: Db;
   #listener: ChangeListener | null = null;
-  /** The last log id reported to the listener. */
-  #reportedId = 0;
+  /** The last commit reported to the listener. */
+  #reported = 0;
   /** Watched tables, in lower case; null means all. */
   #wanted: ReadonlySet<string> | null = null;
   /** Cache of `#wants`, by table name as spelled in the schema. */
   readonly #isWanted = new Map<string, boolean>();
   #rows: ChangedRow[] = [];
+  #localRows: { readonly table: string; readonly key: readonly Value[] }[] = [];
+  #localRowsBefore = 0;
+  /** The count of `local-commits.ts`, and what it is once the open transaction commits. */
+  #localCommits = 0;
+  #nextLocalCommits: number | null = null;
+  #formerColumns: FormerColumns = new Map();
+  readonly #formerRows: FormerRows;
+  /** By table, what was read just before the commit. */
+  readonly #former = new Map<string, FormerValues>();
   /** Tables in which any row may have changed. */
   #tables = new Set<string>();
   #tablesBefore = 0;
@@ -61,9 +86,10 @@ export class ChangeFeed {
   constructor(db: Db, maxKeys: number) {
     this.#maxKeys = maxKeys;
     this.#db = db;
-    this.#exact = new ExactRows(db, maxKeys);
-    db.function("patina_changed_table", (table) => {
-      this.#tables.add(table as string);
+    this.#formerRows = new FormerRows(db);
+    this.#exact = new ExactRows(db, this.#formerRows, maxKeys);
+    db.function("patina_changed_row", { varargs: true, safeIntegers: true }, (table, ...key) => {
+      this.#addLocal(table as string, key.map(fromSqlExact));
       return null;
     });
   }
@@ -82,11 +108,14 @@ export class ChangeFeed {
     listener: ChangeListener | null,
     wanted: ReadonlySet<string> | null = null,
     exact: ReadonlySet<string> = new Set(),
+    former: FormerColumns = new Map(),
   ): void {
     this.noticeOutsideWrites();
     this.#listener = listener;
     this.#wanted = wanted;
     this.#wantedExactly = exact;
+    this.#formerColumns = former;
+    this.#localCommits = countedLocalCommits(this.#db);
     this.#isWanted.clear();
     this.clear();
     this.watchLocalTables();
@@ -95,6 +124,7 @@ export class ChangeFeed {
   /** Local tables have no clocks, so triggers report their changes. Call again after each schema change. */
   watchLocalTables(): void {
     this.#exact.forget();
+    this.#formerRows.forget();
     if (this.#enclosed === null) this.#exact.clear();
     const local = "SELECT name FROM patina_object WHERE kind = 'table' AND local = 1";
     const tables = this.#db.prepare(local).pluck().all() as string[];
@@ -105,15 +135,36 @@ export class ChangeFeed {
         const trigger = `temp.${quoteName(`patina_changed_${event}_${table}`)}`;
         this.#db.exec(`DROP TRIGGER IF EXISTS ${trigger}`);
         if (!this.isOn || !this.#wants(table)) continue;
+        const body = this.#triggerBody(table, event);
         this.#db.exec(
-          `CREATE TRIGGER ${trigger} AFTER ${event} ON main.${quoteName(table)} BEGIN ${
-            this.#wantedExactly.has(foldCase(table))
-              ? this.#exact.triggerBody(table, event)
-              : `SELECT patina_changed_table(${quoteText(table)});`
-          } END`,
+          `CREATE TRIGGER ${trigger} AFTER ${event} ON main.${quoteName(table)} BEGIN ${body} END`,
         );
       }
     }
+  }
+
+  #triggerBody(table: string, event: string): string {
+    const key = reportedKeyOf(this.#db, table);
+    const call = (row: string): string => {
+      const columns = key.map((name) => `${row}.${name}`);
+      return `SELECT patina_changed_row(${[quoteText(table), ...columns].join(", ")});`;
+    };
+    return (event === "INSERT" ? "" : call("OLD")) + (event === "DELETE" ? "" : call("NEW"));
+  }
+
+  #addLocal(table: string, key: readonly Value[]): void {
+    if (this.#wantedExactly.has(foldCase(table))) return this.#exact.add(table, key);
+    if (this.#tables.has(table)) return;
+    if (this.#localRows.push({ table, key }) < 16 * this.#maxKeys) return;
+    for (const row of this.#localRows.splice(0)) this.#tables.add(row.table);
+    // These tables now stand for rows of earlier members too.
+    this.#tablesBefore = this.#tables.size;
+    this.#localRowsBefore = 0;
+  }
+
+  /** The number of the last commit. @param lastId the last log id. */
+  commitOf(lastId: number): number {
+    return lastId + this.#localCommits;
   }
 
   get watchesLocalTables(): boolean {
@@ -211,12 +262,14 @@ export class ChangeFeed {
   /** Call before a member of a group, which may be rolled back alone. */
   beginMember(): void {
     this.#tablesBefore = this.#tables.size;
+    this.#localRowsBefore = this.#localRows.length;
     this.#exact.beginMember();
   }
 
   /** Forgets the member's changes of local tables. Call only if it was rolled back before it changed any clock. */
   undoMember(): void {
     this.#exact.undoMember();
+    this.#localRows.splice(this.#localRowsBefore);
     if (this.#tables.size === this.#tablesBefore) return;
     this.#tables = new Set([...this.#tables].slice(0, this.#tablesBefore));
   }
@@ -224,36 +277,72 @@ export class ChangeFeed {
   /** Discards the collected changes. */
   clear(): void {
     if (this.#rows.length > 0) this.#rows = [];
+    if (this.#localRows.length > 0) this.#localRows = [];
     if (this.#tables.size > 0) this.#tables = new Set();
+    if (this.#former.size > 0) this.#former.clear();
+    this.#nextLocalCommits = null;
     this.#exact.clear();
   }
 
   /** Call just before the commit. */
   committing(): void {
     this.#exact.committing();
+    if (this.#hasLocalChanges()) this.#nextLocalCommits = countLocalCommit(this.#db);
+    if (this.#formerColumns.size === 0) return;
+    for (const { table, keys } of this.#changes()) this.#readFormer(table, keys);
+    for (const table of this.#exact.tables) this.#readFormer(table, this.#exact.keysOf(table));
+  }
+
+  #hasLocalChanges(): boolean {
+    if (this.#localRows.length > 0) return true;
+    const { tables } = this.#exact;
+    return this.#local.some((table) => this.#tables.has(table) || tables.includes(table));
+  }
+
+  #readFormer(table: string, keys: TableChange["keys"]): void {
+    const columns = this.#formerColumns.get(foldCase(table));
+    if (columns === undefined || keys === null || keys.length > this.#maxKeys) return;
+    try {
+      this.#former.set(table, { columns, rows: this.#formerRows.values(table, columns, keys) });
+    } catch {
+      // A schema change may have added or dropped a column. Listeners then do without the former values.
+    }
   }
 
   /** Reports the collected changes after the commit. @param lastId the last log id at that point. */
   committed(lastId: number): void {
     if (this.#listener === null) return;
-    for (const change of this.#exact.take()) this.#listener([change], null);
-    if (this.#rows.length + this.#tables.size === 0 && lastId === this.#reportedId) return;
-    this.#reportedId = lastId;
+    this.#localCommits = this.#nextLocalCommits ?? this.#localCommits;
+    const commit = this.commitOf(lastId);
+    for (const change of this.#exact.take()) this.#listener([this.#withFormer(change)], null);
+    const changes = this.#changes().map((change) => this.#withFormer(change));
+    this.clear();
+    if (changes.length === 0 && commit === this.#reported) return;
+    this.#reported = commit;
+    this.#listener(changes, commit);
+  }
+
+  #withFormer(change: TableChange): TableChange {
+    const former = this.#former.get(change.table);
+    if (former === undefined) return change;
+    this.#former.set(change.table, { ...former, rows: [] });
+    return { ...change, former };
+  }
+
+  /** The changes of the tables that are not watched exactly. */
+  #changes(): TableChange[] {
     const tables = new Map<string, Map<RowKey, readonly Value[]> | null>();
     for (const table of this.#tables) tables.set(table, null);
-    for (const { plan, rowKey, key } of this.#rows) {
-      let keys = tables.get(plan.schema.name);
-      if (keys === null) continue;
-      if (keys === undefined) tables.set(plan.schema.name, (keys = new Map()));
-      keys.set(rowKey, key);
-    }
-    this.clear();
-    this.#listener(
-      Array.from(tables, ([table, keys]) => {
-        const isLong = keys === null || keys.size > this.#maxKeys;
-        return { table, keys: isLong ? null : [...keys.values()] };
-      }),
-      lastId,
-    );
+    const add = (table: string, rowKey: RowKey, key: readonly Value[]): void => {
+      let keys = tables.get(table);
+      if (keys === undefined) tables.set(table, (keys = new Map()));
+      keys?.set(rowKey, key);
+    };
+    for (const { plan, rowKey, key } of this.#rows) add(plan.schema.name, rowKey, key);
+    for (const { table, key } of this.#localRows) add(table, encodeNullableKey(key), key);
+    return Array.from(tables, ([table, keys]) => {
+      const isLong = keys === null || keys.size > this.#maxKeys;
+      return { table, keys: isLong ? null : [...keys.values()] };
+    });
   }
 }

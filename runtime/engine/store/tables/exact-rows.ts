@@ -2,13 +2,11 @@
  * Tracks every row that a commit changed in selected tables, and whether it was inserted, updated or deleted. Whether
  * the row existed before is read just before the commit, on a second connection that cannot see the open transaction.
  */
-import Database from "better-sqlite3";
-import { encodeKeyText } from "../../../../core/crdt/key.ts";
+import { encodeNullableKey } from "../../../base/sqlite/nullable-key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
-import { fromSqlExact, type SqlValue, toSqlExact } from "../../../base/sqlite/sql-value.ts";
-import { keyOf } from "../../../base/sqlite/table-info.ts";
-import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
+import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { type FormerRows, rowByKey } from "./former-rows.ts";
 
 export type RowFate = "insert" | "update" | "delete";
 
@@ -26,49 +24,31 @@ interface Row {
 
 export class ExactRows {
   readonly #db: Db;
-  #before: Db | null = null;
+  readonly #former: FormerRows;
   readonly #rows = new Map<string, Map<string, Row>>();
   /** How many rows each table had in `#rows` when the current member of a group began. */
   readonly #sizesBefore = new Map<string, number>();
   /** A lookup by key for each table. */
-  #lookups = new Map<string, { readonly before: Statement; readonly now: Statement }>();
-  #keys = new Map<string, readonly string[]>();
+  readonly #lookups = new Map<string, Statement>();
   readonly #maxAtOnce: number;
 
   /** @param maxAtOnce the most rows in one reported change, so that handling it never takes long */
-  constructor(db: Db, maxAtOnce: number) {
+  constructor(db: Db, former: FormerRows, maxAtOnce: number) {
     this.#maxAtOnce = maxAtOnce;
     this.#db = db;
-    db.function("patina_changed_row", { varargs: true, safeIntegers: true }, (table, ...key) => {
-      this.add(table as string, key.map(fromSqlExact));
-      return null;
-    });
+    this.#former = former;
   }
 
   /** Drops the cached lookups, because the tables may have changed. */
   forget(): void {
-    this.#before?.close();
-    this.#before = null;
-    this.#lookups = new Map();
-    this.#keys = new Map();
-  }
-
-  /** The trigger body that reports each changed row of a table without clocks. */
-  triggerBody(table: string, event: string): string {
-    const call = (row: string): string => {
-      const columns = this.#keysOf(table).map((name) => `${row}.${name}`);
-      return `SELECT patina_changed_row(${[quoteText(table), ...columns].join(", ")});`;
-    };
-    return (event === "INSERT" ? "" : call("OLD")) + (event === "DELETE" ? "" : call("NEW"));
+    this.#lookups.clear();
   }
 
   add(table: string, key: readonly Value[]): void {
     let rows = this.#rows.get(table);
     if (rows === undefined) this.#rows.set(table, (rows = new Map()));
     // SQLite allows NULL in the key of a local table. Rows with such a key are reported as one.
-    const text = key.includes(null)
-      ? JSON.stringify(key.map((value) => (value === null ? null : encodeKeyText([value]))))
-      : encodeKeyText(key);
+    const text = encodeNullableKey(key);
     if (!rows.has(text)) rows.set(text, { key, wasThere: false });
   }
 
@@ -92,6 +72,10 @@ export class ExactRows {
     this.#rows.delete(table);
   }
 
+  keysOf(table: string): (readonly Value[])[] {
+    return Array.from(this.#rows.get(table)?.values() ?? [], ({ key }) => key);
+  }
+
   clear(): void {
     if (this.#rows.size > 0) this.#rows.clear();
   }
@@ -99,8 +83,7 @@ export class ExactRows {
   /** Call just before the commit. */
   committing(): void {
     for (const [table, rows] of this.#rows) {
-      const { before } = this.#lookup(table);
-      for (const row of rows.values()) row.wasThere = isThere(before, row.key);
+      for (const row of rows.values()) row.wasThere = this.#former.existed(table, row.key);
     }
   }
 
@@ -108,11 +91,11 @@ export class ExactRows {
   take(): ExactChange[] {
     const changes: ExactChange[] = [];
     for (const [table, rows] of this.#rows) {
-      const { now } = this.#lookup(table);
+      const now = this.#lookup(table);
       let keys: (readonly Value[])[] = [];
       let fates: RowFate[] = [];
       for (const { key, wasThere } of rows.values()) {
-        const isNow = isThere(now, key);
+        const isNow = now.get(key.map(toSqlExact)) !== undefined;
         // Inserted and deleted in the same transaction.
         if (!wasThere && !isNow) continue;
         if (keys.length === this.#maxAtOnce) {
@@ -128,29 +111,12 @@ export class ExactRows {
     return changes;
   }
 
-  #lookup(table: string): { readonly before: Statement; readonly now: Statement } {
+  #lookup(table: string): Statement {
     let found = this.#lookups.get(table);
     if (found === undefined) {
-      this.#before ??= new Database(this.#db.name, { readonly: true });
-      const where = this.#keysOf(table).map((name) => `${name} IS ?`);
-      const sql = `SELECT 1 FROM main.${quoteName(table)} WHERE ${where.join(" AND ")}`;
-      const prepare = (db: Db): Statement => db.prepare(sql).pluck() as Statement;
-      this.#lookups.set(table, (found = { before: prepare(this.#before), now: prepare(this.#db) }));
+      found = this.#db.prepare(`SELECT 1 ${rowByKey(this.#db, table)}`).pluck() as Statement;
+      this.#lookups.set(table, found);
     }
     return found;
   }
-
-  /** The quoted key columns, or the rowid if the table has no key. */
-  #keysOf(table: string): readonly string[] {
-    let keys = this.#keys.get(table);
-    if (keys === undefined) {
-      const names = keyOf(this.#db, table);
-      this.#keys.set(table, (keys = names.length === 0 ? ["rowid"] : names.map(quoteName)));
-    }
-    return keys;
-  }
-}
-
-function isThere(lookup: Statement, key: readonly Value[]): boolean {
-  return lookup.get(key.map((value): SqlValue => toSqlExact(value))) !== undefined;
 }

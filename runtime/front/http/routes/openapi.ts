@@ -255,6 +255,10 @@ const subscription = {
     cost: { ...real, description: "Fraction of a core used in the last minute" },
     asks: { type: "string", enum: ["keys", "all"] },
     runs: { type: "string", enum: ["shared", "reader", "queued"] },
+    full_runs_for: {
+      type: ["string", "null"],
+      description: "The part of the SQL for which some or all writes need a full run",
+    },
   },
 };
 

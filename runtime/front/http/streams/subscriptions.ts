@@ -183,6 +183,7 @@ function infoBody(info: LiveInfo): Followed {
     cost,
     asks,
     runs,
+    full_runs_for: info.obstacle ?? null,
   };
 }
 

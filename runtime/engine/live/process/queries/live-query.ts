@@ -1,17 +1,18 @@
 /**
  * One live query: how and where it is run. It re-runs only for the written rows if it can
- * (`keyed-query.ts`), and in full otherwise.
+ * (`../keys`), and in full otherwise.
  */
 import { assert } from "../../../../../core/base/assert.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { beginWork } from "../../../../base/process/clock.ts";
 import type { LiveInfo, LiveRequest } from "../../../service/live.ts";
-import { ServiceError } from "../../../service/node-service.ts";
+import { ServiceError, type Statement } from "../../../service/node-service.ts";
 import { isExplaining } from "../../../service/query-rules.ts";
-import { lengthOf } from "../../../../base/sqlite/analysis/bounded-query.ts";
-import { callsFunctions, type Program } from "../../../../base/sqlite/analysis/bytecode.ts";
-import { isStoppable } from "../../../../base/sqlite/analysis/stoppable-query.ts";
-import { type KeyedQuery, type KeyedSource, keyedQuery, visitFunction } from "./keyed-query.ts";
+import type { Program } from "../../../../base/sqlite/analysis/bytecode.ts";
+import type { Overlay } from "../../../readers/overlay.ts";
+import { type KeyedQuery, keyedQuery } from "../keys/keyed-query.ts";
+import { NeedsFullRuns } from "../keys/query-shape.ts";
+import { onlyInReaders, planRuns, type RunPlan } from "./run-plan.ts";
 import type { FreshRow, KeyedRows } from "../results/keyed-rows.ts";
 import { KeyedRun, type WrittenRows } from "../results/keyed-run.ts";
 import type { LiveSchema } from "./live-schema.ts";
@@ -21,14 +22,8 @@ import {
   type PreparedQuery,
   tooMuch,
 } from "../scheduling/query-runner.ts";
-import {
-  areSortable,
-  freshRow,
-  type Holds,
-  CurrentRows,
-  type Replacing,
-} from "../results/query-rows.ts";
-import type { QueryDependencies, Written } from "./relevance.ts";
+import { areSortable, freshRow, CurrentRows, type Replacing } from "../results/query-rows.ts";
+import type { QueryDependencies, SourceKey } from "../keys/relevance.ts";
 import { ResultList } from "../../../../client/wire/result-list.ts";
 import { bytesOfRow } from "../../../../client/wire/row-bytes.ts";
 import type { RunUsage } from "../results/run-memory.ts";
@@ -51,6 +46,8 @@ const maxInstructions = 2000;
 /** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
+const tooLarge = "a result too large to be indexed within limits.memory";
+const tooManyRows = "a key that reads too many rows: a large group, or a join without an index";
 
 /** Ends a run that waits for a reader although its clients have left. */
 export const notWanted = new ServiceError(
@@ -64,10 +61,17 @@ export class SubscribedQuery implements QueryDependencies {
   request: LiveRequest;
   sources: ReadonlySet<string> | null;
   keyed: KeyedQuery | null = null;
+  plan: RunPlan = onlyInReaders;
+  /** Called when `sources` or `keyed` has been worked out again. */
+  analyzed = (): void => {};
+  /** Why it is not keyed, or why its last re-run by key was given up. */
+  #obstacle: string | null = null;
+  /** Whether its result fits into memory only without the keys. */
+  #isTooLargeForKeys = false;
   /** The schema that the query was analyzed for; null until it has adopted the current one. */
   schemaText: string | null = null;
   columns: readonly string[] = [];
-  /** The rows written since the last run, by table; null if any row may have changed. */
+  /** The keys that writes have led to since the last run; null if any row may have changed. */
   #written: WrittenRows | null = null;
   /** A re-run by key that continues in the next turn. */
   #keyedRun: KeyedRun | null = null;
@@ -83,15 +87,8 @@ export class SubscribedQuery implements QueryDependencies {
   place: LiveInfo["runs"] = "shared";
   /** When a reader started its current run; null if no reader is running it. */
   readingSinceMs: number | null = null;
-  /** The SQL for a full run in this process; null if a full run needs a reader. */
-  #inlineSql: string | null = null;
-  /** Whether a re-run by key cannot block others, whatever the tables hold. */
-  #areKeysSafe = false;
-  #callsFunctions = true;
-  /** The length of the query's bytecode, if this process prepares it. */
-  instructions = 0;
-  /** The schema version for which `#boundWork` last ran. */
-  #boundUnder = -1;
+  /** The schema version for which `plan` was made, and the overlaid tables among its sources. */
+  #plannedFor = { schemaVersion: -1, overlaid: "" };
   /** The number of schema changes so far. Rows from a run under an earlier schema are discarded. */
   #schemas = 0;
   #isRecursive = false;
@@ -103,9 +100,9 @@ export class SubscribedQuery implements QueryDependencies {
   #readyByKey: (PreparedQuery | null)[] = [];
 
   /** @param list the result of its last run. */
-  constructor(runner: QueryRunner, request: LiveRequest, holds: Holds, list = new ResultList()) {
+  constructor(runner: QueryRunner, request: LiveRequest, list = new ResultList()) {
     this.#runner = runner;
-    this.result = new CurrentRows(request.ordered, holds, list);
+    this.result = new CurrentRows(request.ordered, list);
     this.request = request;
     this.sources = request.reads === null ? null : new Set(request.reads);
   }
@@ -129,8 +126,11 @@ export class SubscribedQuery implements QueryDependencies {
       const isShort = program.length <= maxInstructions || this.#runner.readers === null;
       if (!isShort) this.request = { ...this.request, prompt: false };
       this.#analyze(prompt && isShort ? program : null, schema);
-      const replacing = this.mayRunInline() ? this.runNow() : null;
-      if (replacing !== null) return replacing;
+      // A run that is too large for its keys is repeated without them.
+      while (this.mayRunInline()) {
+        const replacing = this.runNow();
+        if (replacing !== null) return replacing;
+      }
     } finally {
       this.#runner.end();
     }
@@ -150,47 +150,96 @@ export class SubscribedQuery implements QueryDependencies {
   #analyze(program: Program | null, schema: LiveSchema): void {
     this.schemaText = schema.text;
     this.#isRecursive = this.#runner.isRecursive(this.request.statement, this.request.prompt);
-    this.keyed = program === null ? null : this.#keyedBy(program, schema);
-    this.#boundWork(program);
+    this.keyed = this.#keyedBy(program, null);
+    if (this.#overlay !== null) this.#adoptOverlay(program);
+    this.#plan(program);
+    this.analyzed();
   }
 
-  /** Works out where it may run. That depends on SQLite's plan, which changes with the statistics. */
-  #boundWork(program: Program | null): void {
-    this.#boundUnder = this.#runner.schemaVersion;
+  #plan(program: Program | null): void {
+    const { keyed, request } = this;
+    const overlaid = this.#overlaidTables;
+    this.#plannedFor = { schemaVersion: this.#runner.schemaVersion, overlaid };
     this.#ready = null;
-    const { parameters } = this.request.statement;
-    this.instructions = program?.length ?? 0;
-    this.#callsFunctions = program === null || callsFunctions(program);
-    const { keyed } = this;
-    const canStop = (sql: string, keyWidth = 0): boolean => {
-      const anyKey = keyValues(Array.from({ length: keyWidth }, () => 0));
-      const found = this.#runner.programOf({ sql, parameters }, anyKey);
-      return found !== null && isStoppable(found, visitFunction);
-    };
-    const isAlone = this.#runner.readers === null;
-    this.#areKeysSafe =
-      keyed?.sources.every(({ byKey, keyWidth }) => isAlone || canStop(byKey, keyWidth)) === true;
-    if (!this.#areKeysSafe) this.#written = null;
-    if (program !== null && lengthOf(program) !== "long") this.#inlineSql = this.#fullSql;
-    else this.#inlineSql = keyed !== null && canStop(keyed.counted) ? keyed.counted : null;
+    const planned = { statement: request.statement, keyed, isOverlaid: overlaid !== "" };
+    this.plan = program === null ? onlyInReaders : planRuns(this.#runner, { ...planned, program });
+    if (!this.plan.areKeysSafe) this.#written = null;
   }
 
-  get #fullSql(): string {
-    return this.keyed?.full ?? this.request.statement.sql;
+  /** Plans again if the statistics or the overlaid tables have changed. Call within a snapshot. */
+  #renewPlan(): void {
+    const { schemaVersion, overlaid } = this.#plannedFor;
+    const isSameOverlay = overlaid === this.#overlaidTables;
+    if (schemaVersion === this.#runner.schemaVersion && isSameOverlay) return;
+    const program = this.#runner.programOf(this.request.statement);
+    if (!isSameOverlay) this.#adoptOverlay(program);
+    this.#plan(program);
   }
 
-  #keyedBy(program: Program, schema: LiveSchema): KeyedQuery | null {
-    const { statement, reads } = this.request;
-    const columns = this.#runner.columns(statement);
-    const keyed = keyedQuery({ statement, reads, columns, program }, schema);
-    if (keyed === null) return null;
+  /** An overlay's views give the same rows as the stored ones, so the keys and the paths to them stay. */
+  #adoptOverlay(program: Program | null): void {
+    if (this.keyed === null) return;
+    const sql = this.#keyedBy(program, this.#overlay)?.sql;
+    if (sql === undefined) this.#dropKeys();
+    else this.keyed = { ...this.keyed, sql };
+  }
+
+  get #overlaidTables(): string {
+    const names = this.#runner.shownOverlay?.tables.map(({ name }) => name) ?? [];
+    return names.filter((name) => this.sources?.has(name) ?? true).join();
+  }
+
+  get #overlay(): Overlay | null {
+    return this.#overlaidTables === "" ? null : this.#runner.shownOverlay;
+  }
+
+  get #fullStatement(): Statement {
+    const sql = this.keyed?.sql;
+    return sql === undefined
+      ? this.request.statement
+      : { sql: sql.full, parameters: sql.parameters };
+  }
+
+  /** Null if it is not keyed; `obstacle` then says why. */
+  #keyedBy(program: Program | null, overlay: Overlay | null): KeyedQuery | null {
+    const runner = this.#runner;
+    const { statement } = this.request;
+    this.#obstacle = program === null ? "its length" : this.#isTooLargeForKeys ? tooLarge : null;
+    if (program === null || this.#isTooLargeForKeys) return null;
+    const columns = runner.columns(statement);
     try {
-      this.#readyByKey = keyed.sources.map(({ byKey }) => this.#runner.prepare(byKey, null));
+      const keyed = keyedQuery({ statement, columns, program }, runner.schema, overlay);
+      const { full, byKey } = keyed.sql;
+      if (byKey.length === 0) runner.prepare(full, null);
+      this.#readyByKey = byKey.map((sql) => runner.prepare(sql, null));
       return keyed;
-    } catch {
-      // The query uses something that the CTE does not have.
+    } catch (error) {
+      if (!(error instanceof NeedsFullRuns || error instanceof ServiceError)) throw error;
+      // SQLite refuses the keyed statement if, for example, ORDER BY computes with an alias.
+      const isRefused = error instanceof ServiceError;
+      this.#obstacle = isRefused
+        ? `a name that cannot be resolved (${error.message})`
+        : error.message;
       return null;
     }
+  }
+
+  #dropKeys(): void {
+    this.keyed = this.#written = null;
+    this.plan = onlyInReaders;
+    this.#plannedFor = { schemaVersion: -1, overlaid: "" };
+    this.result.forgetKeys();
+    this.analyzed();
+  }
+
+  get keyPaths(): KeyedQuery | null {
+    return this.keyed;
+  }
+
+  /** The part of its SQL for which some or all writes need a full run; null if there is none. */
+  get obstacle(): string | null {
+    if (this.isSlow) return "a run that blocked other live queries";
+    return this.plan.obstacle ?? this.keyed?.obstacle ?? this.#obstacle;
   }
 
   /** Call when the schema has changed. It must `adopt` the new one before its next run. */
@@ -214,20 +263,15 @@ export class SubscribedQuery implements QueryDependencies {
     this.#written = null;
   }
 
-  /** Records written rows. @param rows null if any row of the table may have changed. */
-  note(table: string, rows: readonly Written[] | null): void {
-    const written = this.#written;
-    if (written === null) return;
-    // Rows that were written before the primary key changed may be reported after it.
-    const width = this.keyed?.sources.find((source) => source.table === table)?.keyWidth;
-    if (rows === null || !this.#areKeysSafe || rows.some(([, key]) => key.length !== width)) {
-      this.#written = null;
-      return;
-    }
-    let ofTable = written.get(table);
-    if (ofTable === undefined) written.set(table, (ofTable = new Map()));
-    for (const [text, key] of rows) ofTable.set(text, key);
-    const isMuch = ofTable.size > fewKeys && ofTable.size * msOfKey > (this.#fullRunMs ?? 0);
+  /** Records a key to re-run. @param written null if any row may have changed. */
+  note(written: SourceKey | null): void {
+    if (written === null || !this.plan.areKeysSafe) this.#written = null;
+    if (written === null || this.#written === null) return;
+    const { source, key } = written;
+    let keys = this.#written.get(source);
+    if (keys === undefined) this.#written.set(source, (keys = new Map()));
+    keys.set(...key);
+    const isMuch = keys.size > fewKeys && keys.size * msOfKey > (this.#fullRunMs ?? 0);
     if (isMuch) this.#written = null;
   }
 
@@ -236,30 +280,17 @@ export class SubscribedQuery implements QueryDependencies {
     return this.#written === null;
   }
 
-  /** Whether the query is re-run only for the written keys. */
-  get asksKeys(): boolean {
-    return this.#areKeysSafe;
-  }
-
-  /** Whether a re-run by key has begun, and continues in the next turn. */
-  get isUnderWay(): boolean {
-    return this.#keyedRun !== null;
-  }
-
   /** Whether the next run is short, whatever the tables hold. */
   get isSurelyShort(): boolean {
-    return !this.asksAll && this.keyed?.sources.length === 1 && !this.#callsFunctions;
+    return !this.asksAll && this.plan.isKeyShort;
   }
 
   /** Whether the next run may happen inline, where it blocks others. Call within a snapshot. */
   mayRunInline(): boolean {
+    if (this.request.prompt) this.#renewPlan();
     if (this.#runner.readers === null) return true;
     if (this.isSlow || !this.request.prompt) return false;
-    const overlaid = this.#runner.overlay.value?.tables ?? [];
-    if (overlaid.some(({ name }) => this.sources?.has(name) ?? true)) return false;
-    if (this.#boundUnder !== this.#runner.schemaVersion)
-      this.#boundWork(this.#runner.programOf(this.request.statement));
-    return this.#inlineSql !== null || (!this.asksAll && this.result.byKey !== null);
+    return this.plan.inline !== null || (!this.asksAll && this.result.byKey !== null);
   }
 
   /** Call within a snapshot. @returns null if another run is needed to get a result. @throws ServiceError */
@@ -282,7 +313,9 @@ export class SubscribedQuery implements QueryDependencies {
       if (error !== tooMuch) throw error;
       this.#written = null;
       // The next full run would very likely be stopped again.
-      if (isFull) this.#inlineSql = null;
+      if (isFull) this.plan = { ...this.plan, inline: null };
+      else this.#obstacle ??= tooManyRows;
+      if (this.#isTooLargeForKeys && this.keyed !== null) this.#dropKeys();
       return null;
     } finally {
       this.tookMs = workedMs();
@@ -300,13 +333,14 @@ export class SubscribedQuery implements QueryDependencies {
 
   #runAll(run: RunUsage): Replacing {
     const { statement } = this.request;
+    const { sql, parameters } = this.plan.inline ?? this.#fullStatement;
     const before = this.#ready;
-    this.#ready = this.#runner.prepare(this.#inlineSql ?? this.#fullSql, before);
+    this.#ready = this.#runner.prepare(sql, before);
     if (this.#ready !== before || this.columns.length === 0) {
       this.#checkColumns(this.#runner.columns(statement));
     }
     const fresh: FreshRow[] = [];
-    this.#runner.eachRow(this.#ready, statement.parameters, {}, (row) => {
+    this.#runner.eachRow(this.#ready, parameters, {}, (row) => {
       fresh.push(this.#counted(run, freshRow(this.keyed, row)));
     });
     this.#written = new Map();
@@ -315,38 +349,50 @@ export class SubscribedQuery implements QueryDependencies {
 
   #replaceAll(fresh: readonly FreshRow[]): Replacing {
     if (this.keyed?.sort != null && !areSortable(fresh)) {
-      this.keyed = { ...this.keyed, sort: null };
+      this.keyed = { ...this.keyed, sort: null, obstacle: "ORDER BY on text that is not UTF-8" };
       this.result.forgetKeys();
     }
     return this.result.replaceAll(this.keyed, fresh);
   }
 
-  /** @throws ServiceError if the run has read too much. */
+  /** @throws ServiceError if the full run has read too much: `tooMuch` if it may fit without the keys. */
   #counted(run: RunUsage, row: FreshRow): FreshRow {
-    this.#runner.memory.add(run, bytesOfRow(row));
+    const { memory } = this.#runner;
+    const bytes = bytesOfRow(row);
+    if (row.keys.length > 0 && run.bytes + bytes > memory.limit) {
+      this.#isTooLargeForKeys = true;
+      this.#obstacle = tooLarge;
+      throw tooMuch;
+    }
+    memory.add(run, bytes);
     return row;
   }
 
   #runKeys(
-    { sources, sort }: KeyedQuery,
+    { sql, sort }: KeyedQuery,
     byKey: KeyedRows,
     written: WrittenRows,
     run: RunUsage,
   ): Replacing | null {
-    const keyedRun = (this.#keyedRun ??= new KeyedRun(sources));
-    const isDone = keyedRun.advance(written, this.#runner.limits.keysOfTurn, (i, key) => {
-      const { byKey: sql } = sources[i] as KeyedSource;
-      const ready = (this.#readyByKey[i] = this.#runner.prepare(sql, this.#readyByKey[i] ?? null));
+    const runner = this.#runner;
+    const keyedRun = (this.#keyedRun ??= new KeyedRun(sql.byKey.length));
+    let usedPart = 0;
+    const isEnough = (count: number): boolean => count >= runner.limits.keysOfTurn || usedPart >= 1;
+    const isDone = keyedRun.advance(written, isEnough, (i, key) => {
+      const ready = runner.prepare(sql.byKey[i] as string, this.#readyByKey[i] ?? null);
+      this.#readyByKey[i] = ready;
       const rows: FreshRow[] = [];
-      this.#runner.eachRow(ready, this.request.statement.parameters, keyValues(key), (row) => {
+      runner.beginKey();
+      runner.eachRow(ready, sql.parameters, keyValues(key), (row) => {
         rows.push(this.#counted(run, freshRow(this.keyed, row)));
       });
+      usedPart += runner.usedPart;
       return rows;
     });
-    // A result that has outgrown its limit is refused by a full run.
-    if (keyedRun.bytes > this.#runner.memory.limit) throw tooMuch;
+    // A full run finds out whether the result has outgrown its limit.
+    if (byKey.bytes + keyedRun.bytes > runner.memory.limit) throw tooMuch;
     if (!isDone) return null;
-    this.#keyedRun = null;
+    this.#keyedRun = this.#obstacle = null;
     const { asked, found } = keyedRun;
     if (sort !== null && areSortable(found)) return byKey.replace(asked, found);
     if (found.length === 0 && !byKey.hasAny(asked)) return unchanged();
@@ -374,7 +420,7 @@ export class SubscribedQuery implements QueryDependencies {
   async runLater(timeoutMs = this.#timeoutMs, untilMs = Infinity): Promise<Replacing | null> {
     const { readers, memory } = this.#runner;
     assert(readers !== null, "without readers every query runs inline");
-    const { keyed, request, schemaText } = this;
+    const { keyed, plan, request, schemaText } = this;
     const schemas = this.#schemas;
     this.#written = new Map();
     this.#keyedRun = null;
@@ -382,18 +428,20 @@ export class SubscribedQuery implements QueryDependencies {
     const run = (this.#readRows = memory.begin(untilMs < Infinity));
     const maxRows = this.#isRecursive ? maxRecursiveRows : Infinity;
     const reading = readers.read({
-      statement: keyed === null ? request.statement : { ...request.statement, sql: keyed.full },
+      statement: this.#fullStatement,
       // Under another schema a view may read other tables than clients were permitted.
       schemaVersion: () => this.#runner.versionOf(schemaText),
       timeoutMs,
       maxRowBytes: memory.rowLimit,
       lastMs: this.#fullRunMs,
-      isScan: this.#areKeysSafe && keyed?.sources.length === 1,
+      isScan: plan.areKeysSafe && keyed?.isScan === true,
       tables: request.reads,
       givesUp: () => this.#givesUp(untilMs),
       reads: (isReading) => {
         this.place = isReading ? "reader" : "queued";
         this.readingSinceMs = isReading ? performance.now() : null;
+        // The reader's snapshot has the writes for which it has waited.
+        if (isReading && schemas === this.#schemas) this.#written = new Map();
       },
       begin: () => {
         let count = 0;
@@ -404,10 +452,11 @@ export class SubscribedQuery implements QueryDependencies {
         };
       },
     });
-    const { columns, rows, tookMs } = await reading
+    const read = await reading
       .finally(() => (this.place = "reader"))
       .catch((error: unknown) => {
         memory.end(run);
+        if (error === tooMuch) return null;
         const isLate = error instanceof ServiceError && error.code === "timeout";
         if (!isLate) throw error;
         const why = `ran for more than ${Math.round(timeoutMs / 1000)} s`;
@@ -417,10 +466,13 @@ export class SubscribedQuery implements QueryDependencies {
       memory.end(run);
       return null;
     }
-    this.#ranInFull(tookMs);
-    // The added sort and key columns are not for the client.
-    this.#checkColumns(keyed === null ? columns : columns.slice(0, keyed.width));
-    return this.#replaceRead(rows, run);
+    if (read === null) {
+      this.#dropKeys();
+      return await this.runLater(timeoutMs, untilMs);
+    }
+    this.#ranInFull(read.tookMs);
+    this.#checkColumns(keyed?.columns ?? read.columns);
+    return this.#replaceRead(read.rows, run);
   }
 
   *#replaceRead(rows: readonly FreshRow[], run: RunUsage): Replacing {

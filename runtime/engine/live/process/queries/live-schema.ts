@@ -1,10 +1,15 @@
 /** The schema of a snapshot, as far as live queries need it. */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
+import { affinityOf } from "../../../../../core/crdt/affinity.ts";
+import type { Affinity } from "../../../../../core/crdt/schema.ts";
+import { outlineTable } from "../../../../../core/sql/outline-table.ts";
+import { nameOf, wordsOf } from "../../../../../core/sql/token-lists.ts";
 import { SqlInspector } from "../../../rights/sql-inspector.ts";
 import { schemaDigest } from "../../../service/schema-digest.ts";
 import type { Statement } from "../../../../base/sqlite/db.ts";
 import {
   allColumnsOf,
+  fullIndexesOf,
   hasRowid,
   keyOf,
   virtualColumn,
@@ -17,19 +22,25 @@ import { mayName } from "../../../readers/shadows.ts";
 
 export interface LiveTable {
   readonly name: string;
-  /** Whether this is a local table. Changes to those are reported without row keys. */
-  readonly local: boolean;
-  /** The primary key columns, in the order of the PRIMARY KEY clause. */
+  /** The primary key columns, in the order of the PRIMARY KEY clause. Only a local table may have none. */
   readonly keyColumns: readonly string[];
   readonly hasRowid: boolean;
-  /** Whether some column may compare different texts as equal. */
-  readonly hasCollations: boolean;
   /** The columns in declaration order, including generated ones. */
-  readonly columns: readonly {
-    readonly name: string;
-    readonly type: string;
-    readonly isStored: boolean;
+  readonly columns: readonly LiveColumn[];
+  /** With the primary key, and without partial indexes. An expression is null among the columns. */
+  readonly indexes: readonly {
+    readonly unique: boolean;
+    readonly columns: readonly (string | null)[];
   }[];
+}
+
+export interface LiveColumn {
+  readonly name: string;
+  /** Null for ANY, which has none in a STRICT table, and numeric affinity elsewhere. */
+  readonly affinity: Affinity | null;
+  /** In lower case; null for BINARY. */
+  readonly collation: string | null;
+  readonly isStored: boolean;
 }
 
 /** @param table the name by which SQLite reports a table that a query reads. */
@@ -44,6 +55,7 @@ export class LiveSchema {
   readonly #statements: readonly string[];
   readonly #objects: ReadonlyMap<string, SchemaObject>;
   readonly #tables = new Map<string, LiveTable | null>();
+  #aggregates: ReadonlySet<string> | null = null;
   #inspector: SqlInspector | null = null;
 
   /** @param db must have a read transaction open. */
@@ -75,18 +87,34 @@ export class LiveSchema {
   #readTable(name: string): LiveTable | null {
     const object = this.#objects.get(name);
     if (object?.kind !== "table") return null;
+    const keyColumns = keyOf(this.#db, object.name);
+    const byKey = keyColumns.length === 0 ? [] : [{ unique: true, columns: keyColumns }];
+    const collations = collationsOf(object.sql);
     return {
       name: object.name,
-      local: object.local,
       hasRowid: hasRowid(this.#db, object.name),
-      hasCollations: /\bcollate\b/i.test(object.sql),
-      keyColumns: keyOf(this.#db, object.name),
+      keyColumns,
       columns: allColumnsOf(this.#db, object.name).map(({ name: column, type, hidden }) => ({
         name: column,
-        type,
+        affinity: /^any$/i.test(type) ? null : affinityOf(type),
+        collation: collations.get(foldCase(column)) ?? null,
         isStored: hidden !== virtualColumn,
       })),
+      indexes: [...byKey, ...fullIndexesOf(this.#db, object.name)],
     };
+  }
+
+  /** The CREATE VIEW statement; null if there is no such view. @param name a lower-case name. */
+  view(name: string): string | null {
+    const object = this.#objects.get(name);
+    return object?.kind === "view" ? object.sql : null;
+  }
+
+  /** Whether a call combines rows. `min` and `max` of several arguments do not. @param name a lower-case name. */
+  isAggregate(name: string, argumentCount: number): boolean {
+    const sql = "SELECT name FROM pragma_function_list WHERE type <> 's'";
+    this.#aggregates ??= new Set(this.#db.prepare(sql).pluck().all() as string[]);
+    return this.#aggregates.has(name) && (argumentCount < 2 || !["min", "max"].includes(name));
   }
 
   /**
@@ -150,4 +178,16 @@ export class LiveSchema {
   close(): void {
     this.#inspector?.close();
   }
+}
+
+/** The collations other than BINARY in a CREATE TABLE, by column. All names are in lower case. */
+function collationsOf(sql: string): ReadonlyMap<string, string> {
+  const collations = new Map<string, string>();
+  for (const { column, clauses } of outlineTable(wordsOf(sql)).definitions) {
+    const name = foldCase(
+      nameOf(clauses.findLast(({ kind }) => kind === "COLLATE")?.body[0]) ?? "binary",
+    );
+    if (column !== null && name !== "binary") collations.set(foldCase(column), name);
+  }
+  return collations;
 }

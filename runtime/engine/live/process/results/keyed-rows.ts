@@ -1,5 +1,5 @@
 /**
- * A query's result rows, indexed by the keys of the table rows that they come from (`../queries/keyed-query.ts`). They are kept in
+ * A query's result rows, indexed by the keys of the table rows that they come from (`../keys/sources.ts`). They are kept in
  * the query's order. Among rows that sort equal, existing rows keep their position and new ones come last.
  */
 import { assert } from "../../../../../core/base/assert.ts";
@@ -8,32 +8,28 @@ import { placedChanges } from "../../../../client/wire/list-diff.ts";
 import { matchRows, plainChanges, type ResultChange } from "../../../../client/wire/result-list.ts";
 import { bytesOfRow } from "../../../../client/wire/row-bytes.ts";
 import { mapped, type Steps } from "../../../../client/wire/steps.ts";
+import { type IsBefore, SortedRows } from "./sorted-rows.ts";
 
 /** A result row from the latest run. */
 export interface FreshRow {
   readonly cells: string;
-  /** The key of the source row in each of the query's tables. */
+  /** Its key in each of the query's sources. A further one may tell it from other rows with the same keys. */
   readonly keys: readonly string[];
   /** The sort values, encoded as strings that compare in the same order. */
   readonly sort: readonly string[];
 }
 
-/** For each table of the query, the keys of the rows that were written. */
+/** For each source of the query, the keys that were re-run. */
 export type WrittenKeys = readonly ReadonlySet<string>[];
 
-/** Called when a table row starts or stops contributing to the result. */
-export type Holding = (table: number, key: string, holds: boolean) => void;
-
 export interface KeyedRowsOptions {
-  /** The number of tables that the query reads. */
-  readonly tables: number;
+  readonly sources: number;
   /** The direction of each sort value. */
   readonly descending: readonly boolean[];
   /** Whether changes include row positions. */
   readonly ordered: boolean;
   /** The highest row number assigned so far. */
   readonly lastRow: number;
-  readonly holding: Holding;
 }
 
 type Known = Pick<FreshRow, "keys" | "sort">;
@@ -41,17 +37,17 @@ type Indexed = Known & { readonly bytes: number };
 
 export class KeyedRows {
   readonly #options: KeyedRowsOptions;
-  #rows: LiveRow[] = [];
+  #rows = new SortedRows();
   #lastRow: number;
   readonly #known = new Map<number, Indexed>();
   #bytes = 0;
-  /** Rows by key, for each table. */
-  readonly #byKey: readonly Map<string, Set<number>>[];
+  /** For each source, the rows by key. Most keys have one row, and a set for it would take more memory than the row. */
+  readonly #byKey: readonly Map<string, number | Set<number>>[];
   #snapshot: readonly LiveRow[] | null = null;
 
   constructor(options: KeyedRowsOptions) {
     this.#options = options;
-    this.#byKey = Array.from({ length: options.tables }, () => new Map<string, Set<number>>());
+    this.#byKey = Array.from({ length: options.sources }, () => new Map());
     this.#lastRow = options.lastRow;
   }
 
@@ -61,7 +57,7 @@ export class KeyedRows {
 
   /** An immutable snapshot. Do not ask for it while steps are pending. */
   get rows(): readonly LiveRow[] {
-    this.#snapshot ??= this.#rows.slice();
+    this.#snapshot ??= this.#rows.all();
     return this.#snapshot;
   }
 
@@ -103,27 +99,23 @@ export class KeyedRows {
     // SQLite has already sorted the rows except for ties, so this sort takes about one pass.
     all.sort((a, b) => this.#compare(a.one, a.row.row, b.one, b.row.row));
     const from = new Int32Array(all.length);
-    this.#rows = yield* mapped(all, ({ from: was, one, row }, i) => {
+    const rows = yield* mapped(all, ({ from: was, one, row }, i) => {
       from[i] = was;
       this.#remember(row.row, one);
       return row;
     });
+    this.#rows = new SortedRows(rows);
     this.#snapshot = null;
     return yield* (this.#options.ordered ? placedChanges : plainChanges)(before, this.rows, from);
   }
 
   *clear(): Steps {
-    this.#rows = [];
+    this.#rows = new SortedRows();
     this.#snapshot = null;
     for (const row of this.#known.keys()) {
       this.#forget(row);
       yield;
     }
-  }
-
-  /** Reports that the rows of this table no longer contribute. Quicker than `clear`, for rows that are dropped. */
-  release(table: number): void {
-    for (const key of this.#byKey[table]?.keys() ?? []) this.#options.holding(table, key, false);
   }
 
   /** @param fresh the whole current result. */
@@ -136,8 +128,9 @@ export class KeyedRows {
     const before = new Map<number, LiveRow>();
     for (const [table, keys] of written.entries()) {
       for (const key of keys) {
-        for (const row of this.#byKey[table]?.get(key) ?? []) {
-          before.set(row, this.#rows[this.#positionOf(row)] as LiveRow);
+        const rows = this.#byKey[table]?.get(key) ?? [];
+        for (const row of typeof rows === "number" ? [rows] : rows) {
+          before.set(row, this.#rows.get(this.#isBefore(row)));
           yield;
         }
       }
@@ -173,8 +166,7 @@ export class KeyedRows {
     };
     yield* mapped(before, (gone, i) => {
       if (stays[i] === 1) return;
-      const place = this.#positionOf(gone.row);
-      this.#rows.splice(place, 1);
+      const place = this.#rows.remove(this.#isBefore(gone.row));
       this.#forget(gone.row);
       record("delete", gone, place);
     });
@@ -190,40 +182,29 @@ export class KeyedRows {
       const keepsPlace = sort.every((value, n) => value === one.sort[n]);
       if (isSame && keepsPlace) return;
       const row = isSame ? was : { row: was.row, cells: one.cells };
-      const old = this.#positionOf(was.row);
       if (keepsPlace) {
-        this.#rows[old] = row;
         this.#remember(row.row, one);
-        record("update", row, old);
+        record("update", row, this.#rows.set(this.#isBefore(row.row), row));
         return;
       }
-      this.#rows.splice(old, 1);
+      const old = this.#rows.remove(this.#isBefore(was.row));
       const place = this.#insert(row, one);
       if (!isSame || (ordered && place !== old)) record("update", row, place);
     });
-    assert(this.#rows.length === this.#known.size, "every result row is indexed once");
+    assert(this.#rows.size === this.#known.size, "every result row is indexed once");
     return changes;
   }
 
   /** Inserts the row in sort order. @returns its position. */
   #insert(row: LiveRow, one: FreshRow): number {
     this.#remember(row.row, one);
-    const place = this.#positionOf(row.row);
-    this.#rows.splice(place, 0, row);
-    return place;
+    return this.#rows.insert(this.#isBefore(row.row), row);
   }
 
-  /** The position that a row has, or should be inserted at. */
-  #positionOf(row: number): number {
+  /** Finds the position that a row has, or should be inserted at. */
+  #isBefore(row: number): IsBefore {
     const one = this.#known.get(row) as Known;
-    let [low, high] = [0, this.#rows.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      const other = (this.#rows[middle] as LiveRow).row;
-      if (this.#compare(this.#known.get(other) as Known, other, one, row) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return ({ row: other }) => this.#compare(this.#known.get(other) as Known, other, one, row) < 0;
   }
 
   #compare(a: Known, rowOfA: number, b: Known, rowOfB: number): number {
@@ -241,29 +222,23 @@ export class KeyedRows {
     this.#bytes += bytes - (before?.bytes ?? 0);
     this.#known.set(row, { keys: one.keys, sort: one.sort, bytes });
     if (before !== undefined) return;
-    one.keys.forEach((key, table) => {
-      const byKey = this.#byKey[table] as Map<string, Set<number>>;
+    for (const [source, byKey] of this.#byKey.entries()) {
+      const key = one.keys[source] as string;
       const rows = byKey.get(key);
-      if (rows !== undefined) {
-        rows.add(row);
-        return;
-      }
-      byKey.set(key, new Set([row]));
-      this.#options.holding(table, key, true);
-    });
+      if (typeof rows === "object") rows.add(row);
+      else byKey.set(key, rows === undefined ? row : new Set([rows, row]));
+    }
   }
 
   #forget(row: number): void {
     const { keys, bytes } = this.#known.get(row) as Indexed;
     this.#bytes -= bytes;
     this.#known.delete(row);
-    keys.forEach((key, table) => {
-      const byKey = this.#byKey[table] as Map<string, Set<number>>;
+    for (const [source, byKey] of this.#byKey.entries()) {
+      const key = keys[source] as string;
       const rows = byKey.get(key);
-      rows?.delete(row);
-      if (rows?.size !== 0) return;
-      byKey.delete(key);
-      this.#options.holding(table, key, false);
-    });
+      if (typeof rows === "object" && rows.size > 1) rows.delete(row);
+      else byKey.delete(key);
+    }
   }
 }

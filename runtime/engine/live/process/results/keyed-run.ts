@@ -1,73 +1,76 @@
 /**
- * A re-run of a keyed query for the rows that were written. Many keys take several turns, each in a newer snapshot.
- * That is sound, because a row that is written meanwhile is queried again: when no key is left, all rows found
- * are valid in the last snapshot.
+ * A re-run of a keyed query for the keys that writes have led to. Many keys take several turns, each in a newer
+ * snapshot. That is sound, because a key that is affected meanwhile is queried again: when no key is left, all rows
+ * found are valid in the last snapshot.
  */
 import type { Value } from "../../../../../core/crdt/value.ts";
-import type { KeyedSource } from "../queries/keyed-query.ts";
-import type { FreshRow, WrittenKeys } from "./keyed-rows.ts";
+import type { FreshRow } from "./keyed-rows.ts";
 import { bytesOfRow } from "../../../../client/wire/row-bytes.ts";
 
-/** By table, the keys of written rows: as `encodeKeyText` encodes them, and as values. */
-export type WrittenRows = Map<string, Map<string, readonly Value[]>>;
+/** By the index of a source, the keys to re-run: as `encodeNullableKey` encodes them, and as values. */
+export type WrittenRows = Map<number, Map<string, readonly Value[]>>;
 
 export class KeyedRun {
-  readonly #sources: readonly KeyedSource[];
-  readonly #asked: readonly Set<string>[];
-  /**
-   * The result rows found, keyed by all their source keys, because each written source row finds the same result row.
-   */
-  readonly #found = new Map<string, FreshRow>();
+  readonly #found = new Set<FreshRow>();
+  /** For each source, the keys queried so far. */
+  readonly asked: readonly Set<string>[];
+  /** For each source, the rows found by their keys. A row that was replaced may still be listed. */
+  readonly #foundByKey: readonly Map<string, FreshRow[]>[];
   /** The estimated memory of all rows found, those found twice included. */
   bytes = 0;
 
-  constructor(sources: readonly KeyedSource[]) {
-    this.#sources = sources;
-    this.#asked = sources.map(() => new Set());
-  }
-
-  /** The keys queried so far. */
-  get asked(): WrittenKeys {
-    return this.#asked;
+  constructor(sources: number) {
+    this.asked = Array.from({ length: sources }, () => new Set());
+    this.#foundByKey = Array.from({ length: sources }, () => new Map());
   }
 
   /** The result rows that come from the queried keys. */
   get found(): readonly FreshRow[] {
-    return [...this.#found.values()];
+    return [...this.#found];
   }
 
   /**
-   * Queries the written rows, and removes them from `written`.
-   * @param max stops after this many keys or result rows.
-   * @param rowsOf the result rows that come from one row of the source with this index.
+   * Queries the keys, and removes them from `written`.
+   * @param isEnough asked after each key, with the number of keys or of rows so far, whichever is higher.
+   * @param rowsOf the result rows that come from one key of the source with this index.
    * @returns whether no key is left.
    */
   advance(
     written: WrittenRows,
-    max: number,
+    isEnough: (count: number) => boolean,
     rowsOf: (source: number, key: readonly Value[]) => readonly FreshRow[],
   ): boolean {
-    const asked = this.#sources.map(() => new Set<string>());
-    const found: FreshRow[] = [];
-    let keys = 0;
-    for (const [i, { table }] of this.#sources.entries()) {
-      const left = written.get(table);
-      for (const [text, key] of left ?? []) {
-        if (Math.max(keys++, found.length) >= max) break;
-        left?.delete(text);
-        asked[i]?.add(text);
-        this.#asked[i]?.add(text);
-        for (const row of rowsOf(i, key)) found.push(row);
+    let [keys, rows] = [0, 0];
+    for (const [source, left] of written) {
+      for (const [text, key] of left) {
+        if (keys > 0 && isEnough(Math.max(keys, rows))) return false;
+        left.delete(text);
+        const found = rowsOf(source, key);
+        this.#replace(source, text, found);
+        keys++;
+        rows += found.length;
       }
-      if (left?.size === 0) written.delete(table);
+      written.delete(source);
     }
-    for (const [identity, row] of this.#found) {
-      if (row.keys.some((key, i) => asked[i]?.has(key) === true)) this.#found.delete(identity);
+    return true;
+  }
+
+  #replace(source: number, text: string, rows: readonly FreshRow[]): void {
+    // With a collation, the rows may have another text as their key.
+    for (const key of new Set([text, ...rows.map(({ keys }) => keys[source] as string)])) {
+      this.asked[source]?.add(key);
+      for (const row of this.#foundByKey[source]?.get(key) ?? []) this.#found.delete(row);
+      this.#foundByKey[source]?.delete(key);
     }
-    for (const row of found) {
-      this.#found.set(JSON.stringify(row.keys), row);
+    for (const row of rows) {
+      this.#found.add(row);
       this.bytes += bytesOfRow(row);
+      for (const [i, byKey] of this.#foundByKey.entries()) {
+        const key = row.keys[i] as string;
+        const known = byKey.get(key);
+        if (known === undefined) byKey.set(key, [row]);
+        else known.push(row);
+      }
     }
-    return written.size === 0;
   }
 }

@@ -1,22 +1,19 @@
 /** The rows of a live query, in the form that suits how it is re-run: a plain list, or indexed by keys. */
 import { encodeKeyText } from "../../../../../core/crdt/key.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
+import { encodeNullableKey } from "../../../../base/sqlite/nullable-key.ts";
 import type { LiveRow } from "../../../../client/wire/live-row.ts";
 import { rowText } from "../../../../client/wire/value-text.ts";
-import type { KeyedQuery } from "../queries/keyed-query.ts";
+import type { KeyedQuery } from "../keys/keyed-query.ts";
 import { type FreshRow, KeyedRows } from "./keyed-rows.ts";
 import { ResultList, type ResultChange } from "../../../../client/wire/result-list.ts";
 import type { Steps } from "../../../../client/wire/steps.ts";
-
-/** Called when a table row starts or stops contributing to the result. */
-export type Holds = (table: string, key: string, holds: boolean) => void;
 
 /** Adopts the rows of a run, and returns the changes. */
 export type Replacing = Steps<readonly ResultChange[]>;
 
 export class CurrentRows {
   readonly #ordered: boolean;
-  readonly #holds: Holds;
   /** Holds the rows if the query is not keyed, or if only SQLite can order them. */
   #list: ResultList;
   /** Holds the rows if `#list` does not. For any keyed query it also tracks which table rows contribute. */
@@ -25,9 +22,8 @@ export class CurrentRows {
   #keyed: KeyedQuery | null = null;
 
   /** @param ordered whether changes include positions. @param list the result of the last run. */
-  constructor(ordered: boolean, holds: Holds, list: ResultList) {
+  constructor(ordered: boolean, list: ResultList) {
     this.#ordered = ordered;
-    this.#holds = holds;
     this.#list = list;
   }
 
@@ -62,9 +58,6 @@ export class CurrentRows {
   /** Keeps the rows without their keys, which a new schema may change. */
   forgetKeys(): void {
     const { rows, lastRow } = this;
-    this.#keyed?.sources.forEach(({ constant }, i) => {
-      if (constant?.isKey === false) this.#byKey?.release(i);
-    });
     this.#byKey = this.#keyed = null;
     this.#list = new ResultList(rows, lastRow);
   }
@@ -74,7 +67,8 @@ export class CurrentRows {
     if (keyed?.sort == null) {
       const texts = fresh.map(({ cells }) => cells);
       const changes = yield* this.#list.replacing(texts, this.#ordered);
-      if (keyed !== null) yield* (this.#byKey ?? this.#index(keyed)).note(this.#list.rows, fresh);
+      if (keyed !== null && keyed.keyWidths.length > 0)
+        yield* (this.#byKey ?? this.#index(keyed)).note(this.#list.rows, fresh);
       return changes;
     }
     if (this.#byKey !== null) return yield* this.#byKey.replaceAll(fresh);
@@ -86,17 +80,13 @@ export class CurrentRows {
   }
 
   #index(keyed: KeyedQuery): KeyedRows {
-    const { sources, sort } = keyed;
+    const { keyWidths, sort } = keyed;
     this.#keyed = keyed;
     this.#byKey = new KeyedRows({
-      tables: sources.length,
+      sources: keyWidths.length,
       descending: (sort ?? []).map(({ isDescending }) => isDescending),
       ordered: this.#ordered,
       lastRow: this.#list.lastRow,
-      holding: (table, key, holds) => {
-        const source = sources[table];
-        if (source?.constant?.isKey === false) this.#holds(source.table, key, holds);
-      },
     });
     return this.#byKey;
   }
@@ -104,6 +94,8 @@ export class CurrentRows {
 
 /** Marks a text that may not have been valid UTF-8. SQLite sorts by its bytes, which decoding has lost. */
 const unknownOrder = "\uFFFD";
+/** An encoded value has only bytes. */
+const afterAll = "\u0100";
 
 /** Whether these rows can be sorted without SQLite. */
 export function areSortable(rows: readonly FreshRow[]): boolean {
@@ -113,13 +105,14 @@ export function areSortable(rows: readonly FreshRow[]): boolean {
 /** Splits the values into the query's own cells, the sort values and the keys. */
 export function freshRow(keyed: KeyedQuery | null, values: readonly Value[]): FreshRow {
   if (keyed === null) return { cells: rowText(values), keys: [], sort: [] };
-  const { width, more, sources } = keyed;
+  const { columns, more, keyWidths } = keyed;
+  const width = columns.length;
   let at = width + more;
-  const keys = sources.map(({ keyWidth }) => encodeKeyText(values.slice(at, (at += keyWidth))));
-  const sort = (keyed.sort ?? []).map(({ column }) => {
+  const keys = keyWidths.map((keyWidth) => encodeNullableKey(values.slice(at, (at += keyWidth))));
+  if (at < values.length) keys.push(encodeNullableKey(values.slice(at)));
+  const sort = (keyed.sort ?? []).map(({ column, isNullLargest }) => {
     const value = values[column] ?? null;
-    // NULL sorts first.
-    if (value === null) return "";
+    if (value === null) return isNullLargest ? afterAll : "";
     return typeof value === "string" && value.includes("\uFFFD")
       ? unknownOrder
       : encodeKeyText([value]);

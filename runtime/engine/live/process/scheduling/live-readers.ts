@@ -1,7 +1,7 @@
 /**
  * The reader processes of live queries, in three lanes that never wait for each other:
  *
- * - scans: full runs of single-table queries that are otherwise re-run by key. They read their table at most once.
+ * - scans: full runs of queries that are otherwise re-run by key. They read one table once, and others by an index.
  * - quick: new queries, and those whose last run was quick. A run that stalls is killed, and restarts in the slow lane.
  * - slow: limited only by the query's timeout, at the lowest priority.
  */

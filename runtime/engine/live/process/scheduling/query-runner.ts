@@ -12,7 +12,7 @@ import { rowText } from "../../../../client/wire/value-text.ts";
 import type { Statement as Prepared } from "../../../../base/sqlite/db.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../../../../base/sqlite/sql-value.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
-import { visitFunction, widthFunction } from "../queries/keyed-query.ts";
+import { visitFunction, widthFunction } from "../keys/counted-rows.ts";
 import { LiveReaders } from "./live-readers.ts";
 import { LiveSchema } from "../queries/live-schema.ts";
 import {
@@ -23,7 +23,8 @@ import {
 } from "../../../../base/sqlite/analysis/bytecode.ts";
 import { type RunLimits, defaultLimits } from "../limits.ts";
 import { RunMemory } from "../results/run-memory.ts";
-import { CurrentOverlay } from "../../../readers/overlay.ts";
+import { CurrentOverlay, type Overlay } from "../../../readers/overlay.ts";
+import { OverlayTables } from "../../../readers/overlay-tables.ts";
 
 const cacheKiB = 8192;
 /** A byte that is passed to a function counts as this many bytes that are only returned. */
@@ -32,9 +33,9 @@ const functionCost = 8;
 /** Stops an inline run that does more than `RunLimits` allows. */
 export const tooMuch = new ServiceError("internal", "the run must be done by a reader");
 
-/** A prepared statement, with the schema version that it is valid for. */
+/** A prepared statement, with the number of the connection that it is valid for. */
 export interface PreparedQuery {
-  readonly schemaVersion: number;
+  readonly connection: number;
   readonly statement: Prepared;
 }
 
@@ -45,12 +46,18 @@ export class QueryRunner {
   readonly limits: RunLimits;
   /** The reader processes; null if every query runs inline, however slow. */
   readonly readers: LiveReaders | null;
-  /** Only reader processes apply it. */
   readonly overlay = new CurrentOverlay();
+  /** The overlay of the open snapshot. Only the SQL of `counted-rows.ts` reads it. */
+  shownOverlay: Overlay | null = null;
+  #overlayTables: OverlayTables | null = null;
   readonly #connection: ReadConnection;
   #schema: LiveSchema | null = null;
   #depth = 0;
-  /** How many more table rows the running join may visit. */
+  /** How many connections there have been. */
+  #connections = 0;
+  /** How many more rows the running query may return. */
+  #rowsLeft = Infinity;
+  /** How many more table rows it may visit. */
   #visitsLeft = Infinity;
   /** How many more bytes of values the running query may return, or pass to functions. */
   #bytesLeft = Infinity;
@@ -61,6 +68,10 @@ export class QueryRunner {
     this.limits = limits;
     this.readers = readers === 0 ? null : new LiveReaders(path, readers, this.overlay);
     this.#connection = new ReadConnection(path, cacheKiB, (db) => {
+      // Building an index would read a whole table without counting its rows.
+      db.pragma("automatic_index = OFF");
+      this.#overlayTables = new OverlayTables(db);
+      this.shownOverlay = null;
       db.function(visitFunction, (_row: unknown) => {
         if (--this.#visitsLeft < 0) throw tooMuch;
         return 1;
@@ -75,9 +86,25 @@ export class QueryRunner {
 
   /** Opens a snapshot that lasts until `end`. Nested calls share the outer snapshot. */
   begin(): void {
-    if (this.#depth++ > 0 || !this.#connection.begin()) return;
+    if (this.#depth++ > 0) return;
+    this.#beginSnapshot();
+    const { value: overlay } = this.overlay;
+    if (overlay === this.shownOverlay) return;
+    try {
+      this.#overlayTables?.fill(overlay);
+      this.shownOverlay = overlay;
+    } catch {
+      // The overlay's tables may be missing from this snapshot. Readers then read only the file, too.
+      this.#connection.close();
+      this.#beginSnapshot();
+    }
+  }
+
+  #beginSnapshot(): void {
+    if (!this.#connection.begin()) return;
     this.#schema?.close();
     this.#schema = null;
+    this.#connections++;
   }
 
   end(): void {
@@ -119,18 +146,36 @@ export class QueryRunner {
 
   /** Resets the work limits. Call it before an inline run. */
   beginRun(): void {
+    this.#allow(1, this.limits.rowsOfRun);
+  }
+
+  /** As `beginRun`, before the re-run of one key, or the search for keys. */
+  beginKey(): void {
+    const { timesOfKey, rowsOfPath } = this.limits;
+    this.#allow(timesOfKey, rowsOfPath);
+  }
+
+  #allow(times: number, rows: number): void {
     if (this.readers === null) return;
-    this.#visitsLeft = this.limits.visitsOfRun;
+    this.#rowsLeft = rows;
+    this.#visitsLeft = times * this.limits.visitsOfRun;
     this.#bytesLeft = this.limits.bytesOfRun;
+  }
+
+  /** The part of a full run's limits that has been used since `beginKey`. */
+  get usedPart(): number {
+    if (this.readers === null) return 0;
+    const { timesOfKey, visitsOfRun, bytesOfRun } = this.limits;
+    return Math.max(timesOfKey - this.#visitsLeft / visitsOfRun, 1 - this.#bytesLeft / bytesOfRun);
   }
 
   /** Call within a snapshot. @param known an earlier result for the same SQL, reused if the schema is unchanged. */
   prepare(sql: string, known: PreparedQuery | null): PreparedQuery {
-    const { schemaVersion } = this.#connection;
-    if (known?.schemaVersion === schemaVersion) return known;
+    const connection = this.#connections;
+    if (known?.connection === connection) return known;
     try {
       refuseWrites(sql);
-      return { schemaVersion, statement: this.#connection.prepare(sql).raw().safeIntegers() };
+      return { connection, statement: this.#connection.prepare(sql).raw().safeIntegers() };
     } catch (error) {
       throw failureOf(error);
     }
@@ -150,26 +195,20 @@ export class QueryRunner {
     }
   }
 
-  /** All rows, as better-sqlite3 returns them. Call within a snapshot. @param named extra values that Patina binds. */
-  rows({ statement }: PreparedQuery, parameters: Parameters, named: NamedValues = {}): unknown[][] {
-    try {
-      return statement.all(...boundWith(parameters, named)) as unknown[][];
-    } catch (error) {
-      throw failureOf(error);
-    }
-  }
-
-  /** As `rows`, one at a time, so that `take` can stop a large result by throwing a ServiceError. @throws tooMuch */
+  /**
+   * Passes on one row at a time, so that `take` can stop a large result by throwing a ServiceError. Call within a snapshot.
+   * @param named extra values that Patina binds.
+   * @throws tooMuch
+   */
   eachRow(
     { statement }: PreparedQuery,
     parameters: Parameters,
     named: NamedValues,
     take: (row: readonly Value[]) => void,
   ): void {
-    let left = this.readers === null ? Infinity : this.limits.rowsOfRun;
     try {
       for (const row of statement.iterate(...boundWith(parameters, named))) {
-        if (--left < 0) throw tooMuch;
+        if (--this.#rowsLeft < 0) throw tooMuch;
         const values = (row as unknown[]).map(fromSqlExact);
         for (const value of values) this.#bytesLeft -= textSizeOf(value);
         if (this.#bytesLeft < 0) throw tooMuch;

@@ -7,7 +7,7 @@ import type { TableChange } from "../../../service/node-service.ts";
 import { FairQueue } from "../../../../base/process/fair-queue.ts";
 import type { SubscribedQuery } from "../queries/live-query.ts";
 import type { QueryRunner } from "./query-runner.ts";
-import { Relevance } from "../queries/relevance.ts";
+import { Relevance } from "../keys/relevance.ts";
 import type { Subscription } from "../subscription.ts";
 import type { Subscriptions } from "../subscriptions.ts";
 
@@ -36,11 +36,7 @@ export interface RerunSchedulerOptions {
 
 export class RerunScheduler {
   /** Which rows matter to which queries. */
-  readonly relevance = new Relevance<SubscribedQuery>((query, table, rows) => {
-    query.note(table, rows);
-    const live = this.#options.subscriptions.of(query);
-    if (live !== undefined) this.mark(live);
-  });
+  readonly relevance: Relevance<SubscribedQuery>;
   readonly #options: RerunSchedulerOptions;
   readonly #stale = new Set<Subscription>();
   /** The order in which stale queries run. Entries that are no longer stale are skipped. */
@@ -62,6 +58,11 @@ export class RerunScheduler {
 
   constructor(options: RerunSchedulerOptions) {
     this.#options = options;
+    this.relevance = new Relevance(options.runner, (query, written) => {
+      query.note(written);
+      const live = options.subscriptions.of(query);
+      if (live !== undefined) this.mark(live);
+    });
   }
 
   stop(): void {
@@ -89,6 +90,7 @@ export class RerunScheduler {
   #changed(changes: Changes): void {
     if (changes !== null) for (const change of changes) this.relevance.changed(change);
     else {
+      this.relevance.forget();
       for (const live of this.#options.subscriptions) {
         live.query.forget();
         this.mark(live);
@@ -126,16 +128,18 @@ export class RerunScheduler {
 
   /** Records a run's cost, and pauses the query if it was slow. */
   ran(live: Subscription): void {
-    const { tookMs, ranAll } = live.query;
+    const { tookMs, ranAll, plan } = live.query;
     live.cost.add(tookMs);
-    if (tookMs > cheapMs && ranAll && this.#options.runner.readers !== null)
-      live.restsUntilMs = performance.now() + restTimes * tookMs;
+    if (tookMs <= cheapMs || !ranAll || this.#options.runner.readers === null) return;
+    // A keyed query rarely runs in full, but then often twice: after a restart, or a write in several large parts.
+    const beginsMs = Math.max(performance.now(), plan.areKeysSafe ? live.owesUntilMs : 0);
+    live.owesUntilMs = beginsMs + restTimes * tookMs;
+    live.restsUntilMs = plan.areKeysSafe ? beginsMs : live.owesUntilMs;
   }
 
   remove(live: Subscription): void {
     this.#unschedule(live);
     this.relevance.remove(live.query);
-    this.relevance.setChanging(live.query, false);
   }
 
   #enqueue(live: Subscription): void {
@@ -235,7 +239,7 @@ export class RerunScheduler {
     const { runner, run, ended } = this.#options;
     const beganMs = performance.now();
     let nextMs = Infinity;
-    this.relevance.settle(runner);
+    this.relevance.settle();
     const postponed = new Set<Subscription>();
     for (const live of this.#due()) {
       if (live.busy) {
@@ -269,6 +273,6 @@ export class RerunScheduler {
 
 /** A write may make thousands of queries stale. Those of other tables, and quicker ones, do not wait for them. */
 function groupOf({ query: { asksAll, tookMs, request } }: Subscription): string {
-  const cost = asksAll ? (tookMs > cheapMs ? "costly" : "cheap") : "keys";
-  return `${cost} ${request.reads?.join() ?? ""}`;
+  const cost = tookMs > (asksAll ? cheapMs : sliceMs) ? "costly" : "cheap";
+  return `${cost} ${asksAll ? "all" : "keys"} ${request.reads?.join() ?? ""}`;
 }

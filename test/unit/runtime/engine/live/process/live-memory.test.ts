@@ -114,7 +114,7 @@ class World {
 const page = (from: number, rows: number): string =>
   `SELECT * FROM t WHERE id > ${from} AND id <= ${from + rows}`;
 
-test.each(["SELECT * FROM t", "SELECT DISTINCT * FROM t", "SELECT id FROM t ORDER BY s"])(
+test.each(["SELECT * FROM t", "SELECT DISTINCT * FROM t"])(
   "LQ05: a query that outgrows its limit ends alone, is logged, and is refused from then on: %s",
   async (sql) => {
     const world = new World();
@@ -124,12 +124,23 @@ test.each(["SELECT * FROM t", "SELECT DISTINCT * FROM t", "SELECT id FROM t ORDE
       world.write(`INSERT INTO t VALUES (${id}, hex(zeroblob(${5 * kib})))`);
       if (id % 5 === 0) await world.reaches(small);
     }
+    await until(() => big.client.ended !== null);
     expect(big.client.ended).toMatchObject({ code: "refused" });
     expect(world.logged).toEqual([expect.objectContaining({ subscription: big.id, sql })]);
     await expect(world.follow(sql)).rejects.toMatchObject({ code: "refused" });
     expect(await world.ids()).toEqual([small.id]);
   },
 );
+
+test("LQ05: a query whose keys and sort values outgrow the limit goes on without them", async () => {
+  const world = new World();
+  const { client } = await world.follow("SELECT id FROM t ORDER BY s");
+  world.fill(45);
+  await until(() => client.rows.length === 45);
+  expect(await world.live.list()).toMatchObject([
+    { asks: "all", obstacle: expect.stringContaining("limits.memory") },
+  ]);
+});
 
 test("LQ05: subscriptions without clients make room, oldest first; a full node refuses a new one", async () => {
   const world = new World();

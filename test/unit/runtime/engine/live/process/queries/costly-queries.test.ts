@@ -26,7 +26,7 @@ describe("a live query", () => {
       prompt: true,
       ordered: false,
     };
-    const query = new SubscribedQuery(runner, request, () => {});
+    const query = new SubscribedQuery(runner, request);
     runner.begin();
     query.adopt(runner.schema);
     return query;
@@ -41,7 +41,9 @@ describe("a live query", () => {
     ["SELECT printf('%5d', p), replace(p, 'a', 'b'), instr(p, 'a') FROM e WHERE id = 1", true],
     ["SELECT count(*) FROM e", false],
     ["SELECT id FROM e ORDER BY p LIMIT 9", false],
-    ["SELECT value FROM e, json_each(p)", false],
+    ["SELECT value FROM e, json_each(p)", true],
+    ["SELECT count(*) FROM e WHERE p = 1", true],
+    ["SELECT a.id FROM e a LEFT JOIN (SELECT p, count(*) FROM e GROUP BY p) b ON b.p < a.id", true],
     ["SELECT zeroblob(p) FROM e", false],
     ["SELECT printf(p, 1) FROM e", false],
     ["SELECT replace(p, 'a', p) FROM e", false],

@@ -97,7 +97,7 @@ describe("live queries", () => {
     await follow(`SELECT count(*) ${from} WHERE a.v + b.v + c.v < n`);
     await follow("SELECT knob.id FROM knob, big, named, bare WHERE v + named.up + bare.up < n");
     const cheap = await Promise.all(
-      ["n FROM probe", "max(n) FROM probe", "n FROM probe, json_each('[1]')"].map((sql) =>
+      ["n FROM probe", "max(n) FROM probe", "n FROM main.probe, json_each('[1]')"].map((sql) =>
         follow(`SELECT ${sql}`),
       ),
     );
@@ -155,7 +155,7 @@ describe("live queries", () => {
 
   test.each([
     ["in the shared process", "id, v + # FROM big LIMIT 1500", "SELECT n FROM probe"],
-    ["in readers", "sum(v) + # FROM big", "SELECT n FROM probe, json_each('[1]')"],
+    ["in readers", "sum(v) + # FROM big", "SELECT n FROM main.probe, json_each('[1]')"],
   ])("LQ08: deliver a write before a crowd on another table has run %s", async (_, select, sql) => {
     const { write, follow } = started();
     write(`INSERT INTO big ${upTo(3000)} SELECT x, x, x FROM c`);
@@ -207,7 +207,7 @@ describe("live queries", () => {
 
   test("LQ01: send a new client a write that came while their first run had no client", async () => {
     const { live, write, follow } = started();
-    const sql = "SELECT n FROM probe, json_each('[1]')";
+    const sql = "SELECT n FROM main.probe, json_each('[1]')";
     const other = await follow("SELECT n FROM probe");
     const [read, go] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const runs = vi
@@ -380,7 +380,7 @@ describe("live queries", () => {
   test("LQ07: go on when their reader is killed amid rows that have changed since", async () => {
     const { write, follow } = started();
     write(`INSERT INTO big ${upTo(5000)} SELECT x, 1, x FROM c`);
-    const client = await follow("SELECT v FROM big, json_each('[1]')");
+    const client = await follow("SELECT v FROM main.big, json_each('[1]')");
     const { promise: killed, resolve } = Promise.withResolvers<void>();
     const sends = vi.spyOn(PooledReader.prototype, "more").mockImplementation(function (
       this: PooledReader,

@@ -1,0 +1,169 @@
+/**
+ * Finds the ways from a written row to the keys that must be re-run: the query's equalities, followed backwards.
+ *
+ * Only the written row's former values are needed, and all other rows are read as they are now. If several rows on a
+ * way have changed, the one nearest to the key still leads there, since the rest of its way is as it was.
+ */
+import { foldCase } from "../../../../../core/schema/parse-schema.ts";
+import { encodedConstants, type Links, linksTo, lookupBy, lookups, type Pair } from "./links.ts";
+import type { Equality, QueryShape, TableUse } from "./query-shape.ts";
+import type { Source } from "./sources.ts";
+
+/** Plain data, so that queries which differ only in their constants share one. */
+export interface KeyPath {
+  /** The first is the written table. */
+  readonly steps: readonly [Step, ...Step[]];
+  /** The primary key of the written table. */
+  readonly writtenKey: readonly string[];
+  /** The step whose rows have the key to re-run, and its columns. */
+  readonly keyStep: number;
+  readonly key: readonly string[];
+  /** The column of the last step that the query compares with constants; null if there is none. */
+  readonly filter: string | null;
+}
+
+export interface Step {
+  /** In lower case. */
+  readonly table: string;
+  /** How its rows are found from those of the step before. */
+  readonly pairs: readonly Pair[];
+  /** The columns that are read. */
+  readonly columns: readonly string[];
+  /** Leads to the only rows of this step that can matter. There are usually far fewer than the pairs would find. */
+  readonly guard: Guard | null;
+}
+
+export interface Guard {
+  /** It begins at the rows of the first step that have one of these values in this column. */
+  readonly column: string;
+  readonly values: readonly (string | number)[];
+  readonly steps: readonly [Step, ...Step[]];
+}
+
+export interface FollowedPath {
+  readonly path: KeyPath;
+  /** The index of the source whose key it leads to. */
+  readonly source: number;
+  /** The values of `path.filter` that the query selects, encoded by `encodeKeyText`. */
+  readonly values: readonly string[];
+}
+
+export interface KeyPaths {
+  readonly paths: readonly FollowedPath[];
+  /** The tables from which no path leads to a key, in lower case. A write to one needs a full run. */
+  readonly untied: ReadonlySet<string>;
+  /** Whether a full run reads one table once, and looks up all other rows by an index. */
+  readonly isScan: boolean;
+}
+
+/** Without sources, the paths lead to an empty key. They then only tell which writes need a full run. */
+export function keyPathsOf(shape: QueryShape, keyed: readonly Source[]): KeyPaths {
+  const { uses, equalities } = shape;
+  const filtered = [...filtersOf(uses, equalities).keys()].map((use) => ({ use, columns: [] }));
+  const sources = keyed.length > 0 ? keyed : filtered;
+  const roots = sources.map(({ use }) => use);
+  const toSources = linksTo(roots, uses, equalities);
+  const filters = filtersOf(roots, equalities);
+  const toFilters = linksTo([...filters.keys()], roots, equalities);
+  const paths: FollowedPath[] = [];
+  const untied = new Set<string>();
+  for (const use of uses) {
+    const chain = chainOf(use, toSources);
+    const source = roots.indexOf(chain.at(-1) as TableUse);
+    if (source < 0 || use.table.keyColumns.length === 0) {
+      untied.add(foldCase(use.table.name));
+      continue;
+    }
+    const { use: root, columns: key } = sources[source] as Source;
+    // It goes on to a source with a constant, to wake only the queries that select it. That must not cost a scan.
+    const further = chainOf(root, toFilters);
+    const isCheap = further.every((one) => toFilters.get(one)?.lookup !== lookups.byScan);
+    const whole = isCheap ? [...chain, ...further.slice(1)] : chain;
+    const filter = filters.get(whole.at(-1) as TableUse);
+    const links = new Map([...toFilters, ...toSources]);
+    const read = new Map([[root, [...key]]]);
+    if (filter !== undefined)
+      read.set(filter.use, [...(read.get(filter.use) ?? []), filter.column]);
+    const path = {
+      steps: stepsOf(whole, links, read, toSources),
+      writtenKey: use.table.keyColumns,
+      keyStep: chain.length - 1,
+      key,
+      filter: filter?.column ?? null,
+    };
+    paths.push({ path, source, values: filter?.values ?? [] });
+  }
+  const isIndexed = (use: TableUse): boolean => {
+    const columns = toSources.get(use)?.pairs.map(({ column }) => column) ?? [];
+    return use === roots[0] || lookupBy(use.table, columns) !== lookups.byScan;
+  };
+  return { paths, untied, isScan: uses.every(isIndexed) };
+}
+
+interface Filter {
+  readonly use: TableUse;
+  readonly column: string;
+  readonly values: readonly string[];
+}
+
+/** For these uses, a column that must equal one of some constants. An indexed one tends to select fewer rows. */
+function filtersOf(
+  uses: readonly TableUse[],
+  equalities: readonly Equality[],
+): ReadonlyMap<TableUse, Filter> {
+  const all = equalities.flatMap((equality) => {
+    const { use, column } = equality.of;
+    const values = equality.other === null ? encodedConstants(equality) : null;
+    if (values === null || !uses.includes(use)) return [];
+    return [{ use, column: column.name, values, lookup: lookupBy(use.table, [column.name]) }];
+  });
+  const best = Math.max(...all.map(({ lookup }) => lookup));
+  return new Map(all.filter(({ lookup }) => lookup === best).map((one) => [one.use, one]));
+}
+
+function chainOf(use: TableUse, links: Links): TableUse[] {
+  const link = links.get(use);
+  return link === undefined ? [use] : [use, ...chainOf(link.parent, links)];
+}
+
+/** @param read the columns that are wanted of some uses, besides those of the links. */
+function stepsOf(
+  chain: readonly TableUse[],
+  links: Links,
+  read: ReadonlyMap<TableUse, readonly string[]>,
+  guardLinks: Links = new Map(),
+): [Step, ...Step[]] {
+  const steps = chain.map((use, i): Step => {
+    const child = chain[i - 1];
+    const link = child === undefined ? undefined : links.get(child);
+    const onward = i === chain.length - 1 ? [] : (links.get(use)?.pairs ?? []);
+    const columns = [...new Set([...onward.map(({ column }) => column), ...(read.get(use) ?? [])])];
+    const step = {
+      table: foldCase(use.table.name),
+      pairs: link?.pairs ?? [],
+      columns,
+      guard: null,
+    };
+    const fansOut = child !== undefined && link?.lookup !== lookups.byKey;
+    return fansOut ? { ...step, guard: guardOf(child, use, step, guardLinks) } : step;
+  });
+  return steps as [Step, ...Step[]];
+}
+
+/** A condition on the parent's rows, or on rows that are tied to them, under which alone the child is read. */
+function guardOf(child: TableUse, parent: TableUse, step: Step, links: Links): Guard | null {
+  if (!links.has(child)) return null;
+  // The guard's rows are matched without SQLite.
+  if (!step.pairs.every(({ isExact, exceptions }) => isExact && exceptions.length === 0))
+    return null;
+  for (const { of, constants } of child.guards) {
+    const values = constants.filter((one) => typeof one === "string" || typeof one === "number");
+    const chain = chainOf(of.use, links);
+    const length = chain.indexOf(parent) + 1;
+    if (length === 0 || values.length < constants.length) continue;
+    const columns = [...step.columns, ...step.pairs.map(({ parentColumn }) => parentColumn)];
+    const steps = stepsOf(chain.slice(0, length), links, new Map([[parent, columns]]));
+    return { column: of.column.name, values, steps };
+  }
+  return null;
+}

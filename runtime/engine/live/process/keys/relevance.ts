@@ -1,0 +1,220 @@
+/**
+ * Finds the queries that a write may affect, and the keys that each must re-run. Queries that differ only in a constant,
+ * as in `WHERE app = ?`, share their paths, and are found by that constant. So a write costs the same however many there are.
+ */
+import type { Value } from "../../../../../core/crdt/value.ts";
+import { foldCase } from "../../../../../core/schema/parse-schema.ts";
+import { encodeNullableKey } from "../../../../base/sqlite/nullable-key.ts";
+import type { TableChange } from "../../../service/node-service.ts";
+import type { QueryRunner } from "../scheduling/query-runner.ts";
+import type { FollowedPath, KeyPath, KeyPaths } from "./key-paths.ts";
+import { type Key, keyOf, PathWalker, type Row, rowOf } from "./path-walker.ts";
+
+export interface QueryDependencies {
+  /** The tables that the query reads, in lower case; null if it may read any table. */
+  readonly sources: ReadonlySet<string> | null;
+  /** Null if each write needs a full run. */
+  readonly keyPaths: KeyPaths | null;
+}
+
+/** The key of one of a query's sources. */
+export interface SourceKey {
+  readonly source: number;
+  readonly key: Key;
+}
+
+/** @param written null if any row of the result may have changed. */
+type Mark<T> = (one: T, written: SourceKey | null) => void;
+
+interface Follower<T> {
+  readonly query: T;
+  readonly source: number;
+}
+
+/** A path, and the queries that have it. */
+interface SharedPath<T> {
+  readonly path: KeyPath;
+  /** Whether the written row's primary key has all that the path needs of it. */
+  readonly needsOnlyKey: boolean;
+  /** By the value that they select; all are under "" if the path has no filter. */
+  readonly followers: Map<string, Set<Follower<T>>>;
+}
+
+class Interest<T> {
+  /** The queries that each write affects as a whole. */
+  readonly whole = new Set<T>();
+  /** By the path as JSON. */
+  readonly paths = new Map<string, SharedPath<T>>();
+  /** The keys of the written rows that have not been followed yet, and what those rows held before. */
+  readonly keys = new Map<string, readonly Value[]>();
+  former: Row[] = [];
+}
+
+export class Relevance<T extends QueryDependencies> {
+  readonly #any = new Set<T>();
+  readonly #byTable = new Map<string, Interest<T>>();
+  /** For each query, the steps that unregister it. */
+  readonly #undo = new Map<T, (() => void)[]>();
+  readonly #runner: QueryRunner;
+  readonly #walker: PathWalker;
+  readonly #mark: Mark<T>;
+
+  constructor(runner: QueryRunner, mark: Mark<T>) {
+    this.#runner = runner;
+    this.#walker = new PathWalker(runner);
+    this.#mark = mark;
+  }
+
+  /** Call again when the query's dependencies have changed. */
+  add(one: T): void {
+    this.remove(one);
+    const { sources, keyPaths } = one;
+    const undo: (() => void)[] = [];
+    this.#undo.set(one, undo);
+    if (sources === null) {
+      this.#any.add(one);
+      undo.push(() => this.#any.delete(one));
+      return;
+    }
+    for (const table of sources) {
+      const paths = keyPaths?.paths.filter(({ path }) => path.steps[0].table === table) ?? [];
+      const interest = this.#interestIn(table);
+      if (paths.length > 0 && keyPaths?.untied.has(table) === false) {
+        for (const followed of paths) undo.push(this.#follow(interest, one, followed));
+        continue;
+      }
+      interest.whole.add(one);
+      undo.push(() => interest.whole.delete(one));
+    }
+  }
+
+  /** @returns a function that undoes it. */
+  #follow({ paths }: Interest<T>, query: T, { path, source, values }: FollowedPath): () => void {
+    const id = JSON.stringify(path);
+    const needsOnlyKey = path.steps[0].columns.every((name) => path.writtenKey.includes(name));
+    const shared = paths.get(id) ?? { path, needsOnlyKey, followers: new Map() };
+    paths.set(id, shared);
+    const { followers } = shared;
+    const follower = { query, source };
+    const selected = path.filter === null ? [""] : values;
+    for (const value of selected)
+      followers.set(value, (followers.get(value) ?? new Set()).add(follower));
+    return () => {
+      for (const value of selected) {
+        followers.get(value)?.delete(follower);
+        if (followers.get(value)?.size === 0) followers.delete(value);
+      }
+      if (followers.size > 0) return;
+      paths.delete(id);
+      // Writes to the tables of its guards may no longer be reported.
+      this.#walker.forget(null);
+    };
+  }
+
+  remove(one: T): void {
+    for (const undo of this.#undo.get(one) ?? []) undo();
+    this.#undo.delete(one);
+  }
+
+  #interestIn(table: string): Interest<T> {
+    let interest = this.#byTable.get(table);
+    if (interest === undefined) this.#byTable.set(table, (interest = new Interest()));
+    return interest;
+  }
+
+  /** The tables that any query reads, in lower case; null for all tables. */
+  get tables(): readonly string[] | null {
+    if (this.#any.size > 0) return null;
+    return [...this.#byTable].flatMap(([table, { whole, paths }]) =>
+      whole.size + paths.size > 0 ? [table] : [],
+    );
+  }
+
+  /** For each table, the columns whose former values the paths need. */
+  get formerColumns(): (readonly [table: string, columns: readonly string[]])[] {
+    return [...this.#byTable].flatMap(([table, { paths }]) => {
+      const needing = [...paths.values()].filter(({ needsOnlyKey }) => !needsOnlyKey);
+      const columns = new Set(needing.flatMap(({ path }) => path.steps[0].columns));
+      return columns.size === 0 ? [] : [[table, [...columns].sort()] as const];
+    });
+  }
+
+  /** Call when any row of any table may have changed. The caller marks all queries. */
+  forget(): void {
+    this.#walker.forget(null);
+  }
+
+  changed({ table: name, keys, former }: TableChange): void {
+    const table = foldCase(name);
+    this.#walker.forget(table);
+    for (const one of this.#any) this.#mark(one, null);
+    const interest = this.#byTable.get(table);
+    if (interest === undefined) return;
+    for (const one of interest.whole) this.#mark(one, null);
+    if (interest.paths.size === 0) return;
+    const waiting = Math.max(interest.keys.size, interest.former.length);
+    const isListed = keys !== null && waiting + keys.length <= this.#runner.limits.rowsOfPath;
+    for (const shared of interest.paths.values())
+      if (!isListed || !canFollow(shared, keys, former)) this.#markAll(shared);
+    if (!isListed) return;
+    for (const key of keys) interest.keys.set(encodeNullableKey(key), key);
+    for (const values of former?.rows ?? [])
+      interest.former.push(rowOf(former?.columns ?? [], values));
+  }
+
+  /** Whether any written row has not been followed yet. */
+  get isPending(): boolean {
+    for (const { keys } of this.#byTable.values()) if (keys.size > 0) return true;
+    return false;
+  }
+
+  /** Follows the written rows, and marks the queries that they lead to. Call within a snapshot. */
+  settle(): void {
+    for (const interest of this.#byTable.values()) {
+      if (interest.keys.size === 0) continue;
+      const [keys, former] = [[...interest.keys.values()], interest.former];
+      interest.keys.clear();
+      interest.former = [];
+      for (const shared of interest.paths.values()) {
+        try {
+          this.#settle(shared, keys, former);
+        } catch {
+          // The rows lead to too many others, or date from another schema. A query reports its own error, if it has one.
+          this.#markAll(shared);
+        }
+      }
+    }
+  }
+
+  #settle(
+    { path, needsOnlyKey, followers }: SharedPath<T>,
+    keys: readonly (readonly Value[])[],
+    former: readonly Row[],
+  ): void {
+    const { steps, writtenKey, filter } = path;
+    const written = (): Row[] =>
+      needsOnlyKey
+        ? keys.map((key) => rowOf(writtenKey, key))
+        : [...former, ...this.#walker.stored(steps[0], writtenKey, keys)];
+    for (const { row, key } of this.#walker.walk(path, written)) {
+      const value = filter === null ? "" : keyOf(row, [filter])[0];
+      for (const { query, source } of followers.get(value) ?? [])
+        this.#mark(query, { source, key: key as Key });
+    }
+  }
+
+  #markAll({ followers }: SharedPath<T>): void {
+    for (const all of followers.values()) for (const { query } of all) this.#mark(query, null);
+  }
+}
+
+/** A report may date from before a change of the primary key, or from before these former values were asked for. */
+function canFollow<T>(
+  { path, needsOnlyKey }: SharedPath<T>,
+  keys: readonly (readonly Value[])[],
+  former: TableChange["former"],
+): boolean {
+  if (keys.some((key) => key.length !== path.writtenKey.length)) return false;
+  if (needsOnlyKey || former?.rows.length === 0) return true;
+  return path.steps[0].columns.every((column) => former?.columns.includes(column));
+}

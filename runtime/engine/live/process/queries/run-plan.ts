@@ -1,0 +1,68 @@
+/** Decides which runs of a query the shared process can do. That depends on SQLite's plan, which changes with the statistics. */
+import { lengthOf } from "../../../../base/sqlite/analysis/bounded-query.ts";
+import {
+  callsFunctions,
+  hasAggregates,
+  type Program,
+} from "../../../../base/sqlite/analysis/bytecode.ts";
+import { findUnstoppable } from "../../../../base/sqlite/analysis/stoppable-query.ts";
+import type { Statement } from "../../../service/node-service.ts";
+import { visitFunction } from "../keys/counted-rows.ts";
+import type { KeyedQuery } from "../keys/keyed-query.ts";
+import { keyValues, type QueryRunner } from "../scheduling/query-runner.ts";
+
+export interface RunPlan {
+  /** The statement for a full run in this process; null if a full run needs a reader. */
+  readonly inline: Statement | null;
+  /** Whether it can be re-run by key without blocking others, whatever the tables hold. */
+  readonly areKeysSafe: boolean;
+  /** Why a keyed query cannot; null if it can, or has no keys. */
+  readonly obstacle: string | null;
+  /** Whether a re-run by key reads one row, and calls no function. */
+  readonly isKeyShort: boolean;
+  /** The length of the query's bytecode, if this process prepares it. */
+  readonly instructions: number;
+}
+
+export const onlyInReaders: RunPlan = {
+  inline: null,
+  areKeysSafe: false,
+  obstacle: null,
+  isKeyShort: false,
+  instructions: 0,
+};
+
+interface Planned {
+  readonly statement: Statement;
+  readonly program: Program;
+  readonly keyed: KeyedQuery | null;
+  /** Whether an overlay changes its tables. Only the counted statements of a keyed query read that. */
+  readonly isOverlaid: boolean;
+}
+
+/** Call within a snapshot. */
+export function planRuns(
+  runner: QueryRunner,
+  { statement, program, keyed, isOverlaid }: Planned,
+): RunPlan {
+  const isBounded = !isOverlaid && lengthOf(program) !== "long";
+  const instructions = program.length;
+  if (keyed === null)
+    return { ...onlyInReaders, inline: isBounded ? statement : null, instructions };
+  const { full, counted, byKey, parameters } = keyed.sql;
+  const obstacleOf = (sql: string, keyWidth = 0): string | null => {
+    if (runner.readers === null) return null;
+    const anyKey = keyValues(Array.from({ length: keyWidth }, () => 0));
+    const found = runner.programOf({ sql, parameters }, anyKey);
+    return found === null ? "an expression" : findUnstoppable(found, visitFunction);
+  };
+  const [obstacle = null] = byKey.flatMap((sql, i) => obstacleOf(sql, keyed.keyWidths[i]) ?? []);
+  const inlineSql = isBounded ? full : obstacleOf(counted) === null ? counted : null;
+  return {
+    inline: inlineSql === null ? null : { sql: inlineSql, parameters },
+    areKeysSafe: byKey.length > 0 && obstacle === null,
+    obstacle,
+    isKeyShort: keyed.paths.length === 1 && !callsFunctions(program) && !hasAggregates(program),
+    instructions,
+  };
+}

@@ -1,0 +1,74 @@
+/** Reads rows as they were before the open transaction, on a second connection that cannot see it. */
+import Database from "better-sqlite3";
+import type { Value } from "../../../../core/crdt/value.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import type { Db, Statement } from "../../../base/sqlite/db.ts";
+import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { keyOf } from "../../../base/sqlite/table-info.ts";
+
+/** Each commit empties the cache of another connection, so it needs only the pages of one lookup. */
+const cacheKiB = 256;
+
+export class FormerRows {
+  readonly #db: Db;
+  #before: Db | null = null;
+  /** By table and columns. */
+  readonly #lookups = new Map<string, Statement>();
+
+  constructor(db: Db) {
+    this.#db = db;
+  }
+
+  /** Drops the connection, because the tables may have changed. */
+  forget(): void {
+    this.#before?.close();
+    this.#before = null;
+    this.#lookups.clear();
+  }
+
+  /** @throws if the table did not exist. */
+  existed(table: string, key: readonly Value[]): boolean {
+    return this.#lookup(table, []).get(key.map(toSqlExact)) !== undefined;
+  }
+
+  /** The columns of those rows that existed. @throws if the table or a column did not. */
+  values(table: string, columns: readonly string[], keys: Iterable<readonly Value[]>): Value[][] {
+    const lookup = this.#lookup(table, columns);
+    const rows: Value[][] = [];
+    for (const key of keys)
+      for (const row of lookup.all(key.map(toSqlExact)) as unknown[][])
+        rows.push(row.map(fromSqlExact));
+    return rows;
+  }
+
+  #lookup(table: string, columns: readonly string[]): Statement {
+    const id = [table, ...columns].join("\0");
+    let lookup = this.#lookups.get(id);
+    if (lookup === undefined) {
+      const list = columns.map(quoteName).join(", ") || "1";
+      const sql = `SELECT ${list} ${rowByKey(this.#db, table)}`;
+      lookup = this.#connection().prepare(sql).raw().safeIntegers() as Statement;
+      this.#lookups.set(id, lookup);
+    }
+    return lookup;
+  }
+
+  #connection(): Db {
+    if (this.#before !== null) return this.#before;
+    this.#before = new Database(this.#db.name, { readonly: true });
+    this.#before.pragma(`cache_size = -${cacheKiB}`);
+    return this.#before;
+  }
+}
+
+/** The quoted key columns, or the rowid if the table has no key. */
+export function reportedKeyOf(db: Db, table: string): string[] {
+  const names = keyOf(db, table);
+  return names.length === 0 ? ["rowid"] : names.map(quoteName);
+}
+
+/** The FROM and WHERE clauses that find a row by its reported key. */
+export function rowByKey(db: Db, table: string): string {
+  const where = reportedKeyOf(db, table).map((name) => `${name} IS ?`);
+  return `FROM main.${quoteName(table)} WHERE ${where.join(" AND ")}`;
+}
