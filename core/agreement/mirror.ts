@@ -131,6 +131,12 @@ export class Mirror {
     else this.#stale.set(key, "state");
   }
 
+  /** The keys to pass to `changed` when any row may have changed, or been deleted. */
+  *allKeys(): Generator<string> {
+    yield* this.#table.keys();
+    yield* this.#entries.keys();
+  }
+
   /** Call for every changed row of the table. */
   changed(keys: Iterable<string>): void {
     for (const key of keys)

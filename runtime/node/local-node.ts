@@ -445,6 +445,7 @@ export class LocalNode implements NodeService, ReleasedService {
 
   async status(isBrief = false): Promise<NodeStatus> {
     if (!isBrief) await this.#commits.reported(this);
+    if (!isBrief) await this.catalog?.count();
     const net = await this.#net.call("status");
     const { name, gossip } = this.#options.net;
     const { hash, tables } = this.#schema.now;

@@ -25,6 +25,7 @@ export async function openCatalog(
     path: config.db.path,
     self,
     log,
+    limits: { heldBytes: config.memoryBytes / 8 },
   });
   node.catalog = new CatalogApi(catalog);
   node.agreement.follow(catalog);

@@ -9,6 +9,7 @@ import {
 } from "../../runtime/engine/catalog/own/definitions.ts";
 import type { InstanceDefinition } from "../../runtime/engine/catalog/records.ts";
 import { catalogSchema } from "../../runtime/engine/catalog/schema.ts";
+import type { StateLimits } from "../../runtime/engine/catalog/state/catalog-state.ts";
 import { loadConfig } from "../../runtime/engine/config/load-config.ts";
 import type { MemberInfo } from "../../runtime/engine/service/node-service.ts";
 import { SmallNode } from "../integration/http/small-node.ts";
@@ -21,7 +22,7 @@ export const smallSelf = {
 };
 
 /** @param set as for `--set` */
-export async function smallCatalog(set: readonly string[] = [], schema = "") {
+export async function smallCatalog(set: readonly string[] = [], schema = "", limits?: StateLimits) {
   const sources = {
     file: null,
     set: ["catalog.enabled=true", ...set],
@@ -41,6 +42,7 @@ export async function smallCatalog(set: readonly string[] = [], schema = "") {
       path: node.path,
       self,
       log,
+      limits,
     });
     opened.push(catalog);
     await catalog.settled();

@@ -1,6 +1,7 @@
 /** Consul's API on a catalog in this process, and a client for it or for a real Consul. */
 import { Agent, type IncomingHttpHeaders, request } from "node:http";
 import { onTestFinished } from "vitest";
+import type { StateLimits } from "../../runtime/engine/catalog/state/catalog-state.ts";
 import type { TokenConfig } from "../../runtime/engine/config/node-config.ts";
 import { startConsulApi } from "../../runtime/front/consul/consul-server.ts";
 import type { Listener } from "../../runtime/front/common/listener.ts";
@@ -60,8 +61,8 @@ export function token(name: string, read: string[], write: string[] = []): Token
   return { name, hash: hashToken(name), read, write, admin: false };
 }
 
-export async function smallConsul(set: readonly string[] = [], schema = "") {
-  const small = await smallCatalog(["catalog.http_addr=127.0.0.1:0", ...set], schema);
+export async function smallConsul(set: readonly string[] = [], schema = "", limits?: StateLimits) {
+  const small = await smallCatalog(["catalog.http_addr=127.0.0.1:0", ...set], schema, limits);
   const { config, node, catalog, log } = small;
   const metrics = new NodeMetrics();
   const service = new ClientService({ node, config: config.api, mayBeOpen: true, denied() {} });

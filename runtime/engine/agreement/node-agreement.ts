@@ -5,6 +5,7 @@ import { checkpointKey, groupKey, parseCheckpoint } from "../../../core/agreemen
 import { Mirror, type MirrorBatch, parseGroup } from "../../../core/agreement/mirror.ts";
 import { type Group, isNewerGroup, isRelated } from "../../../core/agreement/state.ts";
 import type { Catalog } from "../catalog/catalog.ts";
+import type { TableReader } from "../catalog/state/table-reader.ts";
 import { putKey, removeKey } from "../catalog/statements.ts";
 import type { Logger } from "../observe/logger.ts";
 import { AgreementCaller, type AskOptions } from "../service/agreement-service.ts";
@@ -31,16 +32,14 @@ export class NodeAgreement extends AgreementCaller {
   #known: Group | null = null;
   readonly #table = {
     group: null as Group | null,
-    keys: () => {
-      const state = this.catalog?.state;
-      return state ? [...state.keys.keys(), ...state.reserved.keys()] : [];
-    },
+    keys: () => this.#storedKeys(),
     get: (key: string) => {
-      const row = this.catalog?.state.keys.get(key) ?? this.catalog?.state.reserved.get(key);
-      return row && { value: row.value, flags: String(row.flags) };
+      const row = this.#read((reader) => reader.key(key));
+      return row ? { value: row.value, flags: String(row.flags) } : undefined;
     },
   };
   readonly #mirror = new Mirror(this.#table);
+  #hasCheckpoint = false;
   #isLeader = false;
   #isWriting = false;
   #repairs = 0;
@@ -68,7 +67,7 @@ export class NodeAgreement extends AgreementCaller {
       if (this.#isLeader) this.#mirror.changed(keys);
       void this.#write();
     };
-    state.onChange(({ keys }) => changed(keys));
+    state.onChange(({ keys }) => changed(keys.keys()));
     state.groupChanged = () => {
       const group = (this.#table.group = parseGroup(state.groupText));
       if (group !== null) this.#send({ type: "group", group });
@@ -76,13 +75,37 @@ export class NodeAgreement extends AgreementCaller {
       void this.#write();
     };
     state.reservedChanged = (key) => {
-      if (key === checkpointKey)
-        this.#send({ type: "mirror", at: parseCheckpoint(this.#table.get(key)) ?? undefined });
-      changed([key]);
+      if (key === checkpointKey || key === null) this.#tellCheckpoint();
+      changed(key === null ? this.#mirror.allKeys() : [key]);
     };
     state.groupChanged();
-    if (state.reserved.has(checkpointKey)) state.reservedChanged(checkpointKey);
-    changed(this.#table.keys());
+    state.reservedChanged(null);
+  }
+
+  #tellCheckpoint(): void {
+    const row = this.#table.get(checkpointKey);
+    if (row === undefined && !this.#hasCheckpoint) return;
+    this.#hasCheckpoint = row !== undefined;
+    this.#send({ type: "mirror", at: parseCheckpoint(row) ?? undefined });
+  }
+
+  /** Those that the mirror may own. */
+  #storedKeys(): string[] {
+    const sql = "SELECT key FROM catalog_keys WHERE key <> ?";
+    return (
+      this.#read((reader) => reader.all<{ key: string }>(sql, groupKey))?.map(({ key }) => key) ??
+      []
+    );
+  }
+
+  /** Undefined if the table cannot be read. The catalog reports that, and then that any key may have changed. */
+  #read<T>(work: (reader: TableReader) => T): T | undefined {
+    const reader = this.catalog?.state.file.reader;
+    try {
+      return reader?.snapshot(() => work(reader));
+    } catch {
+      return undefined;
+    }
   }
 
   take(output: HostOutput): void {

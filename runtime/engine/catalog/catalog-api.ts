@@ -10,26 +10,40 @@ import { maxNotesLength, parseService } from "./definitions/parse.ts";
 import { type Definitions, maintenanceCheck, maintenanceId } from "./own/definitions.ts";
 import { isStatus } from "./records.ts";
 import { requireRegister, requireWrite } from "./rights.ts";
+import { NodeTallies } from "./state/node-tallies.ts";
 import { countInstances } from "./state/state-counts.ts";
 import { removeInstance } from "./statements.ts";
 
 export class CatalogApi {
   readonly #catalog: Catalog;
-  readonly #instances: StateCounts;
+  readonly #instances: NodeTallies<StateCounts>;
 
   constructor(catalog: Catalog) {
     this.#catalog = catalog;
-    this.#instances = countInstances(catalog.state);
+    const { state } = catalog;
+    this.#instances = new NodeTallies(state, (node) => countInstances(state, node));
   }
 
   get failure(): string | null {
     return this.#catalog.failure;
   }
 
+  /** Brings the counts of instances up to date. That reads the rows of each node at which any has changed. */
+  count(): Promise<void> {
+    return this.#instances.update();
+  }
+
+  /** With the instances as they were last counted. */
   status(): CatalogStatus {
+    const instances = { passing: 0, warning: 0, critical: 0 };
+    for (const { passing, warning, critical } of this.#instances.tallies.values()) {
+      instances.passing += passing;
+      instances.warning += warning;
+      instances.critical += critical;
+    }
     const checks = { passing: 0, warning: 0, critical: 0 };
     for (const { status } of this.#catalog.registry.checks.values()) checks[status]++;
-    return { instances: { ...this.#instances }, checks, failure: this.failure };
+    return { instances, checks, failure: this.failure };
   }
 
   /** Resolves when the change is committed. @returns one line per change made @throws ServiceError */
@@ -75,7 +89,7 @@ export class CatalogApi {
       return [`deregistered ${id} on ${node}${note}`];
     }
     if (kind === "check") throw new ServiceError("not_found", `no such check on ${node}: ${id}`);
-    if (state.nodes.get(node)?.instances.has(id) !== true) throw noInstance(node, id);
+    if (state.file.instance(node, id) === null) throw noInstance(node, id);
     requireWrite(principal, "catalog_checks", "catalog_removals");
     removals.push(removeInstance(node, id));
     return [`removed ${id} from ${node}`];

@@ -1,4 +1,4 @@
-/** A node's service catalog: the tables in memory, its own registrations, and the members that it sees. */
+/** A node's service catalog: its view of the tables, its own registrations, and the members that it sees. */
 import { stalledAfterMs } from "../../../core/stall/stall.ts";
 import { endsWithin } from "../../base/process/ends-within.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -21,10 +21,11 @@ import { loadLastRun } from "./own/last-run.ts";
 import { Registry } from "./own/registry.ts";
 import type { StoredRow } from "./own/stored.ts";
 import type { NodeRecord } from "./records.ts";
-import { CatalogState } from "./state/catalog-state.ts";
+import { CatalogState, type StateLimits } from "./state/catalog-state.ts";
 import { Distances } from "./state/distances.ts";
 import { DistancesTable } from "./state/distances-table.ts";
 import { MembersTable } from "./state/members-table.ts";
+import { NodeTallies } from "./state/node-tallies.ts";
 import { TableFollower } from "./state/table-follower.ts";
 import { TableReader } from "./state/table-reader.ts";
 import { commit } from "./write-behind.ts";
@@ -50,6 +51,7 @@ export interface CatalogOptions {
   /** This node: its id in hex, and the address that peers dial. */
   readonly self: Pick<MemberInfo, "name" | "addr" | "region"> & { readonly nodeId: string };
   readonly log: Logger;
+  readonly limits?: StateLimits | undefined;
 }
 
 /** A restarted node continues above its last run. Indexes stay below 10^14, since Lua writes numbers with 14 digits. */
@@ -62,7 +64,9 @@ const carryMs = 10_000;
 export class Catalog {
   readonly config: CatalogConfig;
   readonly node: CatalogOptions["node"];
-  readonly state = new CatalogState(Date.now() * indexesPerMs);
+  readonly state: CatalogState;
+  /** How many instances and checks each node has. */
+  readonly sizes: NodeTallies<{ readonly instances: number; readonly checks: number }>;
   readonly registry: Registry;
   readonly checks: CheckRunner;
   readonly #probes = new ProbeThread();
@@ -87,6 +91,12 @@ export class Catalog {
 
   private constructor(options: CatalogOptions) {
     const { config, node, path, self, log, notes = new Notes(() => {}) } = options;
+    const noted = new NotedReader(path, log, () => this.#noted.lacking);
+    this.state = new CatalogState(self.name, noted, Date.now() * indexesPerMs, options.limits);
+    this.sizes = new NodeTallies(this.state, (name) => {
+      const size = noted.sizeOf(name);
+      return size.instances + size.checks === 0 ? null : size;
+    });
     const { members } = this.state;
     this.#overlay = options.overlay;
     this.config = config;
@@ -113,7 +123,7 @@ export class Catalog {
     this.#noted = new NotedRows({ node, notes, self: self.addr, members, reader, changed });
     const { lacking } = this.#noted;
     this.#deputy = new Deputy({ node, self: self.addr, members, lacking, log });
-    this.#follower = new TableFollower(node, new NotedReader(path, log, lacking), this.state, log);
+    this.#follower = new TableFollower(node, this.state, log);
     this.#members = new MembersTable(node, reader, members, log, () => this.#renewOverlay());
     this.#distancesTable = new DistancesTable({
       self,
@@ -125,7 +135,6 @@ export class Catalog {
     });
     const seen = (member: MemberInfo): void => {
       this.state.setMember(member);
-      this.state.publish();
       this.#members.mark(member.addr);
       this.#noted.memberChanged(member.addr);
       for (const name of member.addr === self.addr ? lacking.keys() : [member.name])
@@ -176,7 +185,7 @@ export class Catalog {
       reader.all<StoredRow>("SELECT * FROM catalog_registrations"),
     );
     const carried = readCarried(this.#carried.path);
-    const shown = this.state.nodes.get(registry.self.name)?.checks;
+    const shown = this.state.own.checks;
     loadLastRun(registry, { rows: carried ?? stored, files, shown }, this.#log);
     if (carried !== null) {
       this.#carried.isInUse = true;

@@ -1,4 +1,4 @@
-/** The view `catalog_health`. `state/catalog-state.ts` computes the same in memory. */
+/** The view `catalog_health`. `state/listing.ts` decides the same for DNS and Consul's API. */
 
 /** How the view finds an instance's worst check, `c`, and the member of a node. */
 interface Lookups {

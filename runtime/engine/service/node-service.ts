@@ -592,7 +592,7 @@ export interface NodeService {
    * @param force whether to leave even if a step fails @returns one line per step @throws ServiceError
    */
   leave?(force: boolean): Promise<readonly string[]>;
-  /** @param isBrief leaves out what the node may have to wait for: `problems`, and its very latest commits */
+  /** @param isBrief leaves out what the node may have to wait for: `problems`, its very latest commits, and a new count of instances */
   status(isBrief?: boolean): Promise<NodeStatus>;
   members(): readonly MemberInfo[];
   /** Listens for changes of members. Returns a function that unsubscribes. */

@@ -166,7 +166,9 @@ export async function startConsulApi(
     },
     short: (shortage) => {
       bodies.isShort = shortage === "requests";
-      if (shortage !== "none") queries.answers.trim(0);
+      if (shortage === "none") return;
+      queries.answers.trim(0);
+      catalog.state.shed();
     },
     close: (graceMs) => {
       stop();

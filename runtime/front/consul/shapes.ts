@@ -5,7 +5,7 @@ import type {
   InstanceDefinition,
   NodeRecord,
 } from "../../engine/catalog/records.ts";
-import type { Instance, Listed } from "../../engine/catalog/state/catalog-state.ts";
+import type { Instance, Listed } from "../../engine/catalog/state/listing.ts";
 import type { Fields } from "./filter/compile-filter.ts";
 
 type Node = Indexed<NodeRecord>;

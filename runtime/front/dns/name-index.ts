@@ -2,6 +2,7 @@
 import { maxNameLength } from "../../engine/catalog/dns-names.ts";
 import type { NodeRecord } from "../../engine/catalog/records.ts";
 import type { CatalogState } from "../../engine/catalog/state/catalog-state.ts";
+import { InstanceAddresses } from "./instance-addresses.ts";
 import { addressData, hexOf } from "./packets.ts";
 
 export interface Named {
@@ -15,20 +16,22 @@ export class NameIndex {
   #nodes: Map<string, NodeRecord> | null = null;
   /** What follows a dot in a node's name. Built with `#nodes`. */
   readonly #parents = new Set<string>();
-  /** By address in hex, then by the key of the row that has it. */
-  #owners: Map<string, Map<string, Named>> | null = null;
-  readonly #addressOf = new Map<string, string>();
-  readonly close: () => void;
+  /** The names of nodes, by address in hex. */
+  #owners: Map<string, string> | null = null;
+  readonly #instances: InstanceAddresses;
+  readonly #unsubscribe: () => void;
 
   constructor(state: CatalogState) {
     this.#state = state;
-    this.close = state.onChange(({ nodes, instances }) => {
-      if (nodes.size > 0) this.#nodes = null;
-      if (this.#owners === null) return;
-      for (const node of nodes) this.#index(this.#owners, node, "");
-      for (const [node, ids] of instances)
-        for (const id of ids) this.#index(this.#owners, node, id);
+    this.#instances = new InstanceAddresses(state);
+    this.#unsubscribe = state.onChange(({ nodes }) => {
+      if (nodes.size > 0) this.#nodes = this.#owners = null;
     });
+  }
+
+  close(): void {
+    this.#unsubscribe();
+    this.#instances.forget();
   }
 
   /** "parent" if only longer names of nodes end in this one. */
@@ -48,36 +51,20 @@ export class NameIndex {
     return this.#nodes.get(name) ?? (this.#parents.has(name) ? "parent" : undefined);
   }
 
-  /** A node that has this address, else a service with an instance that has it. */
+  /** A node that has this address, else a service with an instance that has it. @throws StillReading */
   ownerOf(hex: string): Named | undefined {
     if (this.#owners === null) {
       this.#owners = new Map();
-      for (const { name, instances } of this.#state.nodes.values()) {
-        for (const id of ["", ...instances.keys()]) this.#index(this.#owners, name, id);
+      for (const [name, { record }] of this.#state.nodes) {
+        const address = addressData(record?.address ?? "", 0);
+        if (address !== null && !this.#owners.has(hexOf(address)))
+          this.#owners.set(hexOf(address), name);
       }
     }
-    const owners = [...(this.#owners.get(hex)?.values() ?? [])];
-    return owners.find(({ kind }) => kind === "node") ?? owners[0];
-  }
-
-  /** @param id "" for the node itself */
-  #index(owners: Map<string, Map<string, Named>>, node: string, id: string): void {
-    const key = JSON.stringify([node, id]);
-    const before = this.#addressOf.get(key) ?? "";
-    owners.get(before)?.delete(key);
-    if (owners.get(before)?.size === 0) owners.delete(before);
-    this.#addressOf.delete(key);
-    const entry = this.#state.nodes.get(node);
-    const instance = entry?.instances.get(id);
-    const address = addressData((id === "" ? entry?.record : instance)?.address ?? "", 0);
-    if (address === null) return;
-    const hex = hexOf(address);
-    const named: Named =
-      instance === undefined
-        ? { kind: "node", name: node }
-        : { kind: "service", name: instance.service };
-    owners.set(hex, (owners.get(hex) ?? new Map<string, Named>()).set(key, named));
-    this.#addressOf.set(key, hex);
+    const node = this.#owners.get(hex);
+    if (node !== undefined) return { kind: "node", name: node };
+    const service = this.#instances.serviceAt(hex);
+    return service === undefined ? undefined : { kind: "service", name: service };
   }
 }
 

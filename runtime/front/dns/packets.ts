@@ -2,7 +2,7 @@
  * DNS messages (RFC 1035, and RFC 6891 for EDNS). dns-packet reads queries and encodes records. It does not compress
  * names, so a reply is put together here from encoded records, each with a pointer as its name.
  */
-import { isIP } from "node:net";
+import { isIP, isIPv4 } from "node:net";
 import dnsPacket, { type Answer, type OptAnswer } from "dns-packet";
 
 export const rcodes = {
@@ -79,12 +79,20 @@ export function aliasTo(host: string, ttl: number): Answered {
 
 /** An A or AAAA record; null if the text is not an IP address. */
 export function addressData(ip: string, ttl: number): RecordData | null {
+  if (isIPv4(ip)) return ipv4Data(ip, ttl);
   if (isIP(ip) === 0 || ip.includes("%")) return null;
-  if (isIP(ip) === 4) return recordData("A", ttl, ip);
   // The URL parser writes an embedded IPv4 address in hex.
   const data = recordData("AAAA", ttl, new URL(`http://[${ip}]`).hostname.slice(1, -1));
   const [, mapped] = /^0{20}ffff(.*)/.exec(hexOf(data)) ?? [];
-  return mapped === undefined ? data : recordData("A", ttl, ipOf(mapped));
+  return mapped === undefined ? data : ipv4Data(ipOf(mapped), ttl);
+}
+
+/** Written by hand, because a large service has one for each instance, and the encoder takes many times as long. */
+export function ipv4Data(ip: string, ttl: number): RecordData {
+  // The type A, the class IN, room for the TTL, and the length.
+  const data = Buffer.from([0, 1, 0, 1, 0, 0, 0, 0, 0, 4, ...ip.split(".").map(Number)]);
+  data.writeUInt32BE(ttl, 4);
+  return data;
 }
 
 /** A host's A and AAAA records, by type. As in Consul, the addresses tagged `lan_ipv4` and `lan_ipv6` take precedence. */

@@ -14,6 +14,9 @@ import { Zone } from "./zone.ts";
 const maxConnections = 1024;
 const timeouts = { ...defaultTimeouts, firstByteMs: 10_000, keepAliveMs: 30_000 };
 
+/** Null if the message gets no reply. */
+type Answer = Buffer | null | Promise<Buffer | null>;
+
 /** @throws ListenError */
 export async function startDns(
   listener: Listener,
@@ -23,20 +26,27 @@ export async function startDns(
   const zone = new Zone(catalog, () => service.node.unready === null);
   const counts = { dns_queries_total: 0, dns_truncated_total: 0 };
   metrics.watchCounts(() => counts);
-  const reply = (message: Buffer, isTcp: boolean): Buffer | null => {
+  const counted = (answer: Buffer | null): Buffer | null => {
+    if (answer !== null && isTruncated(answer)) counts.dns_truncated_total++;
+    return answer;
+  };
+  const failed = (error: unknown): null => {
+    log.error({ why: (error as Error).stack }, "could not answer a DNS query");
+    return null;
+  };
+  const reply = (message: Buffer, isTcp: boolean): Answer => {
     counts.dns_queries_total++;
     try {
       const answer = zone.reply(message, isTcp);
-      if (answer !== null && isTruncated(answer)) counts.dns_truncated_total++;
-      return answer;
+      return answer instanceof Promise ? answer.then(counted, failed) : counted(answer);
     } catch (error) {
-      log.error({ why: (error as Error).stack }, "could not answer a DNS query");
-      return null;
+      return failed(error);
     }
   };
   const udp = new UdpListener((message, _from, send) => {
     const answer = reply(message, false);
-    if (answer !== null) send(answer);
+    if (answer instanceof Promise) void answer.then((late) => late !== null && send(late));
+    else if (answer !== null) send(answer);
   });
   const accept = (socket: Socket): void => {
     // An error here is the connection's, such as a reset.
@@ -52,7 +62,9 @@ export async function startDns(
   return {
     addresses: tcp.addresses,
     reloadTls: () => {},
-    short: () => {},
+    short: (shortage) => {
+      if (shortage !== "none") catalog.state.shed();
+    },
     close: async (graceMs) => {
       await Promise.all([udp.close(), tcp.close(graceMs, () => false)]);
       zone.close();
@@ -61,7 +73,7 @@ export async function startDns(
 }
 
 /** Reads the next query only when the last reply is sent, so a client that does not read holds one reply at most. */
-async function serve(socket: Socket, reply: (message: Buffer) => Buffer | null): Promise<void> {
+async function serve(socket: Socket, reply: (message: Buffer) => Answer): Promise<void> {
   const watch = new ClientWatch(socket, timeouts);
   let rest = Buffer.alloc(0);
   for await (const chunk of socket.iterator({ destroyOnReturn: false })) {
@@ -69,7 +81,7 @@ async function serve(socket: Socket, reply: (message: Buffer) => Buffer | null):
     const slice = new TimeSlice();
     while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE(0)) {
       const end = 2 + rest.readUInt16BE(0);
-      const answer = reply(rest.subarray(2, end));
+      const answer = await reply(rest.subarray(2, end));
       if (answer === null || socket.destroyed) return void socket.destroy();
       rest = rest.subarray(end);
       watch.begin();

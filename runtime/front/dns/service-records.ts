@@ -1,7 +1,8 @@
-/** The records of a service's healthy instances. They are encoded once, and kept until the service changes. */
+/** The records of a service's healthy instances. They are encoded when they are first sent, and kept until the service changes. */
+import { isIPv4 } from "node:net";
 import type { Catalog } from "../../engine/catalog/catalog.ts";
 import { isDnsName } from "../../engine/catalog/dns-names.ts";
-import type { Listed } from "../../engine/catalog/state/catalog-state.ts";
+import type { Listed } from "../../engine/catalog/state/listing.ts";
 import type { Measured } from "../../engine/catalog/state/distances.ts";
 import type { Asked } from "./names.ts";
 import {
@@ -10,21 +11,31 @@ import {
   aliasTo,
   type Answered,
   hexOf,
+  ipOf,
+  ipv4Data,
   recordData,
   type RecordData,
 } from "./packets.ts";
+import { StillReading } from "./still-reading.ts";
 
 type AskedService = Extract<Asked, { type: "service" }>;
 
 /** Groups of records that are equally near, the nearest first. */
-type Tiers = Answered[][];
+type Tiers = Slot[][];
+/** A record, or what encodes it. */
+type Slot = Answered | (() => Answered);
 
 interface Cached {
   /** The round trips that the order is based on; null if it is random. */
   readonly measured: Measured | null;
   /** Whether a longer tag ends in this one, as 1.2 does in 2. */
   readonly isParent: boolean;
+  /** The instances, in groups that are equally near. */
+  readonly groups: readonly (readonly Listed[])[];
+  /** A, AAAA and CNAME. Empty only if there is no SRV record either. */
   readonly byType: ReadonlyMap<string, Tiers>;
+  /** Null until they are asked for. */
+  services: Tiers | null;
 }
 
 /** Tags and forms of the name for which one service's records are kept. */
@@ -33,14 +44,18 @@ const maxCached = 64;
 export class ServiceRecords {
   readonly #catalog: Pick<Catalog, "state" | "distances" | "config">;
   readonly #cache = new WeakMap<readonly Listed[], Map<string, Cached>>();
+  /** By the node or the instance whose address it is. They outlast the changes of a service's other instances. */
+  readonly #targets = new WeakMap<object, string | null>();
 
   constructor(catalog: Pick<Catalog, "state" | "distances" | "config">) {
     this.#catalog = catalog;
   }
 
-  /** Null if the service has no healthy instance. */
+  /** Null if the service has no healthy instance. @throws StillReading */
   answers({ service, tag, ...asked }: AskedService, type: string): Iterable<Answered> | null {
     const { state, distances, config } = this.#catalog;
+    const reading = state.reading(service);
+    if (reading !== null) throw new StillReading(reading);
     const listed = state.listed(service);
     if (listed.length === 0) return null;
     const isNearest = asked.isNearest || config.dns.order === "nearest";
@@ -52,17 +67,21 @@ export class ServiceRecords {
       const healthy = listed.filter(({ status }) => status !== "critical");
       const having = (fits: (tag: string) => boolean): Listed[] =>
         healthy.filter(({ instance }) => instance.tags.some((one) => fits(one.toLowerCase())));
+      const tagged = tag === null ? healthy : having((one) => one === tag);
+      const groups = isNearest ? this.#nearestRegion(tagged) : [tagged];
       cached = {
         measured,
         isParent: tag !== null && having((one) => one.endsWith(`.${tag}`)).length > 0,
-        byType: this.#encode(tag === null ? healthy : having((one) => one === tag), isNearest),
+        groups,
+        byType: this.#addresses(groups),
+        services: null,
       };
       if (kept.size >= maxCached) kept.clear();
       this.#cache.set(listed, kept.set(key, cached));
     }
     const { byType } = cached;
     if (byType.size === 0) return cached.isParent ? [] : null;
-    if (type === "SRV") return shuffled(byType.get(type) ?? []);
+    if (type === "SRV") return shuffled((cached.services ??= this.#services(cached.groups)));
     const addresses = type === "ANY" ? (byType.get("A") ?? byType.get("AAAA")) : byType.get(type);
     if (byType.has("A") || byType.has("AAAA"))
       return type === "CNAME" ? [] : shuffled(addresses ?? []);
@@ -70,51 +89,86 @@ export class ServiceRecords {
     return shuffled(byType.get("CNAME") ?? []).take(1);
   }
 
-  #encode(healthy: readonly Listed[], isNearest: boolean): Map<string, Tiers> {
-    const { datacenter, dns } = this.#catalog.config;
-    const ttl = dns.ttlSeconds;
+  #addresses(groups: Cached["groups"]): Map<string, Tiers> {
+    const ttl = this.#catalog.config.dns.ttlSeconds;
     const byType = new Map<string, Tiers>();
     const seen = new Set<string>();
-    const glues = new Map<string, RecordData>();
-    for (const group of isNearest ? this.#nearestRegion(healthy) : [healthy]) {
-      const tiers = new Map<string, Answered[]>();
-      const add = (type: string, key: string, record: Answered): void => {
-        if (seen.has(`${type} ${key}`)) return;
-        seen.add(`${type} ${key}`);
+    /** Those whose own addresses have been added. Most instances have no others. */
+    const nodes = new Set<Listed["node"]>();
+    for (const group of groups) {
+      const tiers = new Map<string, Slot[]>();
+      const add = (type: string, host: string, record: Slot): void => {
+        if (seen.has(host)) return;
+        seen.add(host);
         if (!tiers.has(type)) tiers.set(type, []);
         tiers.get(type)?.push(record);
       };
-      for (const { node, instance, status } of group) {
+      for (const { node, instance } of group) {
+        const { lan_ipv4: ipv4, lan_ipv6: ipv6 } = instance.taggedAddresses;
+        if (instance.address === "" && ipv4 === undefined && ipv6 === undefined) {
+          if (nodes.has(node)) continue;
+          nodes.add(node);
+        }
         const host = hostOf({ node, instance });
-        const address = addressData(host, ttl);
         const tagged = (name: string): string | undefined =>
           instance.taggedAddresses[name]?.Address ??
           (instance.address === "" ? node.taggedAddresses[name] : undefined);
-        for (const [type, data] of addressesOf(host, tagged, ttl)) add(type, hexOf(data), { data });
-        let target = host;
-        if (address === null) {
-          if (!isDnsName(host)) continue;
-          add("CNAME", host, aliasTo(host, ttl));
-        } else {
-          const hex = hexOf(address);
-          target = `${node.name}.node.${datacenter}.${dns.domain}`;
-          if (instance.address !== "" || !isDnsName(target))
-            target = `${hex}.addr.${datacenter}.${dns.domain}`;
-          if (!glues.has(target)) glues.set(target, address);
+        // This is the usual case, and a large service is passed again after each change.
+        if (isIPv4(host) && (tagged("lan_ipv4") ?? tagged("lan_ipv6")) === undefined) {
+          add("A", host, () => ({ data: ipv4Data(host, ttl) }));
+          continue;
         }
-        const { port, weights } = instance;
-        if (port < 0 || port > 0xffff) continue;
-        const weight = Math.max(
-          0,
-          Math.min(0xffff, status === "warning" ? weights.warning : weights.passing),
-        );
-        const data = recordData("SRV", ttl, { priority: 1, weight, port, target });
-        const glue = glues.get(target);
-        add("SRV", `${target} ${port}`, glue === undefined ? { data, target } : { data, glue });
+        for (const [type, data] of addressesOf(host, tagged, ttl))
+          add(type, ipOf(hexOf(data)), { data });
+        if (!isIPv4(host) && isDnsName(host)) add("CNAME", host, () => aliasTo(host, ttl));
       }
       for (const [type, tier] of tiers) byType.set(type, [...(byType.get(type) ?? []), tier]);
     }
     return byType;
+  }
+
+  #services(groups: Cached["groups"]): Tiers {
+    const ttl = this.#catalog.config.dns.ttlSeconds;
+    const seen = new Set<string>();
+    /** A packet has each target's address once, and knows it by its identity. */
+    const glues = new Map<string, RecordData>();
+    const encode = ({ instance, status }: Listed, target: string, host: string): Answered => {
+      const { port, weights } = instance;
+      const weight = status === "warning" ? weights.warning : weights.passing;
+      const data = recordData("SRV", ttl, { priority: 1, weight, port, target });
+      const address = addressData(host, ttl);
+      if (address === null) return { data, target };
+      const glue = glues.get(target) ?? address;
+      glues.set(target, glue);
+      return { data, glue };
+    };
+    return groups.map((group) =>
+      group.flatMap((listed): Slot | [] => {
+        const target = this.#targetOf(listed);
+        const key = `${target} ${listed.instance.port}`;
+        if (target === null || seen.has(key)) return [];
+        seen.add(key);
+        return () => encode(listed, target, hostOf(listed));
+      }),
+    );
+  }
+
+  /** The host in an instance's SRV record; null if DNS cannot name it. */
+  #targetOf({ node, instance }: Listed): string | null {
+    const owner = instance.address === "" ? node : instance;
+    const known = this.#targets.get(owner);
+    if (known !== undefined) return known;
+    const { datacenter, dns } = this.#catalog.config;
+    const host = hostOf({ node, instance });
+    const address = addressData(host, 0);
+    let target = isDnsName(host) ? host : null;
+    if (address !== null) {
+      target = `${node.name}.node.${datacenter}.${dns.domain}`;
+      if (owner !== node || !isDnsName(target))
+        target = `${hexOf(address)}.addr.${datacenter}.${dns.domain}`;
+    }
+    this.#targets.set(owner, target);
+    return target;
   }
 
   /** Only one region, because resolvers reorder addresses. Nodes within a ms of each other share the load. */
@@ -138,9 +192,9 @@ function* shuffled(tiers: Tiers): Generator<Answered, undefined> {
   for (const tier of tiers) {
     for (let i = 0; i < tier.length; i++) {
       const pick = i + Math.floor(Math.random() * (tier.length - i));
-      const picked = tier[pick] as Answered;
-      tier[pick] = tier[i] as Answered;
-      yield (tier[i] = picked);
+      const picked = tier[pick] as Slot;
+      tier[pick] = tier[i] as Slot;
+      yield (tier[i] = typeof picked === "function" ? picked() : picked);
     }
   }
 }

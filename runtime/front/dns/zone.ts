@@ -1,7 +1,8 @@
-/** Answers DNS queries from the catalog in memory. It is authoritative for its domain, and forwards nothing. */
+/** Answers DNS queries from the catalog. It is authoritative for its domain, and forwards nothing. */
 import type { Catalog } from "../../engine/catalog/catalog.ts";
 import { isDnsName } from "../../engine/catalog/dns-names.ts";
 import type { Meta, NodeRecord } from "../../engine/catalog/records.ts";
+import { ServiceError } from "../../engine/service/node-service.ts";
 import { NameIndex } from "./name-index.ts";
 import { parseName } from "./names.ts";
 import {
@@ -14,14 +15,18 @@ import {
   rcodes,
   readQuery,
   recordData,
+  type Query,
   type RecordData,
   type Reply,
   writeReply,
 } from "./packets.ts";
 import { ServiceRecords } from "./service-records.ts";
+import { StillReading } from "./still-reading.ts";
 
 const maxTextBytes = 255;
 const maxAliases = 8;
+/** Queries that may wait for the file at a time. */
+const maxWaiting = 1024;
 
 export class Zone {
   readonly #catalog: Catalog;
@@ -30,6 +35,7 @@ export class Zone {
   readonly #names: NameIndex;
   readonly #soaData: object;
   readonly #soa: Buffer;
+  #waiting = 0;
 
   /** @param isReady false while the node may not know its cluster */
   constructor(catalog: Catalog, isReady: () => boolean) {
@@ -45,11 +51,31 @@ export class Zone {
     this.#soa = encodeRecord({ name: domain, type: "SOA", ttl, data });
   }
 
-  /** Null if the message gets no reply. */
-  reply(message: Buffer, isTcp: boolean): Buffer | null {
+  /** Null if the message gets no reply. A promise only while much must be read, as for the first query of a large service. */
+  reply(message: Buffer, isTcp: boolean): Buffer | null | Promise<Buffer> {
     const query = readQuery(message, isTcp);
     if (query === null) return null;
     if (query.rcode !== rcodes.ok) return writeReply(query, query);
+    return this.#replyTo(query);
+  }
+
+  #replyTo(query: Query): Buffer | Promise<Buffer> {
+    try {
+      return this.#written(query);
+    } catch (error) {
+      if (!(error instanceof StillReading || error instanceof ServiceError)) throw error;
+      // The resolver then asks its next server.
+      if (!(error instanceof StillReading) || this.#waiting >= maxWaiting)
+        return writeReply(query, { rcode: rcodes.serverFailure });
+      this.#waiting++;
+      return error.done.then(() => {
+        this.#waiting--;
+        return this.#replyTo(query);
+      });
+    }
+  }
+
+  #written(query: Query): Buffer {
     const { name, type } = query;
     if (type === "A" || type === "AAAA") return writeReply(query, this.#followed(name, type));
     const reply = this.#answer(name, type);

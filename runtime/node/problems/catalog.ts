@@ -6,11 +6,11 @@ import type { MemberInfo } from "../../engine/service/node-service.ts";
 import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
 
 const maxReasonLength = 80;
-/** Far more than one host runs. Every node keeps them in memory. */
+/** Far more than one host runs. Every node stores them, and that host keeps them in memory. */
 const crowdedRows = 10_000;
 
 export function* catalogProblems(
-  { nodes }: Catalog["state"],
+  { state: { nodes, own }, sizes }: Pick<Catalog, "state" | "sizes">,
   self: string,
   members: readonly MemberInfo[],
 ): Generator<NodeProblem> {
@@ -23,19 +23,18 @@ export function* catalogProblems(
       `${plural(without.length, "peer")} without the catalog: ${listed(without)}`,
       "add [catalog] there",
     );
-  const crowded = [...nodes.values()]
-    .filter(({ instances, checks }) => Math.max(instances.size, checks.size) > crowdedRows)
+  const crowded = [...sizes.tallies]
+    .filter(([, { instances, checks }]) => Math.max(instances, checks) > crowdedRows)
     .map(
-      ({ name, instances, checks }) =>
-        `${name} has ${instances.size} instances and ${checks.size} checks`,
+      ([name, { instances, checks }]) => `${name} has ${instances} instances and ${checks} checks`,
     );
   if (crowded.length > 0)
     yield problem(
       "catalog_crowded",
       listed(crowded, "; "),
-      "look there for a program that registers under ever new ids; every node holds them in memory",
+      "look there for a program that registers under ever new ids; every node stores them",
     );
-  const critical = [...(nodes.get(self)?.checks.values() ?? [])]
+  const critical = [...own.checks.values()]
     .filter(({ status }) => status === "critical")
     .map(({ id, type, notes, output }) => {
       const reason = (type === "maintenance" ? notes : output).slice(0, maxReasonLength);

@@ -49,6 +49,7 @@ export class NodeProblems {
     const unlikeLoaded = net.store?.unlikeFiles ?? [];
     const { catalog } = node.agreement;
     const hasOwnName = catalog?.unready === null || this.config?.().gossip.autoRenew === true;
+    await catalog?.sizes.update();
     const problems = [
       ...vitalProblems(node, status),
       ...fileProblems(status),
@@ -61,7 +62,7 @@ export class NodeProblems {
       ...this.#backlog.look(status, performance.now()),
       // A node that has yet to join has no numbers, and says why already.
       ...(node.unready === null ? sequenceProblems(status, net.store?.reserve?.away) : []),
-      ...(catalog?.unready === null ? catalogProblems(catalog.state, status.name, members) : []),
+      ...(catalog?.unready === null ? catalogProblems(catalog, status.name, members) : []),
       ...this.#sources.flatMap((source) => [...source()]),
     ];
     const [unlike, ofVoters, ofLive] = await Promise.all([

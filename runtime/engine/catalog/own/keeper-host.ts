@@ -75,7 +75,8 @@ export class KeeperHost {
     return {
       memberAt: (address) => state.members.get(address),
       holderOf: (node) => state.nodes.get(node)?.record?.member as Address | null | undefined,
-      hasRows: (node) => (state.nodes.get(node)?.registered ?? 0) > 0,
+      // In doubt it has, which keeps the node's absence counted.
+      hasRows: (node) => this.#read((reader) => reader.hasRegistrations(node)) ?? true,
       hasRemovals: (node) => this.#departures.removals.has(node),
       awayMs: (node) => this.#departures.awayMs.get(node),
       isNodeCurrent: () => registry.rows.isNodeCurrent(),
@@ -83,6 +84,16 @@ export class KeeperHost {
       isRegistered: (registration) => this.#keys.has(registration),
       isRemoved: (registration) => this.#isRemoved(registration),
     };
+  }
+
+  /** Null if the tables cannot be read. Once they can, the state reports that every node has changed. */
+  #read<T>(work: (reader: TableReader) => T): T | null {
+    const { reader } = this.#options;
+    try {
+      return reader.snapshot(() => work(reader));
+    } catch {
+      return null;
+    }
   }
 
   #isRemoved(registration: string): boolean {
@@ -100,15 +111,15 @@ export class KeeperHost {
   }
 
   #tellAll(): void {
-    const { nodes } = this.#options.state;
+    const { own } = this.#options.state;
+    const names = this.#read((reader) => reader.nodeNames()) ?? [];
     const { removals, awayMs } = this.#departures;
-    for (const node of new Set([this.#name, ...nodes.keys(), ...removals.keys(), ...awayMs.keys()]))
+    for (const node of new Set([this.#name, ...names, ...removals.keys(), ...awayMs.keys()]))
       this.#handle({ type: "node", node });
     for (const registration of removals.get(this.#name) ?? [])
       this.#handle({ type: "removal", registration });
     for (const key of this.#registrations.keys()) this.#handle({ type: "entry", key });
-    const { instances, checksOf } = nodes.get(this.#name) ?? {};
-    for (const id of new Set([...(instances?.keys() ?? []), ...(checksOf?.keys() ?? [])]))
+    for (const id of new Set([...own.instances.keys(), ...own.checksOf.keys()]))
       this.#tellInstance(id);
   }
 
@@ -128,7 +139,7 @@ export class KeeperHost {
   /** @param id "" for the node's own checks */
   #tellInstance(id: string): void {
     if (id !== "") this.#handle({ type: "entry", key: `instance:${id}` });
-    const shown = this.#options.state.nodes.get(this.#name)?.checksOf.get(id) ?? [];
+    const shown = this.#options.state.own.checksOf.get(id) ?? [];
     for (const check of new Set([...shown.map((one) => one.id), ...this.#registry.checksOf(id)]))
       this.#handle({ type: "entry", key: `check:${check}` });
   }

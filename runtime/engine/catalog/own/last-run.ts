@@ -11,7 +11,7 @@ export interface LastRun {
   /** What the definition files say now. */
   readonly files: Definitions;
   /** The node's rows in `catalog_checks`. */
-  readonly shown: ReadonlyMap<string, CheckRecord> | undefined;
+  readonly shown: ReadonlyMap<string, CheckRecord>;
 }
 
 export function loadLastRun(
@@ -30,7 +30,7 @@ export function loadLastRun(
   for (const row of ours.sort((a, b) => Number(a.kind === "check") - Number(b.kind === "check"))) {
     const { id, registration, source } = row;
     const stored = parseRow(row);
-    const listed = row.kind === "check" ? shown?.get(id) : undefined;
+    const listed = row.kind === "check" ? shown.get(id) : undefined;
     const hasOwner = ({ instance }: { instance: string }): boolean =>
       instance === "" || registry.instances.has(instance);
     if (stored.kind === "invalid") {

@@ -11,7 +11,7 @@ import {
   type NodeRecord,
   worse,
 } from "../records.ts";
-import type { CatalogState, NodeEntry } from "../state/catalog-state.ts";
+import type { CatalogState } from "../state/catalog-state.ts";
 import { writeRow } from "../statements.ts";
 import { noteOf } from "../unstored/note.ts";
 import type { TellNotes } from "../unstored/notes.ts";
@@ -126,7 +126,7 @@ export class OwnRows {
   /** Compares a registration with its row in the catalog. */
   compare(key: string): Entry {
     const [kind, id] = splitKey(key);
-    const row = (kind === "instance" ? this.#shown?.instances : this.#shown?.checks)?.get(id);
+    const row = (kind === "instance" ? this.#shown.instances : this.#shown.checks).get(id);
     const own = this.#record(kind, id);
     return {
       own: own?.registration ?? null,
@@ -136,12 +136,12 @@ export class OwnRows {
   }
 
   isNodeCurrent(): boolean {
-    return agrees(this.#shown?.record, this.#self);
+    return agrees(this.#shownNode, this.#self);
   }
 
   /** With the tags that others have written since it was registered, if it allows that. */
   instanceRecord({ definition, registration }: OwnInstance): InstanceRecord {
-    const row = this.#shown?.instances.get(definition.id);
+    const row = this.#shown.instances.get(definition.id);
     const { tags } =
       definition.tagOverride && row?.registration === registration ? row : definition;
     return { ...definition, tags, node: this.#self.name, registration };
@@ -163,8 +163,12 @@ export class OwnRows {
     this.#heartbeats.close();
   }
 
-  get #shown(): NodeEntry | undefined {
-    return this.#state.nodes.get(this.#self.name);
+  get #shown(): CatalogState["own"] {
+    return this.#state.own;
+  }
+
+  get #shownNode(): NodeRecord | null {
+    return this.#state.nodes.get(this.#self.name)?.record ?? null;
   }
 
   #record(kind: Kind, id: string): InstanceRecord | CheckRecord | undefined {
@@ -176,7 +180,7 @@ export class OwnRows {
   /** An instance that is written without its checks would pass. */
   #ownerOf(key: string): string {
     const [kind, id] = splitKey(key);
-    const check = this.#own.checks.get(id)?.definition ?? this.#shown?.checks.get(id);
+    const check = this.#own.checks.get(id)?.definition ?? this.#shown.checks.get(id);
     return kind === "check" && check?.instance ? `instance:${check.instance}` : key;
   }
 
@@ -203,7 +207,7 @@ export class OwnRows {
   /** Peers list this node's rows as soon as they see it alive, so a failure cannot wait until it is ready. */
   #worsened(key: string): CheckRecord | undefined {
     const [kind, id] = splitKey(key);
-    if (kind !== "check" || this.#shown?.record?.member !== this.#self.member) return undefined;
+    if (kind !== "check" || this.#shownNode?.member !== this.#self.member) return undefined;
     const [own, row] = [this.#own.checks.get(id), this.#shown.checks.get(id)];
     if (!own || !row || own.status === "passing") return undefined;
     // What is shown may be this node's own note, which is still to be written.

@@ -1,111 +1,126 @@
 /**
- * The catalog in memory, joined with this node's view of the members. DNS and Consul's API answer from here. It agrees
- * with the view `catalog_health`. `table-follower.ts` keeps it current.
+ * The catalog as DNS and Consul's API see it: the file's rows, joined with this node's view of the members. Memory has the
+ * nodes, this node's own rows, and the services that have been asked for. `table-follower.ts` keeps those current.
  */
-import { groupKey, reservedPrefix } from "../../../../core/agreement/checkpoint.ts";
-import { isDeepStrictEqual } from "node:util";
-import { presenceOf } from "../../../../core/catalog/view.ts";
-import { compareText } from "../../../../core/crdt/value-order.ts";
+import { TimeSlice } from "../../../base/process/time-slice.ts";
 import type { MemberInfo } from "../../service/node-service.ts";
+import { CatalogFile, type Key, type Page } from "./catalog-file.ts";
+import { type HeldService, HeldServices, maxHeldBytes } from "./held-services.ts";
 import {
-  type CheckRecord,
-  type Indexed,
-  type InstanceRecord,
-  type KeyRecord,
-  type NodeRecord,
-  type Status,
-  worse,
-} from "../records.ts";
+  type Check,
+  type Host,
+  type Instance,
+  isSubstitute,
+  type Listed,
+  listingOf,
+  livenessOf,
+  type Members,
+  noHost,
+  type Placed,
+} from "./listing.ts";
+import { defaultGenerationRows } from "./row-indexes.ts";
+import { Substitutes } from "./substitutes.ts";
+import type { TableReader } from "./table-reader.ts";
 
-export type Check = Indexed<CheckRecord>;
-export type Instance = Indexed<InstanceRecord>;
-
-/** Everything under one node name. Rows may arrive before the node's own row, and are not listed until it does. */
-export interface NodeEntry {
-  readonly name: string;
-  readonly record: Indexed<NodeRecord> | null;
-  /** Whether its member is alive or suspect. A machine that runs no Patina node is always up. */
-  readonly isUp: boolean;
-  /** Whether the watch speaks against it, although it is up. */
-  readonly isSilent: boolean;
-  /** How many of its instances and checks have a registration. */
-  readonly registered: number;
-  readonly instances: ReadonlyMap<string, Instance>;
-  readonly checks: ReadonlyMap<string, Check>;
-  /** By instance id; the node's own checks are under "". */
-  readonly checksOf: ReadonlyMap<string, readonly Check[]>;
-}
-
-/** An instance as answers list it. */
-export interface Listed {
-  readonly node: Indexed<NodeRecord>;
-  /** Whether the node counts as reachable for this instance. */
-  readonly isUp: boolean;
-  readonly instance: Instance;
-  /** The node's checks, then the instance's. */
+/** An instance as it now is; null if it is gone. */
+export interface InstanceUpdate {
+  readonly node: string;
+  readonly id: string;
+  readonly placed: Placed | null;
+  /** Its checks, which may outlast it. */
   readonly checks: readonly Check[];
-  /** The worst of the checks; critical if the node is not up. */
-  readonly status: Status;
 }
 
-/** What one `publish` has changed. */
-export interface CatalogChange {
-  /** In lower case: the services for which `listed` may differ. */
-  readonly services: ReadonlySet<string>;
-  /** For each of those services, the instances whose listing may differ, as they were and as they are. */
-  readonly listings: ReadonlyMap<string, ReadonlySet<Instance>>;
+/** What has changed from one state of the database to another. */
+export interface Update {
+  /** Whether any row may have changed. The update then has all nodes, and all of this node's own rows. */
+  readonly isWhole: boolean;
+  readonly hosts: Map<string, Host>;
+  /** For each node name, the ids of the instances that changed or whose checks did. */
+  readonly instances: Map<string, Set<string>>;
+  /** For each node name, the ids of the checks that changed. */
+  readonly checks: Map<string, Set<string>>;
+  /** The changed instances that are held or wanted, and those whose node's row changed. */
+  readonly read: InstanceUpdate[];
+  /** The services of the changed instances, if `needsServices`. */
+  readonly services: Set<string>;
+  /** Null for a key that is gone. Without the reserved keys. */
+  readonly keys: Map<string, Key | null>;
+  readonly reservedKeys: Set<string>;
+  /** The value of the reserved key of the group, if it was read. */
+  groupText?: string;
+}
+
+/** What one publication has changed. An entry may turn out to be unchanged. */
+export interface CatalogChange
+  extends Readonly<Pick<Update, "isWhole" | "instances" | "checks" | "read" | "keys">> {
+  /** For each held service, in lower case, the instances whose listing may differ. */
+  readonly services: ReadonlyMap<string, readonly InstanceUpdate[]>;
   /** Names of nodes whose row, checks or liveness changed. */
   readonly nodes: ReadonlySet<string>;
-  /** For each node name, the ids of the instances that changed or whose checks did. */
-  readonly instances: ReadonlyMap<string, ReadonlySet<string>>;
-  readonly keys: ReadonlySet<string>;
 }
 
-interface MutableEntry extends NodeEntry {
-  record: Indexed<NodeRecord> | null;
-  isUp: boolean;
-  isSilent: boolean;
-  registered: number;
-  readonly instances: Map<string, Instance>;
-  readonly checks: Map<string, Check>;
-  readonly checksOf: Map<string, readonly Check[]>;
+/** Somebody who keeps rows that it has read, and so needs the new values of those that change. */
+export interface Interest {
+  wantsInstancesOn(node: string): boolean;
+  /** Whether a service, in lower case, must stay in memory. Only the changes of held services are published. */
+  needsService?(name: string): boolean;
+  dropped?(service: string): void;
 }
 
-interface Service {
-  readonly instances: Set<Instance>;
-  /** Null after a change, until it is asked for. */
-  listed: readonly Listed[] | null;
+export interface StateLimits {
+  /** For the services in memory. More than `maxHeldBytes` is not used. */
+  readonly heldBytes: number;
+  /** Of `row-indexes.ts`. Tests reach this limit with a few rows. */
+  readonly generationRows?: number;
 }
 
-const noChange = () => ({
-  services: new Set<string>(),
-  listings: new Map<string, Set<Instance>>(),
-  nodes: new Set<string>(),
-  instances: new Map<string, Set<string>>(),
-  keys: new Set<string>(),
+export const noUpdate = (isWhole = false): Update => ({
+  isWhole,
+  hosts: new Map(),
+  instances: new Map(),
+  checks: new Map(),
+  read: [],
+  services: new Set(),
+  keys: new Map(),
+  reservedKeys: new Set(),
 });
 
 export class CatalogState {
-  readonly #nodes = new Map<string, MutableEntry>();
-  readonly #services = new Map<string, Service>();
-  /** The value of the reserved key, which is not among `keys`; "" if there is none. */
+  readonly file: CatalogFile;
+  readonly held: HeldServices;
+  /** This node's name. */
+  readonly self: string;
+  /** The rows under that name. The node's own checks are under "" in `checksOf`. */
+  readonly own = {
+    instances: new Map<string, Instance>(),
+    checks: new Map<string, Check>(),
+    checksOf: new Map<string, readonly Check[]>(),
+  };
+  /** The value of the reserved key; "" if there is none. */
   groupText = "";
   groupChanged = (): void => {};
-  /** The rows under the reserved key, which are not among `keys` either. */
-  readonly reserved = new Map<string, KeyRecord>();
-  reservedChanged = (_key: string): void => {};
-  readonly #keys = new Map<string, Indexed<KeyRecord>>();
+  /** Called for a row under the reserved key; with null if any may have changed. */
+  reservedChanged = (_key: string | null): void => {};
+  readonly #nodes = new Map<string, Host>();
   readonly #members = new Map<string, MemberInfo>();
+  readonly #substitutes: Substitutes;
   readonly #listeners = new Set<(change: CatalogChange) => void>();
-  readonly #silentNodes = new Set<MutableEntry>();
-  /** The instances on silent nodes that are left out, because their service has others (CA10). */
-  readonly #withheld = new WeakSet<Instance>();
-  #change = noChange();
+  readonly #interests = new Set<Interest>();
   #index: number;
 
   /** @param index should exceed every index of an earlier run, so that clients that block on one are answered. */
-  constructor(index: number) {
+  constructor(
+    self: string,
+    reader: TableReader,
+    index: number,
+    { heldBytes, generationRows = defaultGenerationRows }: StateLimits = { heldBytes: Infinity },
+  ) {
+    this.self = self;
     this.#index = index;
+    this.file = new CatalogFile(reader, this.#nodes, () => this.#index, generationRows);
+    this.held = new HeldServices(Math.min(heldBytes, maxHeldBytes));
+    this.#substitutes = new Substitutes(this.file, this.#members);
   }
 
   /** Rises with every change. */
@@ -113,245 +128,260 @@ export class CatalogState {
     return this.#index;
   }
 
-  get nodes(): ReadonlyMap<string, NodeEntry> {
+  /** An index for what has just been read from the file. Nothing older has been shown under it. */
+  indexOfRead(above: number): number {
+    return this.#index <= above || this.file.isAhead ? ++this.#index : this.#index;
+  }
+
+  /** Those that have a row or checks of their own. */
+  get nodes(): ReadonlyMap<string, Host> {
     return this.#nodes;
   }
 
-  get keys(): ReadonlyMap<string, Indexed<KeyRecord>> {
-    return this.#keys;
-  }
-
   /** By gossip address. */
-  get members(): ReadonlyMap<string, MemberInfo> {
+  get members(): Members {
     return this.#members;
   }
 
+  /** A key whose `modifyIndex` a client may block on. */
+  watchedKey(key: string): Key | null {
+    return this.file.watchedKey(key, () => ++this.#index);
+  }
+
   /**
-   * The instances of a service in any letter case, by node and id. The same array is returned until one of them changes,
-   * so callers may cache by its identity.
+   * The instances of a service in any letter case, in no order. The same array is returned until one of them changes,
+   * so callers may cache by its identity. Reads all that is not in memory, however long that takes: see `reading`.
    */
   listed(name: string): readonly Listed[] {
-    const service = this.#services.get(name.toLowerCase());
-    if (service === undefined) return [];
-    return (service.listed ??= [...service.instances]
-      .sort((a, b) => compareText(a.node, b.node) || compareText(a.id, b.id))
-      .flatMap((instance) => this.listing(instance) ?? []));
+    const service = this.#use(name);
+    while (service.unread !== null) this.#readPage(service);
+    return (service.listed ??= [...service.instances].flatMap((one) => this.listing(one) ?? []));
   }
 
-  /** Unsorted, and also those whose node has no row. */
-  instancesOf(name: string): Iterable<Instance> {
-    return this.#services.get(name.toLowerCase())?.instances ?? [];
+  /** Null if the service is in memory, or takes only a moment to read. Otherwise resolves when that is worth asking again. */
+  reading(name: string): Promise<void> | null {
+    const service = this.#use(name);
+    if (service.reading === null && service.unread !== null) this.#readPage(service);
+    if (service.unread !== null) service.reading ??= this.#readRest(service);
+    return service.reading;
   }
 
-  /** Null while the instance's node has no row. */
-  listing(instance: Instance): Listed | null {
-    const entry = this.#entry(instance.node);
-    const { record: node, checksOf } = entry;
-    if (node === null) return null;
-    const isUp = entry.isUp && !(entry.isSilent && this.#withheld.has(instance));
-    const checks = [...(checksOf.get("") ?? []), ...(checksOf.get(instance.id) ?? [])];
-    let status: Status = isUp ? "passing" : "critical";
-    for (const check of checks) status = worse(status, check.status);
-    return { node, isUp, instance, checks, status };
+  /**
+   * The instances of a service, also those whose node has no row. Until all are in memory, it gives null after each page.
+   * The caller's `Interest` must need the service meanwhile.
+   */
+  *instancesOf(name: string): Generator<Placed | null, undefined> {
+    let service = this.#use(name);
+    while (service.unread !== null) {
+      this.#readPage(service);
+      if (service.unread !== null) yield null;
+      service = this.#use(name);
+    }
+    yield* Array.from(service.instances);
+  }
+
+  /** Null while the instance's node has no row. On a silent node, its health is right only while its service is held. */
+  listing(placed: Placed): Listed | null {
+    const liveness = livenessOf(placed.host, this.#members);
+    if (liveness !== "silent") return listingOf(placed, liveness === "up");
+    const { service } = placed.instance;
+    const held = this.held.get(service);
+    return listingOf(placed, held === undefined || !this.#substituted(held).has(service));
+  }
+
+  /** The ids of a silent node's instances that are not left out (CA10). */
+  neededOn(node: string): string[] {
+    return this.#substitutes.needed(node);
   }
 
   /** Whether the node as a whole counts as reachable. A silent one does while any service depends on it. */
-  isReachable({ isUp, isSilent, instances }: NodeEntry): boolean {
-    return isUp && (!isSilent || instances.values().some((one) => !this.#withheld.has(one)));
+  isReachable(name: string): boolean {
+    const liveness = livenessOf(this.#nodes.get(name) ?? noHost, this.#members);
+    return liveness === "silent" ? this.neededOn(name).length > 0 : liveness === "up";
   }
 
   /** Returns a function that unsubscribes. */
-  onChange(listener: (change: CatalogChange) => void): () => void {
+  onChange(listener: (change: CatalogChange) => void, interest?: Interest): () => void {
     this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+    if (interest !== undefined) this.#interests.add(interest);
+    return () => {
+      this.#listeners.delete(listener);
+      if (interest !== undefined) this.#interests.delete(interest);
+    };
   }
 
-  // Changes. Listeners hear of them at the next `publish`.
+  /** Whether an update must have all changed instances of this node, whatever their services. */
+  wantsInstancesOn(node: string): boolean {
+    return node === this.self || this.#interests.values().some((one) => one.wantsInstancesOn(node));
+  }
+
+  /** Whether an update must name the services of the changed instances. */
+  get needsServices(): boolean {
+    return this.held.size > 0 || this.#substitutes.isInUse;
+  }
+
+  /** Call when memory is short. Drops all services that need not stay. */
+  shed(): void {
+    this.#trim(undefined, 0);
+  }
 
   setMember(member: MemberInfo): void {
-    const before = this.#members.get(member.addr);
+    const names = new Set([this.#members.get(member.addr)?.name ?? member.name, member.name]);
+    const liveness = (name: string) => livenessOf(this.#nodes.get(name) ?? noHost, this.#members);
+    const before = new Map(names.values().map((name) => [name, liveness(name)]));
     this.#members.set(member.addr, member);
-    for (const name of [before?.name, member.name]) {
-      const entry = name === undefined ? undefined : this.#nodes.get(name);
-      if (entry === undefined) continue;
-      const { isUp, isSilent, record } = entry;
-      if (isUp !== this.#isUp(record) || isSilent !== this.#isSilent(record))
-        this.#nodeChanged(entry);
-    }
+    const nodes = new Set(names.values().filter((name) => liveness(name) !== before.get(name)));
+    if (nodes.size > 0) this.#publish(noUpdate(), nodes);
   }
 
-  setNode(name: string, record: NodeRecord | null, checks: readonly CheckRecord[]): void {
-    const entry = this.#entry(name);
-    const before = entry.record;
-    entry.record = record === null ? null : this.#indexed(record, before ?? undefined);
-    if (this.#setChecks(entry, "", checks) || entry.record !== before) this.#nodeChanged(entry);
-    this.#dropIfEmpty(entry);
+  /** Puts in all of the update at once, and tells the listeners. */
+  apply(update: Update): void {
+    const { isWhole, hosts, groupText, reservedKeys } = update;
+    if (isWhole) {
+      this.held.clear();
+      this.#substitutes.clear();
+      for (const rows of Object.values(this.own)) rows.clear();
+    }
+    const nodes = new Set<string>();
+    for (const [name, host] of hosts) {
+      if (isWhole || host !== (this.#nodes.get(name) ?? noHost)) nodes.add(name);
+      if (host.record === null && host.checks.length === 0) this.#nodes.delete(name);
+      else this.#nodes.set(name, host);
+      if (name === this.self) this.#setOwnChecks("", host.checks);
+    }
+    for (const { node, id, placed, checks } of update.read) {
+      if (node !== this.self) continue;
+      if (placed === null) this.own.instances.delete(id);
+      else this.own.instances.set(id, placed.instance);
+      this.#setOwnChecks(id, checks);
+    }
+    if (groupText !== undefined) {
+      this.groupText = groupText;
+      this.groupChanged();
+    }
+    for (const key of isWhole ? [null] : reservedKeys) this.reservedChanged(key);
+    const { instances, checks, keys } = update;
+    if (isWhole || hosts.size + instances.size + checks.size + keys.size > 0)
+      this.#publish(update, nodes);
   }
 
-  setInstance(
-    node: string,
-    id: string,
-    record: InstanceRecord | null,
-    checks: readonly CheckRecord[],
-  ): void {
-    const entry = this.#entry(node);
-    const before = entry.instances.get(id);
-    const after = record === null ? undefined : this.#indexed(record, before);
-    if (this.#setChecks(entry, id, checks) || after !== before) {
-      if (before !== undefined) this.#unlist(entry, before);
-      if (after !== undefined) this.#list(entry, after);
-      const { instances, nodes } = this.#change;
-      // Whether a silent node counts as reachable depends on its instances.
-      if (entry.isSilent) nodes.add(node);
-      instances.set(node, (instances.get(node) ?? new Set<string>()).add(id));
-    }
-    this.#dropIfEmpty(entry);
-  }
-
-  setKey(key: string, record: KeyRecord | null): void {
-    if (key === groupKey) {
-      this.groupText = record?.value.toString() ?? "";
-      return this.groupChanged();
-    }
-    if (key.startsWith(reservedPrefix)) {
-      if (record === null) this.reserved.delete(key);
-      else this.reserved.set(key, record);
-      return this.reservedChanged(key);
-    }
-    const before = this.#keys.get(key);
-    const after = record === null ? undefined : this.#indexed(record, before);
-    if (after === before) return;
-    if (after === undefined) this.#keys.delete(key);
-    else this.#keys.set(key, after);
-    this.#change.keys.add(key);
-  }
-
-  publish(): void {
-    const change = this.#change;
-    if (change.nodes.size + change.instances.size + change.keys.size === 0) return;
-    if (this.#silentNodes.size > 0) for (const name of change.services) this.#withhold(name);
-    this.#change = noChange();
+  #publish(update: Update, nodes: Set<string>): void {
+    const services = this.#updateHeld(update, nodes);
+    for (const node of this.#substitutes.changed(nodes, update.instances, update.services))
+      nodes.add(node);
     this.#index++;
+    const change = { ...update, services, nodes };
     for (const listener of this.#listeners) listener(change);
+    this.#trim();
   }
 
-  #isUp(node: NodeRecord | null): boolean {
-    if (node === null || node.member === null) return node !== null;
-    return presenceOf(node.name, this.#members.get(node.member)) === "up";
-  }
-
-  #isSilent(node: NodeRecord | null): boolean {
-    return this.#isUp(node) && Boolean(this.#members.get(node?.member ?? "")?.silence);
-  }
-
-  /** Decides anew on a service's instances on silent nodes. As in the view, letter case tells services apart here. */
-  #withhold(name: string): void {
-    const onSilent: Instance[] = [];
-    const served = new Set<string>();
-    for (const instance of this.instancesOf(name)) {
-      if (this.#entry(instance.node).isSilent) onSilent.push(instance);
-      else if (!served.has(instance.service) && this.#isOffered(instance))
-        served.add(instance.service);
+  #updateHeld({ read, hosts }: Update, nodes: ReadonlySet<string>): CatalogChange["services"] {
+    const services = new Map<string, InstanceUpdate[]>();
+    const changed = (name: string, update: InstanceUpdate): void => {
+      const updates = services.get(name) ?? [];
+      services.set(name, updates);
+      updates.push(update);
+    };
+    const put = (placed: Placed): void => {
+      if (this.held.add(placed)) changed(placed.instance.service.toLowerCase(), updateOf(placed));
+    };
+    for (const update of read) {
+      const now = update.placed?.instance.service.toLowerCase();
+      for (const name of this.held.remove(update.node, update.id))
+        if (name !== now) changed(name, { ...update, placed: null });
+      if (update.placed !== null) put(update.placed);
     }
-    for (const instance of onSilent) {
-      if (served.has(instance.service) === this.#withheld.has(instance)) continue;
-      if (!this.#withheld.delete(instance)) this.#withheld.add(instance);
-      this.#change.nodes.add(instance.node);
-      this.#changedService(instance);
+    for (const node of new Set([...nodes, ...hosts.keys()])) {
+      for (const placed of this.held.on(node)) {
+        const host = hosts.get(node) ?? placed.host;
+        if (host !== placed.host || nodes.has(node)) put({ ...placed, host });
+      }
     }
+    for (const name of services.keys())
+      for (const placed of this.#reconsider(name)) changed(name, updateOf(placed));
+    return services;
   }
 
-  #isOffered(instance: Instance): boolean {
-    return (this.listing(instance)?.status ?? "critical") !== "critical";
-  }
-
-  #nodeChanged(entry: MutableEntry): void {
-    entry.isUp = this.#isUp(entry.record);
-    entry.isSilent = this.#isSilent(entry.record);
-    if (entry.isSilent) this.#silentNodes.add(entry);
-    else this.#silentNodes.delete(entry);
-    this.#change.nodes.add(entry.name);
-    for (const instance of entry.instances.values()) this.#changedService(instance);
-  }
-
-  #changedService(instance: Instance): Service {
-    const name = instance.service.toLowerCase();
-    const service = this.#services.get(name) ?? { instances: new Set(), listed: null };
-    this.#services.set(name, service);
-    const { services, listings } = this.#change;
-    services.add(name);
-    listings.set(name, (listings.get(name) ?? new Set<Instance>()).add(instance));
-    service.listed = null;
-    return service;
-  }
-
-  #list(entry: MutableEntry, instance: Instance): void {
-    entry.instances.set(instance.id, instance);
-    entry.registered += registeredIn([instance]);
-    this.#changedService(instance).instances.add(instance);
-  }
-
-  #unlist(entry: MutableEntry, instance: Instance): void {
-    entry.instances.delete(instance.id);
-    entry.registered -= registeredIn([instance]);
-    const { instances } = this.#changedService(instance);
-    instances.delete(instance);
-    if (instances.size === 0) this.#services.delete(instance.service.toLowerCase());
-  }
-
-  /** @returns whether they differ from those before */
-  #setChecks(entry: MutableEntry, instance: string, records: readonly CheckRecord[]): boolean {
-    const before = entry.checksOf.get(instance) ?? [];
-    const after = records.map((record) => this.#indexed(record, entry.checks.get(record.id)));
-    if (after.length === before.length && after.every((check, i) => check === before[i]))
-      return false;
-    entry.registered += registeredIn(after) - registeredIn(before);
-    // A check that has moved to another instance is already listed there.
-    for (const check of before)
-      if (entry.checks.get(check.id) === check) entry.checks.delete(check.id);
-    for (const check of after) entry.checks.set(check.id, check);
-    if (after.length === 0) entry.checksOf.delete(instance);
-    else entry.checksOf.set(instance, after);
-    return true;
-  }
-
-  /** Returns `before` if the row is unchanged. */
-  #indexed<Row extends object>(row: Row, before: Indexed<Row> | undefined): Indexed<Row> {
-    const modifyIndex = this.#index + 1;
-    if (before === undefined) return { ...row, createIndex: modifyIndex, modifyIndex };
-    const after = { ...row, createIndex: before.createIndex, modifyIndex: before.modifyIndex };
-    if (isDeepStrictEqual(after, before)) return before;
-    // No answer shows the registration, so registering the same again wakes no client.
-    const looksSame = isDeepStrictEqual(
-      { ...after, registration: "" },
-      { ...before, registration: "" },
+  /** Decides anew on a service's instances on silent nodes. @returns those that come or go */
+  #reconsider(name: string): Placed[] {
+    const service = this.held.get(name);
+    const before = service?.substituted;
+    if (!service || !before) return [];
+    service.substituted = null;
+    const onSilent = [...service.instances].filter(
+      ({ host }) => livenessOf(host, this.#members) === "silent",
     );
-    return looksSame ? after : { ...after, modifyIndex };
+    return onSilent.filter(
+      ({ instance }) =>
+        this.#substituted(service).has(instance.service) !== before.has(instance.service),
+    );
   }
 
-  #entry(name: string): MutableEntry {
-    let entry = this.#nodes.get(name);
-    if (entry === undefined) {
-      entry = {
-        name,
-        record: null,
-        isUp: false,
-        isSilent: false,
-        registered: 0,
-        instances: new Map(),
-        checks: new Map(),
-        checksOf: new Map(),
-      };
-      this.#nodes.set(name, entry);
+  /** As in the view, letter case tells services apart here. */
+  #substituted(service: HeldService): ReadonlySet<string> {
+    if (service.substituted !== null) return service.substituted;
+    const spellings = new Set<string>();
+    for (const placed of service.instances) {
+      if (!spellings.has(placed.instance.service) && isSubstitute(placed, this.#members))
+        spellings.add(placed.instance.service);
     }
-    return entry;
+    return (service.substituted = spellings);
   }
 
-  #dropIfEmpty({ name, record, instances, checksOf }: MutableEntry): void {
-    if (record === null && instances.size + checksOf.size === 0) this.#nodes.delete(name);
+  #use(name: string): HeldService {
+    const folded = name.toLowerCase();
+    return this.held.use(folded, () => this.file.pagesOfService(folded));
+  }
+
+  #readPage(service: HeldService): void {
+    let page: Page | undefined;
+    try {
+      page = service.unread?.next().value;
+    } catch (error) {
+      this.held.drop(service);
+      for (const interest of this.#interests) interest.dropped?.(service.name);
+      throw error;
+    }
+    for (const placed of page?.instances ?? []) this.held.add(placed);
+    if (page?.isLast !== false) service.unread = null;
+    service.substituted = null;
+    this.#trim(service);
+  }
+
+  async #readRest(service: HeldService): Promise<void> {
+    const slice = new TimeSlice();
+    try {
+      await slice.next();
+      while (service.unread !== null && this.held.get(service.name) === service) {
+        this.#readPage(service);
+        if (slice.isOver) await slice.next();
+      }
+    } catch {
+      // The next query meets the error itself.
+    }
+    service.reading = null;
+  }
+
+  /** @param current stays, since it is about to be used */
+  #trim(current?: HeldService, maxBytes?: number): void {
+    const interests = this.#interests;
+    const isNeeded = (service: HeldService): boolean =>
+      service === current || interests.values().some((one) => one.needsService?.(service.name));
+    for (const name of this.held.trim(isNeeded, maxBytes))
+      for (const interest of interests) interest.dropped?.(name);
+  }
+
+  #setOwnChecks(instance: string, after: readonly Check[]): void {
+    const { checks, checksOf } = this.own;
+    // A check that has moved to another instance may already be listed there.
+    for (const check of checksOf.get(instance) ?? [])
+      if (checks.get(check.id) === check) checks.delete(check.id);
+    for (const check of after) checks.set(check.id, check);
+    if (after.length === 0) checksOf.delete(instance);
+    else checksOf.set(instance, after);
   }
 }
 
-function registeredIn(rows: readonly { readonly registration: string }[]): number {
-  return rows.filter(({ registration }) => registration !== "").length;
+export function updateOf(placed: Placed): InstanceUpdate {
+  return { node: placed.instance.node, id: placed.instance.id, placed, checks: placed.checks };
 }

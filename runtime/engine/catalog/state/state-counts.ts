@@ -1,22 +1,23 @@
-/** Counts the instances by state. A change costs only the instances that it concerns. */
-import type { Status } from "../records.ts";
-import type { CatalogState, Instance } from "./catalog-state.ts";
+/** Counts the instances of one node by state. */
+import { type Status, worse } from "../records.ts";
+import type { CatalogState } from "./catalog-state.ts";
+import { livenessOf, noHost } from "./listing.ts";
 
-/** @returns counts that stay current for as long as the state exists */
-export function countInstances(state: CatalogState): Readonly<Record<Status, number>> {
-  const counts = { passing: 0, warning: 0, critical: 0 };
-  const counted = new Map<Instance, Status>();
-  const recount = (instance: Instance): void => {
-    const before = counted.get(instance);
-    if (before !== undefined) counts[before]--;
-    if (state.nodes.get(instance.node)?.instances.get(instance.id) !== instance)
-      return void counted.delete(instance);
-    // As in `catalog_health`, an instance whose node has no row is critical.
-    const status = state.listing(instance)?.status ?? "critical";
-    counted.set(instance, status);
-    counts[status]++;
-  };
-  for (const { instances } of state.nodes.values()) instances.forEach(recount);
-  state.onChange(({ listings }) => listings.forEach((instances) => instances.forEach(recount)));
+/** Call within a snapshot. @returns null if the node has no instances */
+export function countInstances(state: CatalogState, node: string): Record<Status, number> | null {
+  const { reader } = state.file;
+  const ids = reader.instanceIds(node);
+  if (ids.length === 0) return null;
+  // As in `catalog_health`, an instance whose node has no row is critical.
+  const liveness = livenessOf(state.nodes.get(node) ?? noHost, state.members);
+  const reachable = { up: () => ids, silent: () => state.neededOn(node), down: () => [] }[
+    liveness
+  ]();
+  const worst = new Map<string, Status>();
+  for (const { instance, status } of reachable.length === 0 ? [] : reader.failingChecks(node))
+    worst.set(instance, worse(worst.get(instance) ?? "passing", status));
+  const counts = { passing: 0, warning: 0, critical: Math.max(0, ids.length - reachable.length) };
+  for (const id of reachable)
+    counts[worse(worst.get("") ?? "passing", worst.get(id) ?? "passing")]++;
   return counts;
 }

@@ -49,10 +49,13 @@ async function readAcross(call: AgreedCall): Promise<Reply> {
   const { index, entries } = await leader.read(exchange, { op: "list", key: name }, name);
   // The leader may have a prefix that this node has not heard of.
   const agreed = new Set(entries.map(({ key }) => key));
-  const ordinary = catalog.reader
-    .snapshot(() => catalog.reader.all<{ key: string }>(keysWithPrefix, name, name))
-    .filter(({ key }) => !agreed.has(key) && !isAgreedKey(catalog, key))
-    .flatMap(({ key }) => catalog.state.keys.get(key) ?? []);
+  const { file } = catalog.state;
+  const ordinary = file.reader.snapshot(() =>
+    file.reader
+      .all<{ key: string }>(keysWithPrefix, name, name)
+      .filter(({ key }) => !agreed.has(key) && !isAgreedKey(catalog, key))
+      .flatMap(({ key }) => file.key(key) ?? []),
+  );
   const all = [...entries, ...ordinary].sort((a, b) => compareText(a.key, b.key));
   return withIndex(shown(call, all), index);
 }

@@ -94,13 +94,13 @@ export class LeaderCalls {
     this.#catalog = catalog;
     this.#service = service;
     this.#ordinaryIndex = catalog.state.index;
-    this.#unsubscribe = catalog.state.onChange(({ keys }) => {
+    this.#unsubscribe = catalog.state.onChange(({ isWhole, keys }) => {
       if (groupOf(catalog) === null) return;
-      const changed = [...keys].filter((key) => !isAgreedKey(catalog, key));
-      if (changed.length === 0) return;
+      const changed = [...keys.keys()].filter((key) => !isAgreedKey(catalog, key));
+      if (changed.length === 0 && !isWhole) return;
       this.#ordinaryIndex = catalog.state.index;
       for (const [prefix, all] of Map.groupBy(this.#held, (held) => held.prefix)) {
-        if (prefix !== undefined && changed.some((key) => key.startsWith(prefix)))
+        if (prefix !== undefined && (isWhole || changed.some((key) => key.startsWith(prefix))))
           for (const { ended } of all) ended.abort(woken);
       }
     });

@@ -50,7 +50,7 @@ export class SessionKeeper {
     for (const id of checksOf(details)) {
       if (id === serfHealthId) continue;
       // The registry is right even while the database is rebuilt or cannot be written.
-      const check = registry.checks.get(id) ?? state.nodes.get(registry.self.name)?.checks.get(id);
+      const check = registry.checks.get(id) ?? state.own.checks.get(id);
       if (check === undefined) return `no such check on this node: ${id}`;
       if (check.status === "critical") return `check "${id}" is critical`;
     }

@@ -3,7 +3,16 @@ import type { CatalogChange, CatalogState } from "../../../engine/catalog/state/
 import { TaskQueue } from "../../../base/process/time-slice.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import { answerTooLarge, type Reply } from "../reply.ts";
-import { Answer, type Query, type Row, type Topic } from "./watched-answer.ts";
+import {
+  Answer,
+  checkRows,
+  instanceRow,
+  keyRow,
+  nodeRow,
+  type Query,
+  type Row,
+  type Topic,
+} from "./watched-answer.ts";
 
 /** Longer than clients pause between two blocking queries: an answer that was forgotten wakes its client once. */
 const keptMs = 15 * 60_000;
@@ -49,7 +58,16 @@ export class Answers {
   constructor(state: CatalogState, maxBytes: number) {
     this.#state = state;
     this.#maxBytes = maxBytes;
-    this.#unsubscribe = state.onChange((change) => this.#changed(change));
+    this.#unsubscribe = state.onChange((change) => this.#changed(change), {
+      wantsInstancesOn: (node) =>
+        this.#byTopic.has("instances") || this.#byTopic.has(`node:${node}`),
+      needsService: (name) =>
+        this.#byTopic
+          .get(`service:${name}`)
+          ?.values()
+          .some(({ waiters }) => waiters.size > 0) === true,
+      dropped: (name) => this.#markAll(this.#byTopic.get(`service:${name}`) ?? []),
+    });
   }
 
   get bytes(): number {
@@ -115,7 +133,7 @@ export class Answers {
     }
     const kept: Kept = {
       key,
-      answer: new Answer(query(), this.#state.index),
+      answer: new Answer(query(), this.#state),
       waiters: new Set(),
       baseBytes: baseBytes + 16 * key.length + (key.includes("matches") ? patternBytes : 0),
       bytes: 0,
@@ -172,20 +190,36 @@ export class Answers {
     this.#used(kept);
   }
 
-  #changed({ listings, nodes, keys }: CatalogChange): void {
+  #changed({ isWhole, services, read, checks, nodes, keys }: CatalogChange): void {
     if (this.#kept.size === 0) return;
-    for (const [service, instances] of listings) {
-      for (const { node, id } of instances)
-        this.#mark([node, id], `service:${service}`, `node:${node}`, "instances");
+    if (isWhole) return this.#markAll(this.#kept.values());
+    for (const [service, updates] of services)
+      for (const update of updates) this.#mark(instanceRow(update), `service:${service}`);
+    // Those that still belong to an instance are marked again below, with their values.
+    for (const [name, ids] of checks) {
+      for (const id of ids) this.#mark({ kind: "check", name, id }, `checks:${name}`, "checks");
     }
-    for (const node of nodes) this.#mark([node, ""], `node:${node}`, "nodes");
-    for (const key of keys) {
-      this.#mark([key, ""], `key:${key}`);
+    for (const update of read) {
+      this.#mark(instanceRow(update), `node:${update.node}`, "instances");
+      for (const row of checkRows(update)) this.#mark(row, `checks:${update.node}`, "checks");
+    }
+    for (const node of nodes) this.#mark(nodeRow(node), `node:${node}`, "nodes");
+    for (const [key, record] of keys) {
+      const row = keyRow(key, record);
+      this.#mark(row, `key:${key}`);
       for (const length of this.#prefixLengths.keys()) {
-        if (length <= key.length) this.#mark([key, ""], `prefix:${key.slice(0, length)}`);
+        if (length <= key.length) this.#mark(row, `prefix:${key.slice(0, length)}`);
       }
     }
     this.trim();
+  }
+
+  #markAll(all: Iterable<Kept>): void {
+    for (const kept of all) {
+      kept.answer.markAll();
+      this.#weigh(kept);
+      this.#queue(kept);
+    }
   }
 
   #mark(row: Row, ...topics: readonly Topic[]): void {
@@ -212,10 +246,10 @@ export class Answers {
     const { answer, waiters } = kept;
     let isComplete: boolean;
     try {
-      isComplete = answer.advance(this.#state.index);
+      isComplete = answer.advance();
       this.#makeRoom(kept);
     } catch (error) {
-      // A filter refused a row, or the answer is too large. Without waiters, the caller is `find`.
+      // A filter refused a row, the answer is too large, or the file cannot be read. Without waiters, the caller is `find`.
       const failed = [...waiters];
       waiters.clear();
       this.#forget(kept);

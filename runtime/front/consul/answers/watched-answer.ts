@@ -1,18 +1,45 @@
 /**
  * The answer to one query, kept current piece by piece. A change marks the rows that it touched; only those are rendered
- * again, and the index rises only if the result differs, or a row that it sums up.
+ * again, and the index rises only if the result differs, or a row that it sums up. A marked row brings its values,
+ * because the file may already be further.
  */
 import { compareText } from "../../../../core/crdt/value-order.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
+import type { Key } from "../../../engine/catalog/state/catalog-file.ts";
+import type { CatalogState, InstanceUpdate } from "../../../engine/catalog/state/catalog-state.ts";
+import { bytesOf as bytesOfPlaced } from "../../../engine/catalog/state/held-services.ts";
+import type { Placed } from "../../../engine/catalog/state/listing.ts";
 import { type Reply, withIndex } from "../reply.ts";
 
-/** A node and an instance's id; a node and ""; or a key and "". */
-export type Row = readonly [name: string, id: string];
+/** A row with its values, which are null if it is gone. A node's are in the catalog's state. */
+export interface Row {
+  readonly kind: "node" | "instance" | "check" | "key";
+  /** The node's name, or the key. */
+  readonly name: string;
+  /** That of the instance or the check; otherwise "". */
+  readonly id: string;
+  /** The instance, or the one that the check belongs to. */
+  readonly placed?: Placed | null;
+  readonly key?: Key | null;
+}
+
+export const nodeRow = (name: string): Row => ({ kind: "node", name, id: "" });
+export const keyRow = (name: string, key: Key | null): Row => ({ kind: "key", name, id: "", key });
+
+export function instanceRow({ node, id, placed }: InstanceUpdate): Row {
+  return { kind: "instance", name: node, id, placed };
+}
+
+export function checkRows({ node, placed, checks }: InstanceUpdate): Row[] {
+  return checks.map(({ id }) => ({ kind: "check", name: node, id, placed }));
+}
 
 /** The rows that a query depends on. */
 export type Topic =
   | "nodes"
   | "instances"
+  | "checks"
+  | `checks:${string}`
   | `service:${string}`
   | `node:${string}`
   | `key:${string}`
@@ -29,8 +56,8 @@ export interface Item {
 
 export interface Query {
   readonly topics: readonly Topic[];
-  /** All rows that may give items now. */
-  rows(): Iterable<Row>;
+  /** All rows that may give items now, read as they are taken. Null only allows a pause. */
+  rows(): Iterable<Row | null>;
   /** None if the row is gone or does not match. */
   items(row: Row): readonly Item[];
   /**
@@ -55,7 +82,9 @@ interface Counted {
 /** The rows that were marked up to one index. Rendering them may take several slices. */
 interface Round {
   readonly index: number;
-  readonly rows: Iterator<Row>;
+  readonly rows: Iterator<Row | null>;
+  /** For a round that reads all rows: those of the answer that it has not met yet. Otherwise null. */
+  readonly unmet: Set<string> | null;
   /** What those rows gave before. Released last, so that an item which only moves to another row is no change. */
   readonly released: Counted[];
   hasChanged: boolean;
@@ -65,16 +94,24 @@ interface Round {
 const rowBytes = 120;
 const itemBytes = 150;
 
-const keyOf = ([name, id]: Row): string => `${name.length}:${name}${id}`;
+const keyOf = ({ kind, name, id }: Row): string => [kind[0], name.length, ":", name, id].join("");
+
+function bytesOfRow({ placed, key }: Row): number {
+  return rowBytes + (placed ? bytesOfPlaced(placed) : 0) + (key?.value.length ?? 0);
+}
 
 export class Answer {
   readonly query: Query;
+  readonly #state: Pick<CatalogState, "index" | "indexOfRead">;
   readonly #byRow = new Map<string, { given: readonly Counted[]; changedAt: number | undefined }>();
   readonly #byOrder = new Map<string, Counted>();
   /** In order but for the newest, and may still have items that are gone. */
   #listed: Counted[] = [];
   #marked = new Map<string, Row>();
-  #round: Round | null;
+  #markedBytes = 0;
+  /** Whether the next round must read all rows. */
+  #isAllMarked = true;
+  #round: Round | null = null;
   #reply: Reply | null = null;
   #sortedBy: unknown;
   #itemBytes = 0;
@@ -83,41 +120,49 @@ export class Answer {
   /** It has all changes up to this index. */
   completeTo = 0;
 
-  /** @param index the catalog's */
-  constructor(query: Query, index: number) {
+  constructor(query: Query, state: Pick<CatalogState, "index" | "indexOfRead">) {
     this.query = query;
-    this.index = query.index?.() ?? index;
-    this.#round = { index, rows: query.rows()[Symbol.iterator](), released: [], hasChanged: true };
+    this.#state = state;
+    this.index = state.index;
   }
 
   get isCurrent(): boolean {
-    return this.#round === null && this.#marked.size === 0;
+    return this.#round === null && this.#marked.size === 0 && !this.#isAllMarked;
   }
 
   /** An estimate of its memory. */
   get bytes(): number {
     const indentation = Math.max(0, (this.#reply?.body.length ?? 0) - this.#itemBytes / 2);
     return (
-      this.#itemBytes + Math.ceil(indentation) + (this.#byRow.size + this.#marked.size) * rowBytes
+      this.#itemBytes + Math.ceil(indentation) + this.#byRow.size * rowBytes + this.#markedBytes
     );
   }
 
   mark(row: Row): void {
-    this.#marked.set(keyOf(row), row);
+    if (this.#isAllMarked) return;
+    const key = keyOf(row);
+    const before = this.#marked.get(key);
+    this.#markedBytes += bytesOfRow(row) - (before === undefined ? 0 : bytesOfRow(before));
+    this.#marked.set(key, row);
+  }
+
+  /** Call when changes may have been missed. */
+  markAll(): void {
+    this.#isAllMarked = true;
+    this.#marked = new Map();
+    this.#markedBytes = 0;
   }
 
   /** Renders marked rows for one slice of time. @returns whether a round is complete, so that `reply` may be called */
-  advance(index: number): boolean {
-    if (this.#round === null) {
-      this.#round = { index, rows: this.#marked.values(), released: [], hasChanged: false };
-      this.#marked = new Map();
-    }
-    const round = this.#round;
+  advance(): boolean {
+    const round = (this.#round ??= this.#nextRound());
     const slice = new TimeSlice();
     for (let row = round.rows.next(); row.done !== true; row = round.rows.next()) {
-      this.#render(row.value, round);
+      if (row.value !== null) this.#render(row.value, round);
       if (slice.isOver && this.query.index === undefined) return false;
     }
+    this.#round = null;
+    for (const key of round.unmet ?? []) this.#replace(key, [], undefined, round);
     for (const counted of round.released) {
       if (--counted.rows > 0) continue;
       this.#byOrder.delete(counted.item.order);
@@ -125,12 +170,35 @@ export class Answer {
       round.hasChanged = true;
     }
     if (round.hasChanged) {
-      this.index = this.query.index?.() ?? round.index;
+      this.index = this.#indexAfter(round);
       this.#reply = null;
     }
     this.completeTo = round.index;
-    this.#round = null;
     return true;
+  }
+
+  #nextRound(): Round {
+    const isWhole = this.#isAllMarked;
+    const rows = isWhole ? this.query.rows()[Symbol.iterator]() : this.#marked.values();
+    this.#isAllMarked = false;
+    this.#marked = new Map();
+    this.#markedBytes = 0;
+    const unmet = isWhole ? new Set(this.#byRow.keys()) : null;
+    return {
+      index: this.#state.index,
+      rows,
+      unmet,
+      released: [],
+      hasChanged: this.completeTo === 0,
+    };
+  }
+
+  #indexAfter(round: Round): number {
+    const own = this.query.index?.();
+    const isFirst = this.completeTo === 0;
+    if (own !== undefined && (isFirst || own > this.index)) return own;
+    if (round.unmet === null && round.index > this.index) return round.index;
+    return this.#state.indexOfRead(isFirst ? 0 : this.index);
   }
 
   /** The same object until the answer changes. */
@@ -145,12 +213,18 @@ export class Answer {
     return (this.#reply = withIndex(this.query.reply(items), this.index));
   }
 
-  #render(row: Row, round: Round): void {
-    const key = keyOf(row);
+  #render(read: Row, round: Round): void {
+    const key = keyOf(read);
+    // The file may be further than the mark, whose turn would then take the row back.
+    const row = (round.unmet === null ? undefined : this.#marked.get(key)) ?? read;
+    round.unmet?.delete(key);
+    const given = this.query.items(row).map((item) => this.#count(item, round));
+    this.#replace(key, given, this.query.changedAt?.(row, given.length > 0), round);
+  }
+
+  #replace(key: string, given: Counted[], changedAt: number | undefined, round: Round): void {
     const before = this.#byRow.get(key);
     for (const counted of before?.given ?? []) round.released.push(counted);
-    const given = this.query.items(row).map((item) => this.#count(item, round));
-    const changedAt = this.query.changedAt?.(row, given.length > 0);
     if (changedAt !== before?.changedAt) round.hasChanged = true;
     if (given.length === 0 && changedAt === undefined) this.#byRow.delete(key);
     else this.#byRow.set(key, { given, changedAt });

@@ -1,8 +1,16 @@
 /** The routes under `catalog/` and `health/` that read. */
 import type { Catalog } from "../../../engine/catalog/catalog.ts";
 import type { NodeRecord } from "../../../engine/catalog/records.ts";
-import type { CatalogState, Listed } from "../../../engine/catalog/state/catalog-state.ts";
-import type { Item, Query, Row } from "../answers/watched-answer.ts";
+import { type CatalogState, updateOf } from "../../../engine/catalog/state/catalog-state.ts";
+import type { Host, Instance, Listed } from "../../../engine/catalog/state/listing.ts";
+import {
+  checkRows,
+  instanceRow,
+  type Item,
+  nodeRow,
+  type Query,
+  type Row,
+} from "../answers/watched-answer.ts";
 import { compileFilter, type Fields, type Test } from "../filter/compile-filter.ts";
 import { flag } from "../parameters.ts";
 import { jsonReply, jsonWithin } from "../reply.ts";
@@ -35,9 +43,8 @@ function listingOf(asked: Asked): (row: Row) => Listed | null {
   const { state } = asked.catalog;
   const hasMeta = nodeTest(asked);
   const wanted = asked.parameters.getAll("tag").flatMap((tag) => tag.toLowerCase() || []);
-  return ([node, id]) => {
-    const instance = state.nodes.get(node)?.instances.get(id);
-    const listed = instance === undefined ? null : state.listing(instance);
+  return ({ placed }) => {
+    const listed = placed ? state.listing(placed) : null;
     if (listed === null || !hasMeta(listed.node)) return null;
     if (wanted.length === 0) return listed;
     const tags = new Set(listed.instance.tags.map((tag) => tag.toLowerCase()));
@@ -73,37 +80,40 @@ type Scope = Pick<Query, "topics" | "rows">;
 function ofService({ catalog: { state }, name }: Asked): Scope {
   return {
     topics: [`service:${name.toLowerCase()}`],
-    rows: () => Array.from(state.instancesOf(name), ({ node, id }) => [node, id]),
+    rows: () => state.instancesOf(name).map((placed) => placed && instanceRow(updateOf(placed))),
   };
 }
 
-/** The nodes' own rows, and those of their instances. */
-function* rowsOf(state: CatalogState, nodes: readonly string[]): Iterable<Row> {
-  for (const node of nodes) {
-    yield [node, ""];
-    for (const id of Array.from(state.nodes.get(node)?.instances.keys() ?? [])) yield [node, id];
+/** The rows of a node and its instances, or of all nodes. */
+function* rowsOf(state: CatalogState, node: string | null, hasChecks: boolean): Iterable<Row> {
+  yield* (node === null ? [...state.nodes.keys()] : [node]).map(nodeRow);
+  for (const update of state.file.ofNode(node, hasChecks).map(updateOf)) {
+    yield instanceRow(update);
+    yield* checkRows(update);
   }
 }
 
-function ofNode({ catalog: { state }, name }: Asked): Scope {
-  return { topics: [`node:${name}`], rows: () => rowsOf(state, [name]) };
+/** @param hasChecks whether the answer depends on checks. Each is then a row of its own. */
+function ofNode({ catalog: { state }, name }: Asked, hasChecks = false): Scope {
+  return {
+    topics: hasChecks ? [`node:${name}`, `checks:${name}`] : [`node:${name}`],
+    rows: () => rowsOf(state, name, hasChecks),
+  };
 }
 
-function ofAll({ catalog: { state } }: Asked): Scope {
-  return { topics: ["nodes", "instances"], rows: () => rowsOf(state, [...state.nodes.keys()]) };
+function ofAll({ catalog: { state } }: Asked, hasChecks = false): Scope {
+  return {
+    topics: hasChecks ? ["nodes", "instances", "checks"] : ["instances"],
+    rows: () => rowsOf(state, null, hasChecks),
+  };
 }
 
 /** @param countsAll also instances that give no item, such as those without checks */
-function changedAt(
-  { catalog: { state } }: Asked,
-  countsAll = false,
-): NonNullable<Query["changedAt"]> {
-  return ([node, id], hasItems) => {
-    const entry = state.nodes.get(node);
-    const instance = entry?.instances.get(id);
-    if (!entry?.record || !instance || !(hasItems || countsAll)) return undefined;
+function changedAt(countsAll = false): NonNullable<Query["changedAt"]> {
+  return ({ placed }, hasItems) => {
+    if (!placed?.host.record || !(hasItems || countsAll)) return undefined;
     // An instance without an address has its node's.
-    return Math.max(entry.record.modifyIndex, instance.modifyIndex);
+    return Math.max(placed.host.record.modifyIndex, placed.instance.modifyIndex);
   };
 }
 
@@ -123,30 +133,52 @@ function instances(
       if (listed?.instance.service.toLowerCase() !== service) return [];
       if (onlyPassing && listed.status !== "passing") return [];
       const shown = show(listed, asked.catalog.config.datacenter);
-      return matches(shown) ? [item(...row, shown, jsonWithin(asked.maxJsonLength))] : [];
+      return matches(shown) ? [item(row.name, row.id, shown, jsonWithin(asked.maxJsonLength))] : [];
     },
   };
 }
 
 type CheckJson = ReturnType<typeof shapes.checkJson>;
 
-function checks(asked: Asked, scope: Scope, isWanted: (check: CheckJson) => boolean): Query {
+/** Some checks of a node, or of one of its instances. */
+interface Checks {
+  readonly host: Host;
+  readonly instance?: Instance;
+  readonly checks: readonly shapes.ShownCheck[];
+}
+
+/**
+ * Where instances are not held in memory, nothing tells whose a deleted check was. So each check is a row of its own,
+ * and the instance's row gives none.
+ */
+function checksOfRow(state: CatalogState, { kind, name, id, placed }: Row): Checks | null {
+  if (kind === "check" && placed)
+    return { ...placed, checks: placed.checks.filter((check) => check.id === id) };
+  const host = kind === "node" ? state.nodes.get(name) : undefined;
+  if (!host?.record) return null;
+  const alive = shapes.serfHealth(host.record, state.isReachable(name));
+  return { host, checks: [...alive, ...host.checks] };
+}
+
+function checks(
+  asked: Asked,
+  scope: Scope,
+  isWanted: (check: CheckJson) => boolean,
+  find = (row: Row): Checks | null => checksOfRow(asked.catalog.state, row),
+): Query {
   const [hasMeta, matches] = [nodeTest(asked), filterOf(asked, shapes.checkFields)];
   return {
     ...scope,
-    changedAt: changedAt(asked),
+    changedAt: changedAt(),
     ...asList(asked),
-    items: ([node, id]) => {
-      const entry = asked.catalog.state.nodes.get(node);
-      const instance = entry?.instances.get(id);
-      if (!entry?.record || !hasMeta(entry.record) || (id !== "" && !instance)) return [];
-      const alive =
-        id === "" ? shapes.serfHealth(entry.record, asked.catalog.state.isReachable(entry)) : [];
+    items: (row) => {
+      const found = find(row);
+      if (!found?.host.record || !hasMeta(found.host.record)) return [];
       const write = jsonWithin(asked.maxJsonLength);
-      return [...alive, ...(entry.checksOf.get(id) ?? [])]
-        .map((check) => shapes.checkJson(check, instance))
+      return found.checks
+        .map((check) => shapes.checkJson(check, found.instance))
         .filter((check) => isWanted(check) && matches(check))
-        .map((check) => item(node, `${check.CheckID}\0${id}`, check, write));
+        .map((check) => item(row.name, `${check.CheckID}\0${check.ServiceID}`, check, write));
     },
   };
 }
@@ -158,7 +190,7 @@ function services(asked: Asked): Query {
   const { datacenter } = asked.catalog.config;
   return {
     ...ofAll(asked),
-    changedAt: changedAt(asked),
+    changedAt: changedAt(),
     items: (row) => {
       const listed = find(row);
       if (listed === null || (hasFilter && !matches(shapes.flatJson(listed, datacenter))))
@@ -183,8 +215,8 @@ function nodes(asked: Asked): Query {
   return {
     ...asList(asked),
     topics: ["nodes"],
-    rows: () => Array.from(state.nodes.keys(), (node) => [node, ""]),
-    items: ([node]) => {
+    rows: () => Array.from(state.nodes.keys(), nodeRow),
+    items: ({ name: node }) => {
       const record = state.nodes.get(node)?.record;
       const shown = record && hasMeta(record) && shapes.nodeJson(record, config.datacenter);
       return shown && matches(shown) ? [item(node, "", shown)] : [];
@@ -198,12 +230,11 @@ function nodeWithServices(asked: Asked, form: "object" | "list"): Query {
   const matches = filterOf(asked, shapes.serviceFields);
   return {
     ...ofNode(asked),
-    items: ([node, id]) => {
-      const entry = state.nodes.get(node);
-      if (!entry?.record) return [];
-      if (id === "") return [item(node, id, shapes.nodeJson(entry.record, config.datacenter))];
-      const instance = entry.instances.get(id);
-      const shown = instance && shapes.serviceJson(instance);
+    items: ({ kind, name: node, id, placed }) => {
+      const record = (kind === "node" ? state.nodes.get(node) : placed?.host)?.record;
+      if (!record) return [];
+      if (kind === "node") return [item(node, id, shapes.nodeJson(record, config.datacenter))];
+      const shown = placed && shapes.serviceJson(placed.instance);
       if (!shown || !matches(shown)) return [];
       const one = item(node, id, shown);
       return [form === "list" ? one : { ...one, json: `${JSON.stringify(id)}:${one.json}` }];
@@ -237,7 +268,8 @@ export const catalogReads: readonly QueryRoute[] = [
     parameters: ofList,
     query: (asked) => {
       const service = asked.name.toLowerCase();
-      return checks(asked, ofService(asked), (one) => one.ServiceName.toLowerCase() === service);
+      const isWanted = (one: CheckJson): boolean => one.ServiceName.toLowerCase() === service;
+      return checks(asked, ofService(asked), isWanted, ({ placed }) => placed ?? null);
     },
   },
   {
@@ -245,7 +277,7 @@ export const catalogReads: readonly QueryRoute[] = [
     path: "health/node/",
     needs: "node name",
     parameters: ofList,
-    query: (asked) => checks(asked, ofNode(asked), () => true),
+    query: (asked) => checks(asked, ofNode(asked, true), () => true),
   },
   {
     ...health,
@@ -253,8 +285,12 @@ export const catalogReads: readonly QueryRoute[] = [
     needs: "check state",
     parameters: ofList,
     query: (asked) => ({
-      ...checks(asked, ofAll(asked), ({ Status }) => asked.name === "any" || Status === asked.name),
-      changedAt: changedAt(asked, asked.name === "any"),
+      ...checks(
+        asked,
+        ofAll(asked, true),
+        ({ Status }) => asked.name === "any" || Status === asked.name,
+      ),
+      changedAt: changedAt(asked.name === "any"),
     }),
   },
   {

@@ -10,6 +10,7 @@ import {
   type NodeRecord,
 } from "../../../engine/catalog/records.ts";
 import { requireWrite } from "../../../engine/catalog/rights.ts";
+import { livenessOf } from "../../../engine/catalog/state/listing.ts";
 import * as statements from "../../../engine/catalog/statements.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
 import { jsonOf } from "../body.ts";
@@ -67,7 +68,7 @@ function nodeRecord(
 function instanceRecord({ state }: Catalog, node: string, fields: Fields): InstanceRecord {
   const instance = instanceOf(fields);
   finish(fields, "content_hash");
-  const registration = state.nodes.get(node)?.instances.get(instance.id)?.registration ?? "";
+  const registration = state.file.instance(node, instance.id)?.registration ?? "";
   return { ...instance, node, registration };
 }
 
@@ -83,6 +84,7 @@ function checkRecord(
       ["http", "tcp", "udp", "grpc"],
       "no node would run it; use agent/check/register",
     );
+  const { reader } = state.file;
   const entry = state.nodes.get(node);
   const [name, instance] = [fields.text("name"), fields.text("service_id")];
   const id = fields.text("check_id") || name || fields.fail("CheckID or Name is required");
@@ -93,13 +95,13 @@ function checkRecord(
     fields.fail(`${id} follows the liveness of ${node}, and cannot be set`);
   if (
     instance !== "" &&
-    !entry?.instances.has(instance) &&
+    state.file.instance(node, instance) === null &&
     !added.some((one) => one.id === instance)
   )
     fields.fail(`no such service instance on ${node}: ${instance}`);
   const [type, output, notes] = [fields.text("type"), fields.text("output"), fields.text("notes")];
   finish(fields, "service_name", "service_tags", "exposed_port", "interval", "timeout");
-  const registration = entry?.checks.get(id)?.registration ?? "";
+  const registration = reader.snapshot(() => reader.check(node, id))?.registration ?? "";
   return { node, id, instance, name, type, status, output, notes, registration };
 }
 
@@ -164,9 +166,12 @@ async function forceLeave({ catalog, principal, name: node }: Call): Promise<Rep
   requireWrite(principal, "catalog_nodes", "catalog_instances", "catalog_checks");
   const { nodes, members } = catalog.state;
   const entry = nodes.get(node);
-  if (entry === undefined && !members.values().some((member) => member.name === node))
+  const { reader } = catalog;
+  const { instances, checks } = reader.snapshot(() => reader.sizeOf(node));
+  const hasRows = entry !== undefined || instances + checks > 0;
+  if (!hasRows && !members.values().some((member) => member.name === node))
     throw new Refusal(500, `No node found with name '${node}'`);
-  if (entry?.isUp === true)
+  if (entry !== undefined && livenessOf(entry, members) !== "down")
     throw new Refusal(409, `${node} is not down; remove its entries with catalog/deregister`);
   await catalog.write(statements.dropNode(node));
   return done;

@@ -1,5 +1,7 @@
 /** The key-value store. `agreed/keys.ts` answers for the keys under agreed prefixes. */
+import { groupKey, reservedPrefix } from "../../../../core/agreement/checkpoint.ts";
 import { prefixesOf, requireKeyRight } from "../../../engine/catalog/key-rights.ts";
+import { type Key, pageRows } from "../../../engine/catalog/state/catalog-file.ts";
 import { covers } from "../../../engine/rights/key-prefixes.ts";
 import {
   keysWithPrefix,
@@ -9,7 +11,7 @@ import {
 } from "../../../engine/catalog/statements.ts";
 import { agreedRead, agreedWrite, modeOf } from "../agreed/keys.ts";
 import { isAgreedKey, needsConsensus } from "../agreed/leader-calls.ts";
-import type { Item, Query } from "../answers/watched-answer.ts";
+import { type Item, keyRow, type Query, type Row } from "../answers/watched-answer.ts";
 import {
   folded,
   isOneKey,
@@ -24,6 +26,8 @@ import { Refusal, type Reply, succeeded, textReply } from "../reply.ts";
 import type { Asked, Route } from "../route.ts";
 
 const maxKeyBytes = 2048;
+
+const isReserved = (key: string): boolean => key === groupKey || key.startsWith(reservedPrefix);
 
 /** A mirrored key shows no indexes, since this node's are not those that `cas` compares. */
 function entry({ catalog }: Asked, record: ShownKey): Item {
@@ -49,7 +53,7 @@ function cleanKey(asked: Asked): string {
   const clean = withSingleSlashes(name);
   if (clean === name || isAgreedKey(catalog, name)) return clean;
   const isStored = isOneKey(asked)
-    ? state.keys.has(name)
+    ? !isReserved(name) && state.file.key(name) !== null
     : reader.snapshot(() => reader.all(`${keysWithPrefix} LIMIT 1`, name, name)).length > 0;
   return isStored ? name : clean;
 }
@@ -58,39 +62,36 @@ function oneKey(asked: Asked): Query {
   const { name, parameters } = asked;
   const { state } = asked.catalog;
   requireKey(name);
+  /** As it was last rendered. */
+  let record: Key | null = null;
   return {
     topics: [`key:${name}`],
-    rows: () => [[name, ""]],
-    items: () => {
-      const record = state.keys.get(name);
-      return record === undefined ? [] : [entry(asked, record)];
-    },
-    reply: (items) => {
-      const record = parameters.has("raw") && items.length > 0 && state.keys.get(name);
-      return record ? textReply(record.value) : list(asked, items);
-    },
-    index: () => state.keys.get(name)?.modifyIndex,
+    rows: () => (isReserved(name) ? [] : [keyRow(name, state.watchedKey(name))]),
+    items: ({ key = null }) => ((record = key) === null ? [] : [entry(asked, record)]),
+    reply: (items) =>
+      parameters.has("raw") && record ? textReply(record.value) : list(asked, items),
+    index: () => record?.modifyIndex,
   };
 }
 
 function underPrefix(asked: Asked, scope: readonly string[] = []): Query {
-  const { state, reader } = asked.catalog;
+  const { file } = asked.catalog.state;
   const prefix = asked.name;
   const onlyKeys = asked.parameters.has("keys");
-  const visible = (key: string) => (covers(scope, key) ? state.keys.get(key) : undefined);
+  const visible = ({ name, key }: Row) => (covers(scope, name) ? key : null);
   return {
     topics: [`prefix:${prefix}`],
-    // The table has the keys in order. Where it is ahead of the state, the change is still to come.
-    rows: () =>
-      reader
-        .snapshot(() => reader.all<{ key: string }>(keysWithPrefix, prefix, prefix))
-        .map(({ key }) => [key, ""]),
-    changedAt: ([key]) => visible(key)?.modifyIndex,
-    items: ([key]) => {
-      const record = visible(key);
-      if (record === undefined) return [];
+    *rows() {
+      const pages = file.reader.keysUnder(prefix, pageRows);
+      const read = () => pages.next().value?.map((name) => keyRow(name, file.key(name)));
+      for (let page; (page = file.reader.snapshot(read)) !== undefined; ) yield* page;
+    },
+    changedAt: (row) => visible(row)?.modifyIndex,
+    items: (row) => {
+      const record = visible(row);
+      if (!record) return [];
       if (!onlyKeys) return [entry(asked, record)];
-      const order = folded(asked, key);
+      const order = folded(asked, row.name);
       return [{ order, json: JSON.stringify(order), owner: "" }];
     },
     reply: (items) => list(asked, items),

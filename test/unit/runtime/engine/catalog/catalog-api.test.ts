@@ -89,6 +89,7 @@ test("the counts of instances agree with catalog_health after every kind of chan
       "SELECT sum(state = 'passing') AS passing, sum(state = 'warning') AS warning, sum(state = 'critical') AS critical FROM catalog_health",
     );
     const expected = Object.entries(counts!).map(([state, count]) => [state, Number(count)]);
+    await api.count();
     expect(api.status().instances).toEqual(Object.fromEntries(expected));
   }
   expect(api.status()).toMatchObject({ instances: { passing: 1 }, checks: { warning: 0 } });

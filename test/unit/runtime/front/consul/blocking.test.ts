@@ -1,11 +1,10 @@
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { CatalogState } from "../../../../../runtime/engine/catalog/state/catalog-state.ts";
 import type { Query } from "../../../../../runtime/front/consul/answers/watched-answer.ts";
 import { Answers } from "../../../../../runtime/front/consul/answers/answer-cache.ts";
 import { textReply } from "../../../../../runtime/front/consul/reply.ts";
 import { deep } from "../../../../depth.ts";
-import { instance } from "../../../../support/small-catalog.ts";
+import { smallCatalog } from "../../../../support/small-catalog.ts";
 import { idsOf, smallConsul, token } from "../../../../support/small-consul.ts";
 
 type Small = Awaited<ReturnType<typeof smallConsul>>;
@@ -118,9 +117,8 @@ test("an index from the future does not hide a change", async () => {
 test("watchers share the work, and a change renders only the rows that it touched", async () => {
   const small = await smallConsul();
   const { state } = small.catalog;
-  for (let i = 0; i < 5000; i++)
-    state.setInstance("n0", `i${i}`, { ...instance(`i${i}`), node: "n0", registration: "" }, []);
-  state.publish();
+  await small.sql(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
+    INSERT INTO catalog_instances (node, id, service) SELECT 'n0', 'i' || i, 'web' FROM n`);
   const all = [
     await watch(small, "catalog/services?", 100),
     await watch(small, "health/service/web?tag=new", 100),
@@ -159,15 +157,16 @@ test("a held request ends when its token is revoked or its rights change", async
   expect((await held[3])?.status).toBe(403);
 });
 
-test("answers are forgotten past the limit, except those that a request waits for", () => {
-  const answers = new Answers(new CatalogState(1), 20_000);
+test("answers are forgotten past the limit, except those that a request waits for", async () => {
+  const { state } = (await smallCatalog()).catalog;
+  const answers = new Answers(state, 20_000);
   const query = (): Query => ({
     topics: [],
     rows: () => [],
     items: () => [],
     reply: () => textReply(""),
   });
-  const waiter = () => ({ arrivedAt: 1, above: 1, send() {}, fail() {} });
+  const waiter = () => ({ arrivedAt: state.index, above: Infinity, send() {}, fail() {} });
   const watched = answers.find("watched", query);
   answers.wait(watched, waiter());
   for (let i = 0; i < 1000; i++) answers.find(String(i), query);

@@ -28,7 +28,7 @@ async function served(set: string[] = []) {
   const status = { isReady: true };
   const zone = new Zone(small.catalog, () => status.isReady);
   const packet = (name: string, type = "A", size?: number, isTcp = false) => {
-    const bytes = zone.reply(queryOf(name, type, size), isTcp)!;
+    const bytes = zone.reply(queryOf(name, type, size), isTcp) as Buffer;
     const decoded = dnsPacket.decode(bytes);
     return { ...decoded, rcode: (decoded as { rcode?: string }).rcode, bytes: bytes.length };
   };
@@ -264,9 +264,28 @@ describe("packets", () => {
     expect(seen.size).toBe(100);
   });
 
+  test("a query that needs many rows is answered when they have been read", async () => {
+    const { zone, add } = await served();
+    const addressOf = (i: number) => `10.2.${i >> 8}.${i & 255}`;
+    await add(
+      "n0",
+      ...Array.from({ length: 600 }, (_, i) => instance(`i${i}`, { address: addressOf(i) })),
+    );
+    const replies = [
+      queryOf("web.service.consul", "A"),
+      queryOf("99.0.2.10.in-addr.arpa", "PTR"),
+    ].map((query) => zone.reply(query, true));
+    expect(replies).toEqual([expect.any(Promise), expect.any(Promise)]);
+    const [all, owner] = (await Promise.all(replies as Promise<Buffer>[])).map((reply) =>
+      dnsPacket.decode(reply).answers!.map(shown),
+    );
+    expect(new Set(all).size).toBe(600);
+    expect(owner).toEqual(["web.service.dc1.consul"]);
+  });
+
   test("an unknown version of EDNS gets BADVERS", async () => {
     const { zone } = await served();
-    const reply = dnsPacket.decode(zone.reply(queryOf("consul", "SOA", 1232, 1), false)!);
+    const reply = dnsPacket.decode(zone.reply(queryOf("consul", "SOA", 1232, 1), false) as Buffer);
     expect(reply).toMatchObject({
       answers: [],
       additionals: [{ type: "OPT", extendedRcode: 1, ednsVersion: 0 }],
@@ -275,7 +294,7 @@ describe("packets", () => {
 
   test("the reply to an unknown opcode has EDNS if the query has", async () => {
     const { zone } = await served();
-    const reply = zone.reply(queryOf("consul", "SOA", 1232).fill(0x10, 2, 3), false)!;
+    const reply = zone.reply(queryOf("consul", "SOA", 1232).fill(0x10, 2, 3), false) as Buffer;
     expect(dnsPacket.decode(reply)).toMatchObject({
       rcode: "NOTIMP",
       additionals: [{ type: "OPT" }],
@@ -299,7 +318,7 @@ describe("packets", () => {
           fc.uint8Array({ size: "medium" }).map((bytes) => Buffer.from(bytes)),
         ),
         (message) => {
-          const reply = zone.reply(message, false);
+          const reply = zone.reply(message, false) as Buffer | null;
           if (reply !== null)
             expect(dnsPacket.decode(reply)).toMatchObject({
               id: message.readUInt16BE(0),

@@ -5,6 +5,7 @@ import { parseService } from "../../../../../../runtime/engine/catalog/definitio
 import { Registry } from "../../../../../../runtime/engine/catalog/own/registry.ts";
 import type { Status } from "../../../../../../runtime/engine/catalog/records.ts";
 import { CatalogState } from "../../../../../../runtime/engine/catalog/state/catalog-state.ts";
+import { TableReader } from "../../../../../../runtime/engine/catalog/state/table-reader.ts";
 
 /** One instance with this check, on a fake clock. Probes return `target.status`. */
 function running(check: object) {
@@ -22,7 +23,8 @@ function running(check: object) {
     taggedAddresses: {},
     member: "",
   };
-  const registry = new Registry({ self, node: { transact }, state: new CatalogState(1), log });
+  const state = new CatalogState(self.name, new TableReader("unread.db", log), 1);
+  const registry = new Registry({ self, node: { transact }, state, log });
   const runner = new CheckRunner(
     registry,
     async () => {

@@ -15,7 +15,10 @@ const web = {
 };
 const putRow = "REPLACE INTO catalog_registrations VALUES (?, ?, 'n0', 'r', ?, ?)";
 const listed = ({ state }: Catalog) =>
-  state.listed("web").map((one) => `${one.instance.id} ${one.status}`);
+  state
+    .listed("web")
+    .map((one) => `${one.instance.id} ${one.status}`)
+    .sort();
 
 async function withWeb() {
   const small = await smallCatalog();

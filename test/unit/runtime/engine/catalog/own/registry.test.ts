@@ -87,7 +87,7 @@ test("keys keep any bytes and all 64 bits of their flags, and text is TEXT for S
     flags: 2n ** 64n - 1n,
   }));
   await catalog.write(keys.map(putKey));
-  expect([...catalog.state.keys.values()]).toMatchObject(keys);
+  expect(keys.map(({ key }) => catalog.state.file.key(key))).toMatchObject(keys);
   expect(rows("SELECT value FROM catalog_keys WHERE key = 'k0'")).toEqual([{ value: "007" }]);
 });
 

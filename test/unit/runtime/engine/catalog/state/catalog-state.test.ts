@@ -42,7 +42,10 @@ test("the catalog in memory agrees with the view catalog_health, and reports eac
   const small = await smallCatalog();
   const { state } = small.catalog;
   const listing = (name: string) =>
-    state.listed(name).map(({ instance, status }) => `${instance.node}/${instance.id} ${status}`);
+    state
+      .listed(name)
+      .map(({ instance, status }) => `${instance.node}/${instance.id} ${status}`)
+      .sort();
   let reported = new Set<string>();
   state.onChange(({ services }) => (reported = reported.union(services)));
   await fc.assert(
@@ -105,7 +108,7 @@ test("CA10: verdicts drop the instances on silent nodes, but never a service's l
           .poll(() => rows(view).map((row) => row["node"]), { interval: 1 })
           .toEqual(wanted);
         const offered = catalog.state.listed(service).filter((one) => one.status !== "critical");
-        expect(offered.map((one) => one.node.name)).toEqual(wanted);
+        expect(offered.map((one) => one.node.name).sort()).toEqual(wanted);
       }
     }),
     { numRuns: deep(40) },

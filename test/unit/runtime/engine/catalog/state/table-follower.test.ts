@@ -21,5 +21,5 @@ test("OR01: the catalog shows only states of the database, however slowly it rea
   }
   await Promise.all(writes);
   expect([...counts]).toEqual([1]);
-  expect([...state.instancesOf("web")]).toMatchObject([{ id: "i20" }]);
+  expect([...state.instancesOf("web")]).toMatchObject([{ instance: { id: "i20" } }]);
 });

@@ -1,0 +1,10 @@
+/** Thrown by a lookup that needs more of the file than can be read at once. The query is tried again after `done`. */
+export class StillReading extends Error {
+  readonly done: Promise<void>;
+
+  /** @param done never rejects */
+  constructor(done: Promise<void>) {
+    super("the catalog is still being read");
+    this.done = done;
+  }
+}
