@@ -13,6 +13,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   catalog: () => import("./catalog/main.ts"),
   check: () => import("./check/main.ts"),
   cost: () => import("./cost/main.ts"),
+  crowd: () => import("./crowd/main.ts"),
   import: () => import("./cluster/import.ts"),
   join: () => import("./cluster/join.ts"),
   large: () => import("./cluster/large.ts"),

@@ -1,6 +1,6 @@
 /** Limits of the network layer, each with its reason. Times are milliseconds. */
 
-/** The limit on connections to peers, dialled and accepted: three times the largest tested cluster. */
+/** The limit on connections to peers, dialled and accepted. A gateway has one to each host of a fleet that writes. */
 export const maxConnections = 1024;
 
 /** Accepted connections that have not identified themselves yet. More are rejected. */
