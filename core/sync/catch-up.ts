@@ -20,7 +20,7 @@ export class CatchUp {
   readonly #ledger: Ledger;
   /** By the peer that has listed them. */
   readonly #wanted = new Map<Address | undefined, Wanted>();
-  /** All that were ever wanted, so that `total` counts each once. */
+  /** The union of those, so that `total` counts each once. */
   readonly #counted: Wanted = new Map();
   readonly #peers = new Set<Address>();
   #ranges = 0;
@@ -62,10 +62,13 @@ export class CatchUp {
    */
   missing(canSend: (peer: Address) => boolean = () => true): number {
     const hasSource = this.#peers.values().some(canSend);
+    const awaited = [...this.#wanted].flatMap(([peer, wanted]) =>
+      peer === undefined || !hasSource || canSend(peer) ? [wanted] : [],
+    );
     const missing: Wanted = new Map();
     let count = 0;
-    for (const [peer, wanted] of this.#wanted) {
-      if (peer !== undefined && hasSource && !canSend(peer)) continue;
+    // In a fleet, dozens of peers have each listed hundreds of authors. Usually all count, and their union is at hand.
+    for (const wanted of awaited.length === this.#wanted.size ? [this.#counted] : awaited) {
       for (const [ledger, versions] of wanted) {
         const left = versions.ranges().flatMap(([from, to]) => [...ledger.lacking(from, to)]);
         if (left.length === 0) wanted.delete(ledger);

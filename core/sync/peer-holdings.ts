@@ -137,12 +137,15 @@ export class PeerHoldings {
 
   /** The versions that this node holds in full. */
   held(): VersionSet {
-    return VersionSet.heldIn(this.ledger.holdings());
+    const versions = new VersionSet();
+    for (const { actor, held } of this.ledger.actors())
+      for (const [from, to] of held.ranges()) versions.add({ actor, from, to });
+    return versions;
   }
 
   /** How many of these versions this node lacks. */
   lacking(versions: VersionSet): number {
-    return versions.without(this.held()).count;
+    return versions.countWithout((actor) => this.ledger.get(actor)?.held);
   }
 
   #noteCopy(peer: Address, held: VersionSet): void {

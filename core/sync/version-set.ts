@@ -67,9 +67,28 @@ export class VersionSet {
 
   /** The versions in this set that are not in the other. */
   without(other: VersionSet): VersionSet {
-    const rest = VersionSet.of(this.ranges());
-    for (const range of other.ranges()) rest.remove(range);
+    const rest = new VersionSet();
+    for (const [actor, versions] of this.#byActor) {
+      const removed = other.#byActor.get(actor);
+      for (let i = 0; i < versions.size; i++) {
+        const range = versions.rangeAt(i);
+        for (const [from, to] of removed?.gaps(...range) ?? [range]) rest.add({ actor, from, to });
+      }
+    }
     return rest;
+  }
+
+  /** How many of the versions are not among those that `heldOf` gives for their author. */
+  countWithout(heldOf: (actor: ActorId) => IntervalSet | undefined): number {
+    let count = 0;
+    for (const [actor, versions] of this.#byActor) {
+      const held = heldOf(actor);
+      for (let i = 0; i < versions.size; i++) {
+        const range = versions.rangeAt(i);
+        for (const [from, to] of held?.gaps(...range) ?? [range]) count += to - from + 1;
+      }
+    }
+    return count;
   }
 
   /** Grouped by author, in the order the authors were added; ascending within each. */

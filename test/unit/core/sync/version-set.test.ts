@@ -1,0 +1,50 @@
+import fc from "fast-check";
+import { expect, test, vi } from "vitest";
+import { type ActorId, actorId, address } from "../../../../core/base/ids.ts";
+import { ActorLedger } from "../../../../core/sync/actor-ledger.ts";
+import { CatchUp } from "../../../../core/sync/catch-up.ts";
+import { Ledger } from "../../../../core/sync/ledger.ts";
+import { PeerHoldings } from "../../../../core/sync/peer-holdings.ts";
+import { VersionSet } from "../../../../core/sync/version-set.ts";
+import { createRng } from "../../../../sim/kernel/rng.ts";
+
+const actorAt = (i: number): ActorId => actorId(i.toString(16).padStart(32, "0"));
+
+const ranges = fc.array(
+  fc
+    .tuple(fc.nat(3), fc.integer({ min: 1, max: 20 }), fc.nat(4))
+    .map(([i, from, more]) => ({ actor: actorAt(i), from, to: from + more })),
+);
+
+test("a difference has the versions that remain when the other set's are removed one by one", () => {
+  fc.assert(
+    fc.property(ranges, ranges, (listed, held) => {
+      const expected = VersionSet.of(listed);
+      const ledger = new Ledger([]);
+      for (const range of held) {
+        expected.remove(range);
+        ledger.hold(range.actor, range.from, range.to);
+      }
+      const holdings = new PeerHoldings(ledger, createRng("1"));
+      expect(VersionSet.of(listed).without(holdings.held()).ranges()).toEqual(expected.ranges());
+      expect(holdings.lacking(VersionSet.of(listed))).toBe(expected.count);
+    }),
+    { seed: 1 },
+  );
+});
+
+test("counting what is missing looks at each author once, however many peers have listed it", () => {
+  const ledger = new Ledger([]);
+  const catchUp = new CatchUp(ledger);
+  const authors = Array.from({ length: 50 }, (_, i) => actorAt(i));
+  for (let head = 1; head <= 20; head++) {
+    const entries = authors.map((actor) => ({ actor, held: [[1, head]] as const, partial: [] }));
+    catchUp.page(entries, address(`n${head}`));
+    catchUp.told(address(`n${head}`));
+  }
+  ledger.hold(actorAt(0), 1, 5);
+  using lacking = vi.spyOn(ActorLedger.prototype, "lacking");
+  expect(catchUp.missing()).toBe(50 * 20 - 5);
+  expect(lacking).toHaveBeenCalledTimes(50);
+  expect(catchUp.missing((peer) => peer !== "n20")).toBe(50 * 19 - 5);
+});
