@@ -127,7 +127,7 @@ export class Gate implements VersionGate {
     const stage = this.#stage;
     const dropped = abandoned.length + discarded.length + invalid.length;
     if (stage.authors.size + vouched.length + dropped === 0) return [];
-    const changed = authors.filter((actor) => stage.removeHeld(actor));
+    const changed = stage.removeHeld(authors);
     for (const actor of abandoned)
       this.#port.listAbandoned(wallMs, stage.chunks(actor, 1, Number.MAX_SAFE_INTEGER));
     for (const actor of [...abandoned, ...discarded, ...invalid]) {

@@ -35,8 +35,8 @@ export interface OrderPort extends TableView {
   addSegments(wallMs: number, segments: Iterable<Segment>): void;
   /** The segment with this chunk, which must be staged. */
   readSegment(actor: ActorId, version: number, index: number): Segment;
-  /** Removes the author's segments that end at or before this version. */
-  removeSegments(actor: ActorId, upTo: number): void;
+  /** Removes each author's segments that end at or before its version, in one transaction. */
+  removeSegments(upTo: ReadonlyMap<ActorId, number>): void;
   /** Lists the writes of versions that are about to be dropped from the stage. */
   listAbandoned(wallMs: number, chunks: Iterable<Chunk>): void;
 }

@@ -57,19 +57,26 @@ export class Stage {
     }
   }
 
-  /** Removes the author's versions that the store holds by now. @returns whether there were any */
-  removeHeld(actor: ActorId): boolean {
-    const versions = this.#versions.get(actor);
-    const held = this.#port.heldOf(actor);
-    if (versions === undefined || held === undefined || versions.removeAll(held) === 0)
-      return false;
-    if (versions.min === undefined) this.removeAll(actor);
-    else this.#port.removeSegments(actor, versions.min - 1);
-    return true;
+  /** Removes these authors' versions that the store holds by now. @returns the authors that had any */
+  removeHeld(authors: readonly ActorId[]): ActorId[] {
+    const upTo = new Map<ActorId, number>();
+    for (const actor of authors) {
+      const versions = this.#versions.get(actor);
+      const held = this.#port.heldOf(actor);
+      if (versions === undefined || held === undefined || versions.removeAll(held) === 0) continue;
+      upTo.set(actor, versions.min === undefined ? Number.MAX_SAFE_INTEGER : versions.min - 1);
+      if (versions.isEmpty) this.#forget(actor);
+    }
+    if (upTo.size > 0) this.#port.removeSegments(upTo);
+    return [...upTo.keys()];
   }
 
   removeAll(actor: ActorId): void {
-    this.#port.removeSegments(actor, Number.MAX_SAFE_INTEGER);
+    this.#port.removeSegments(new Map([[actor, Number.MAX_SAFE_INTEGER]]));
+    this.#forget(actor);
+  }
+
+  #forget(actor: ActorId): void {
     this.#versions.delete(actor);
     this.#cache.delete(actor);
   }

@@ -90,10 +90,12 @@ export class MemoryOrder implements OrderPort {
     return [chunk];
   }
 
-  removeSegments(actor: ActorId, upTo: number): void {
-    const versions = this.staged.get(actor);
-    for (const version of versions?.keys() ?? []) if (version <= upTo) versions?.delete(version);
-    if (versions?.size === 0) this.staged.delete(actor);
+  removeSegments(upTo: ReadonlyMap<ActorId, number>): void {
+    for (const [actor, last] of upTo) {
+      const versions = this.staged.get(actor);
+      for (const version of versions?.keys() ?? []) if (version <= last) versions?.delete(version);
+      if (versions?.size === 0) this.staged.delete(actor);
+    }
   }
 
   /** A memory store has no operator to read such a list. The checks see the request. */

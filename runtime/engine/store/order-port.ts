@@ -99,8 +99,10 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
     return readSegment(this.#engine.statements, actor, version, index);
   }
 
-  removeSegments(actor: ActorId, upTo: number): void {
-    this.#unsynced(() => deleteSegments(this.#engine.statements, actor, upTo));
+  removeSegments(upTo: ReadonlyMap<ActorId, number>): void {
+    this.#unsynced(() => {
+      for (const [actor, last] of upTo) deleteSegments(this.#engine.statements, actor, last);
+    });
   }
 
   listAbandoned(wallMs: number, chunks: Iterable<Chunk>): void {

@@ -1,11 +1,11 @@
 /** What only the SQLite store does with staged versions: one transaction for many, and the list of those given up. */
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { carryOver } from "../../../../../../core/node/carry-over.ts";
 import { VoidVersions } from "../../../../../../core/revoke/void-versions.ts";
 import { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
-import { alice, bob, carol, deliver, rows, t0 } from "../../../../../contract/authors.ts";
+import { alice, bob, carol, deliver, dora, rows, t0 } from "../../../../../contract/authors.ts";
 import { testFolder } from "../../../../../support/folders.ts";
 import { ask, sql } from "../stores.ts";
 
@@ -64,6 +64,18 @@ test("OR04: if the disk fills at any point of their transaction, no staged versi
   }
   expect(failures).toBeGreaterThan(3);
   expect([store.summary(), store.check()]).toEqual([author.summary(), []]);
+});
+
+test("the versions of several authors leave the stage in one transaction", () => {
+  const store = open(alice);
+  const authors = [bob, carol, dora].map((actor) => open(actor));
+  const firsts = authors.flatMap((one, i) => sql(one, `INSERT INTO kv VALUES (${i}, '', 0)`));
+  const seconds = authors.flatMap((one) => sql(one, "UPDATE kv SET v = 'changed'"));
+  deliver(store, seconds);
+  const transactions = vi.spyOn(store.engine, "inTransaction");
+  deliver(store, firsts);
+  expect(transactions).toHaveBeenCalledOnce();
+  expect([rows(store).length, ask(store, "SELECT * FROM patina_stage")]).toEqual([3, []]);
 });
 
 test("OR06: abandoned writes are listed once with their values, until they are applied after all", () => {
