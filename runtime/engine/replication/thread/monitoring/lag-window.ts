@@ -2,29 +2,28 @@
 import type { ActorId } from "../../../../../core/base/ids.ts";
 
 const windowMs = 5 * 60_000;
-/** Samples kept per author; older ones are overwritten. */
-const samplesKept = 1024;
+/** Samples kept per author; older ones are dropped. */
+const samplesKept = { least: 16, most: 1024 };
+/** The authors share this many samples, since every status sorts them all on the network thread. */
+export const samplesShared = 16_384;
 /** The limit on authors with samples; a fleet has hundreds. */
 const maxAuthors = 4096;
 
 class Samples {
-  readonly lags = new Float64Array(samplesKept);
-  readonly times = new Float64Array(samplesKept);
-  count = 0;
+  readonly #lags: number[] = [];
+  readonly #times: number[] = [];
 
-  add(nowMs: number, lagMs: number): void {
-    const at = this.count % samplesKept;
-    this.lags[at] = lagMs;
-    this.times[at] = nowMs;
-    this.count++;
+  add(nowMs: number, lagMs: number, kept: number): void {
+    this.#lags.push(lagMs);
+    this.#times.push(nowMs);
+    while (this.#lags.length > kept) {
+      this.#lags.shift();
+      this.#times.shift();
+    }
   }
 
   within(nowMs: number): number[] {
-    const recent: number[] = [];
-    for (let i = 0; i < Math.min(this.count, samplesKept); i++) {
-      if (nowMs - (this.times[i] as number) <= windowMs) recent.push(this.lags[i] as number);
-    }
-    return recent;
+    return this.#lags.filter((_, i) => nowMs - (this.#times[i] as number) <= windowMs);
   }
 }
 
@@ -40,7 +39,9 @@ export class LagWindow {
     } else this.#authors.delete(author);
     // Keeps the map ordered by time of the last sample.
     this.#authors.set(author, samples);
-    samples.add(nowMs, Math.max(0, lagMs));
+    const share = Math.floor(samplesShared / this.#authors.size);
+    const kept = Math.min(samplesKept.most, Math.max(samplesKept.least, share));
+    samples.add(nowMs, Math.max(0, lagMs), kept);
   }
 
   #dropOldest(): void {
@@ -52,7 +53,7 @@ export class LagWindow {
 
   /** The quantiles of an author's lag, in seconds; 0 if nothing was measured. */
   quantiles(nowMs: number, author: ActorId): { readonly p50: number; readonly p99: number } {
-    const sorted = (this.#authors.get(author)?.within(nowMs) ?? []).sort((a, b) => a - b);
+    const sorted = Float64Array.from(this.#authors.get(author)?.within(nowMs) ?? []).sort();
     return { p50: quantile(sorted, 0.5) / 1000, p99: quantile(sorted, 0.99) / 1000 };
   }
 
@@ -60,13 +61,12 @@ export class LagWindow {
   p99(nowMs: number): number {
     const all: number[] = [];
     for (const samples of this.#authors.values()) all.push(...samples.within(nowMs));
-    all.sort((a, b) => a - b);
-    return quantile(all, 0.99) / 1000;
+    return quantile(Float64Array.from(all).sort(), 0.99) / 1000;
   }
 }
 
 /** The quantile `q` of sorted values, by the nearest-rank method. */
-export function quantile(sorted: readonly number[], q: number): number {
+export function quantile(sorted: ArrayLike<number>, q: number): number {
   if (sorted.length === 0) return 0;
   return sorted[Math.min(sorted.length - 1, Math.ceil(q * sorted.length) - 1)] as number;
 }

@@ -8,6 +8,7 @@ import { decodeHost, encodeHost } from "../../../../../../core/wire/host-message
 import {
   LagWindow,
   quantile,
+  samplesShared,
 } from "../../../../../../runtime/engine/replication/thread/monitoring/lag-window.ts";
 import { resolveSeeds } from "../../../../../../runtime/engine/replication/thread/peers/seed-watch.ts";
 
@@ -57,6 +58,17 @@ describe("lag", () => {
     expect(lags.quantiles(1000, other)).toEqual({ p50: 0, p99: 0 });
     expect(lags.quantiles(301_000, actor)).toEqual({ p50: 0, p99: 0 });
     expect(quantile([], 0.5)).toBe(0);
+  });
+
+  test("hundreds of authors share a fixed number of samples, and a busy one displaces no other", () => {
+    const lags = new LagWindow();
+    const authors = Array.from({ length: 800 }, (_, i) => String(i) as ActorId);
+    lags.add(0, actor, 7000);
+    for (const lagMs of [5000, 10])
+      for (let round = 0; round < samplesShared / authors.length; round++)
+        for (const author of authors) lags.add(0, author, lagMs);
+    expect(lags.p99(0)).toBe(0.01);
+    expect(lags.quantiles(0, actor).p99).toBe(7);
   });
 });
 
