@@ -16,7 +16,7 @@ const ranges = fc.array(
     .map(([i, from, more]) => ({ actor: actorAt(i), from, to: from + more })),
 );
 
-test("a difference has the versions that remain when the other set's are removed one by one", () => {
+test("RD11: a difference has the versions that remain when the other set's are removed one by one", () => {
   fc.assert(
     fc.property(ranges, ranges, (listed, held) => {
       const expected = VersionSet.of(listed);
@@ -33,7 +33,7 @@ test("a difference has the versions that remain when the other set's are removed
   );
 });
 
-test("counting what is missing looks at each author once, however many peers have listed it", () => {
+test("SY24: counting what is missing looks at each author once, however many peers have listed it", () => {
   const ledger = new Ledger([]);
   const catchUp = new CatchUp(ledger);
   const authors = Array.from({ length: 50 }, (_, i) => actorAt(i));
