@@ -40,6 +40,7 @@ const warmUpPerSecond = 700;
 const awayPerSecond = 100;
 /** No more is signed for the highest rate. A faster node is measured for a shorter time. */
 const highestPerSecond = 5000;
+const calm = { cores: 0.05, lookMs: 750, maxLooks: 12 };
 
 /** How many writes must be signed beforehand. */
 export function writesFor({ parts: chosen, rates, seconds, awayMinutes }: Plan): number {
@@ -99,8 +100,6 @@ async function* measureRate(node: MeasuredNode, load: Load, rate: number, second
 }
 
 async function* measureIdle(node: MeasuredNode, seconds: number) {
-  // A node tidies up after a load.
-  await sleep(250 * seconds);
   const used = await usedBy(node, () => sleep(1000 * seconds));
   yield* [
     ["idle: cores", used.cores],
@@ -142,7 +141,17 @@ async function* measureReturn(node: MeasuredNode, crowd: Crowd, load: Load, minu
   ] satisfies Row[];
 }
 
+/** Waits until the node has tidied up after the last load, or has had ample time to. */
+async function calmDown(node: MeasuredNode): Promise<void> {
+  for (let looks = 0; looks < calm.maxLooks; looks++) {
+    const before = threadsOf([node.pid]);
+    await sleep(calm.lookMs);
+    if (usedSince(before, threadsOf([node.pid])).cpuMs < calm.cores * calm.lookMs) return;
+  }
+}
+
 async function usedBy<T>(node: MeasuredNode, work: () => Promise<T>) {
+  await calmDown(node);
   const trafficBefore = await node.traffic();
   const threadsBefore = threadsOf([node.pid]);
   const [peersBefore, beganMs] = [process.cpuUsage(), performance.now()];
