@@ -8,8 +8,10 @@ import { formatTable } from "../../runtime/cli/common/table.ts";
 import { blocking, checks, killed, scale } from "./alone.ts";
 import { dns, type Figure, health, type Plan, twoDown, watch } from "./compared.ts";
 import { ConsulFleet, type Fleet, PatinaFleet } from "./fleets.ts";
+import { run as runRoutes } from "./routes/main.ts";
 
 const usage = `usage: npm run bench catalog -- [PART…] [--seconds N] [--no-consul]
+       npm run bench catalog -- routes [--help]
 
   dns          answers with 10 A and 10 SRV records, using dnsperf
   health       health/service, using wrk
@@ -21,6 +23,8 @@ const usage = `usage: npm run bench catalog -- [PART…] [--seconds N] [--no-con
   scale        time and memory at 10,000 and 100,000 instances (Patina only)
   --seconds N  how long each load lasts (default 3)
   --no-consul  leave Consul out even if it is installed
+
+routes is a benchmark of its own: one host of a fleet of 800, beside the last release and Corrosion.
 `;
 
 type Parts<Of> = Readonly<Record<string, (fleet: Of, plan: Plan) => Promise<Figure[]>>>;
@@ -31,6 +35,7 @@ const ofPatina: Parts<PatinaFleet> = { dns, health, watch, blocking, checks, kil
 const programs: Readonly<Record<string, string>> = { dns: "dnsperf", health: "wrk" };
 
 export async function run(args: readonly string[]): Promise<void> {
+  if (args[0] === "routes") return await runRoutes(args.slice(1));
   const { values, positionals } = parseArgs({
     args: [...args],
     allowPositionals: true,

@@ -49,6 +49,19 @@ export function cpuOfTree(pid: number): number {
   return cpuSeconds;
 }
 
+/** Like `cpuOfTree`, but keeps the time of descendants that have ended, so that it does not fall. */
+export function cpuOfTreeAndEnded(pid: number): number {
+  let cpuSeconds = 0;
+  for (const one of [pid, ...descendants(pid)]) {
+    try {
+      cpuSeconds += cpuOf(one) + cpuOfEnded(one);
+    } catch {
+      continue;
+    }
+  }
+  return cpuSeconds;
+}
+
 export interface ThreadUse {
   readonly cpuMs: number;
   readonly wakeUps: number;
