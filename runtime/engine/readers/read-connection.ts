@@ -6,7 +6,7 @@
  */
 import type { Db, Statement } from "../../base/sqlite/db.ts";
 import { openReader } from "../store/local/reader.ts";
-import { hasLocalCommits, localCommits } from "../store/database/local-commits.ts";
+import { localCommits } from "../store/database/local-commits.ts";
 import type { Overlay } from "./overlay.ts";
 import { Shadows } from "./shadows.ts";
 
@@ -21,7 +21,6 @@ interface Open {
   readonly prepared: Map<string, Statement>;
   schemaVersion: number;
   hasSnapshot: boolean;
-  commitSql?: string;
   /** Absent until there has been an overlay. */
   shadows?: Shadows;
 }
@@ -30,7 +29,7 @@ interface Open {
 const lastCommit = `SELECT max(
   ifnull((SELECT max(id) FROM patina_log), 0),
   (SELECT next_id - 1 FROM patina_state)
-)`;
+) + ${localCommits}`;
 
 export class ReadConnection {
   readonly #path: string;
@@ -114,9 +113,7 @@ export class ReadConnection {
 
   /** The last commit that the open snapshot contains, as the store's reports of changes number them. */
   get commit(): number {
-    const open = this.#connect();
-    open.commitSql ??= hasLocalCommits(this) ? `${lastCommit} + ${localCommits}` : lastCommit;
-    return this.prepare(open.commitSql).pluck().safeIntegers(false).get() as number;
+    return this.prepare(lastCommit).pluck().safeIntegers(false).get() as number;
   }
 
   /** Prepares a statement. Call within a snapshot. */

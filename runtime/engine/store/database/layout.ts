@@ -94,7 +94,7 @@ const tableOf5 = `CREATE TABLE patina_span (
 `;
 
 /** Tables that earlier releases of the same layout lack, and ignore. */
-export const laterTables = `${arrivalLogTable}\n${leftOutTableSql}\n${stageTableSql}`;
+export const laterTables = `${arrivalLogTable}\n${leftOutTableSql}\n${stageTableSql}\n${localCommitsTable}`;
 
 export const layout = `
 CREATE TABLE patina_state (
@@ -116,7 +116,6 @@ CREATE TABLE patina_state (
   durable INTEGER NOT NULL DEFAULT 1,
   normalised INTEGER NOT NULL DEFAULT 1
 );
-${localCommitsTable}
 CREATE TABLE patina_actor (
   n INTEGER PRIMARY KEY,
   actor TEXT NOT NULL UNIQUE,
