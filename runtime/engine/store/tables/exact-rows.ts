@@ -5,8 +5,7 @@
 import { encodeNullableKey } from "../../../base/sqlite/nullable-key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
-import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
-import { type FormerRows, rowByKey } from "./former-rows.ts";
+import { type FormerRows, lookUpEach, rowByKey } from "./former-rows.ts";
 
 export type RowFate = "insert" | "update" | "delete";
 
@@ -83,7 +82,8 @@ export class ExactRows {
   /** Call just before the commit. */
   committing(): void {
     for (const [table, rows] of this.#rows) {
-      for (const row of rows.values()) row.wasThere = this.#former.existed(table, row.key);
+      const existed = this.#former.existed(table, this.keysOf(table));
+      rows.values().forEach((row, i) => (row.wasThere = existed[i] === true));
     }
   }
 
@@ -92,10 +92,11 @@ export class ExactRows {
     const changes: ExactChange[] = [];
     for (const [table, rows] of this.#rows) {
       const now = this.#lookup(table);
+      const exist = lookUpEach(this.#db, this.keysOf(table), (key) => now.get(key) !== undefined);
       let keys: (readonly Value[])[] = [];
       let fates: RowFate[] = [];
-      for (const { key, wasThere } of rows.values()) {
-        const isNow = now.get(key.map(toSqlExact)) !== undefined;
+      for (const [i, { key, wasThere }] of [...rows.values()].entries()) {
+        const isNow = exist[i] === true;
         // Inserted and deleted in the same transaction.
         if (!wasThere && !isNow) continue;
         if (keys.length === this.#maxAtOnce) {

@@ -3,11 +3,13 @@ import Database from "better-sqlite3";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
-import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
+import { fromSqlExact, type SqlValue, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { keyOf } from "../../../base/sqlite/table-info.ts";
 
 /** Each commit empties the cache of another connection, so it needs only the pages of one lookup. */
 const cacheKiB = 256;
+
+type Keys = readonly (readonly Value[])[];
 
 export class FormerRows {
   readonly #db: Db;
@@ -26,19 +28,17 @@ export class FormerRows {
     this.#lookups.clear();
   }
 
-  /** @throws if the table did not exist. */
-  existed(table: string, key: readonly Value[]): boolean {
-    return this.#lookup(table, []).get(key.map(toSqlExact)) !== undefined;
+  /** For each key, whether its row existed. @throws if the table did not. */
+  existed(table: string, keys: Keys): boolean[] {
+    const lookup = this.#lookup(table, []);
+    return lookUpEach(this.#connection(), keys, (key) => lookup.get(key) !== undefined);
   }
 
   /** The columns of those rows that existed. @throws if the table or a column did not. */
-  values(table: string, columns: readonly string[], keys: Iterable<readonly Value[]>): Value[][] {
+  values(table: string, columns: readonly string[], keys: Keys): Value[][] {
     const lookup = this.#lookup(table, columns);
-    const rows: Value[][] = [];
-    for (const key of keys)
-      for (const row of lookup.all(key.map(toSqlExact)) as unknown[][])
-        rows.push(row.map(fromSqlExact));
-    return rows;
+    const found = lookUpEach(this.#connection(), keys, (key) => lookup.all(key) as unknown[][]);
+    return found.flat().map((row) => row.map(fromSqlExact));
   }
 
   #lookup(table: string, columns: readonly string[]): Statement {
@@ -71,4 +71,16 @@ export function reportedKeyOf(db: Db, table: string): string[] {
 export function rowByKey(db: Db, table: string): string {
   const where = reportedKeyOf(db, table).map((name) => `${name} IS ?`);
   return `FROM main.${quoteName(table)} WHERE ${where.join(" AND ")}`;
+}
+
+/** Several lookups share a transaction, since taking the file's lock costs more than a lookup. */
+export function lookUpEach<T>(db: Db, keys: Keys, lookUp: (key: SqlValue[]) => T): T[] {
+  const all = (): T[] => keys.map((key) => lookUp(key.map(toSqlExact)));
+  if (keys.length < 4) return all();
+  db.exec("BEGIN");
+  try {
+    return all();
+  } finally {
+    if (db.inTransaction) db.exec("COMMIT");
+  }
 }
