@@ -36,15 +36,21 @@ function noteOf({ id, asks, full_runs_for: part }: Followed): string[] {
   return [`${id} runs in full ${when}, because of ${part.replace(/\s+/g, " ")}`];
 }
 
-function cellsOf({ listeners, lag, cost, rows, asks, runs, id, sql }: Followed): string[] {
+function placeOf({ asks, runs, lag }: Followed): string {
+  if (runs === "queued") return "queued";
+  // A large query's first run is in a reader, although its next will be by keys.
+  if (asks === "keys" && (runs === "shared" || lag === 0)) return "by keys";
+  return runs === "reader" ? "in a reader" : "in full";
+}
+
+function cellsOf(followed: Followed): string[] {
+  const { listeners, lag, cost, rows, id, sql } = followed;
   return [
     formatCount(listeners),
     formatDuration(lag * 1000),
     `${formatDuration(cost * 1000)}/s`,
     formatCount(rows),
-    { queued: "queued", reader: "in a reader", shared: asks === "keys" ? "by keys" : "in full" }[
-      runs
-    ],
+    placeOf(followed),
     id,
     sql.replace(/\s+/g, " ").trim(),
   ];

@@ -256,7 +256,7 @@ export class Catalog {
     const result = heartbeat();
     if (rows.changes === changes) return result;
     const shown = rows.written().then(() => this.#follower.settled());
-    const isStored = await endsWithin(shown, this.#waitMs).catch(() => false);
+    const isStored = await endsWithin(shown, notedMs).catch(() => false);
     // Otherwise a restart would bring the former status back, for as long as its TTL lasts.
     if (!isStored) await endsWithin(this.#carried.update(), notedMs).catch(() => {});
     return result;

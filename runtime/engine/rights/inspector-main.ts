@@ -8,6 +8,8 @@ import { type Inspection, SqlInspector } from "./sql-inspector.ts";
 
 /** A statement that is prepared within this much CPU time counts as `prompt`. */
 const promptMs = 3;
+/** The same for `moderate`. A join with the view `catalog_health` takes about `promptMs`. */
+const moderateMs = 30;
 
 let statements: readonly string[] = [];
 const inspector = new SqlInspector(() => statements);
@@ -27,7 +29,14 @@ serveParent({
     if (workedMs > promptMs && workedMs < 20 * promptMs) [inspection, workedMs] = timed(`${sql} `);
     const texts = wanted ? inspector.textVariables(sql) : undefined;
     const columns = wanted ? inspector.columns(sql) : undefined;
-    return { inspection, prompt: workedMs <= promptMs && !namesOwn(sql), texts, columns };
+    const isWithin = (ms: number): boolean => workedMs <= ms && !namesOwn(sql);
+    return {
+      inspection,
+      prompt: isWithin(promptMs),
+      moderate: isWithin(moderateMs),
+      texts,
+      columns,
+    };
   },
   draft: (script) => draftOf(statements, script),
 } satisfies InspectorCalls);

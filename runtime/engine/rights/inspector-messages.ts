@@ -16,6 +16,8 @@ export interface Inspected {
   readonly inspection: Inspection;
   /** Whether SQLite prepared the statement quickly, so that it is safe to prepare on a shared thread. */
   readonly prompt: boolean;
+  /** Whether it was quick enough for the live query process, which prepares it only once. Absent: as `prompt`. */
+  readonly moderate?: boolean | undefined;
   /** The variables stored in or compared with TEXT columns (`base/sqlite/analysis/text-variables.ts`), if requested. */
   readonly texts?: readonly number[] | undefined;
   /** The result's columns, if `texts` was requested. */

@@ -47,10 +47,10 @@ export class LiveService {
     const check = this.#readCheck(caller, statement);
     const guarded = new GuardedSink(sink, permissions, caller);
     const found = await holdStream(held, check, guarded, (lost) =>
-      withCurrentSchema(node, check, ({ inspection, prompt }, schemaVersion) => {
+      withCurrentSchema(node, check, ({ inspection, prompt, moderate }, schemaVersion) => {
         const request = {
           statement,
-          prompt,
+          prompt: moderate ?? prompt,
           reads: readsOf(inspection),
           schemaVersion,
           // An inspection always reflects the schema that is current when it finishes.

@@ -12,7 +12,7 @@ export interface LiveRequest {
   readonly schemaVersion: SchemaInfo["version"];
   /** The `schemaDigest` of the schema from which `reads` was derived. If the schema differs, it is derived again. */
   readonly schemaDigest?: string;
-  /** Whether the statement is quick enough to prepare on a thread that serves other requests. */
+  /** Whether the statement is quick enough to prepare in the process that all live queries share. */
   readonly prompt: boolean;
   /**
    * Whether rows keep the query's order and each change reports its position. Ordered and unordered listeners do not

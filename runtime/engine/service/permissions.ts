@@ -31,6 +31,8 @@ export interface Permitted {
   readonly inspection: Extract<Inspection, { readonly type: "statement" | "opaque" }>;
   /** Whether the statement is quick enough to prepare on a thread that serves other requests. */
   readonly prompt: boolean;
+  /** See `Inspected.moderate`. */
+  readonly moderate?: boolean | undefined;
 }
 
 /** Statements of streams may come by the thousand, so they take turns with the same token's requests. */
@@ -95,7 +97,7 @@ export class Permissions {
     });
   }
 
-  #permitted(caller: Caller, text: string, { inspection, prompt }: Inspected): Permitted {
+  #permitted(caller: Caller, text: string, { inspection, prompt, moderate }: Inspected): Permitted {
     // Tokens may have changed meanwhile.
     const principal = this.principalOf(caller);
     switch (inspection.type) {
@@ -108,7 +110,7 @@ export class Permissions {
         throw new ServiceError("refused", inspection.why, { hint: inspection.hint });
     }
     this.#refuseDenied(principal, inspection);
-    return { inspection, prompt };
+    return { inspection, prompt, moderate };
   }
 
   /** @throws ServiceError if the caller may not read one of the tables */

@@ -100,6 +100,10 @@ test("LQ04: no client sees half of a transaction", async () => {
   const [node, other] = [cluster.node(0), cluster.node(1)];
   const rows = Array.from({ length: 40 }, (_, i) => `(${i}, 100)`);
   await write(node, `INSERT INTO account VALUES ${rows.join(", ")}`);
+  // The subscriber at the other node must not begin with an empty table.
+  const counted = await follow(`${other.api}/v1/subscriptions`, "SELECT 1 FROM account LIMIT 1");
+  while (!JSON.stringify(await counted.next()).includes("[1]"));
+  counted.leave();
   const sums = async (url: string): Promise<Set<number>> => {
     const path = "/v1/subscriptions?versions=true";
     const { next, leave } = await follow(`${url}${path}`, "SELECT id, amount FROM account");

@@ -75,7 +75,9 @@ export function keyedQuery(
     keyedSql(shape, found, more, { ...counting, written });
   const [untied] = paths.untied;
   const ofTable =
-    untied === undefined ? null : `reading ${untied} without an equality to the outer rows`;
+    untied === undefined
+      ? null
+      : `reading ${untied} without an equality to an outer column of the same type`;
   return {
     ...paths,
     sql: {

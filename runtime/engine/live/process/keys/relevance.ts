@@ -14,7 +14,7 @@ export interface QueryDependencies {
   /** The tables that the query reads, in lower case; null if it may read any table. */
   readonly sources: ReadonlySet<string> | null;
   /** Null if each write needs a full run. */
-  readonly keyPaths: KeyPaths | null;
+  readonly keyed: KeyPaths | null;
 }
 
 /** The key of one of a query's sources. */
@@ -68,7 +68,7 @@ export class Relevance<T extends QueryDependencies> {
   /** Call again when the query's dependencies have changed. */
   add(one: T): void {
     this.remove(one);
-    const { sources, keyPaths } = one;
+    const { sources, keyed } = one;
     const undo: (() => void)[] = [];
     this.#undo.set(one, undo);
     if (sources === null) {
@@ -77,9 +77,9 @@ export class Relevance<T extends QueryDependencies> {
       return;
     }
     for (const table of sources) {
-      const paths = keyPaths?.paths.filter(({ path }) => path.steps[0].table === table) ?? [];
+      const paths = keyed?.paths.filter(({ path }) => path.steps[0].table === table) ?? [];
       const interest = this.#interestIn(table);
-      if (paths.length > 0 && keyPaths?.untied.has(table) === false) {
+      if (paths.length > 0 && keyed?.untied.has(table) === false) {
         for (const followed of paths) undo.push(this.#follow(interest, one, followed));
         continue;
       }

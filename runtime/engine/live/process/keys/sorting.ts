@@ -40,7 +40,8 @@ export function sortingOf(shape: QueryShape, names: readonly string[]): Sorting 
     const isAmbiguous = column === null || (column < 0 && select.outline.isDistinct);
     if (isAmbiguous || mayBeCollated(shape, origin ?? null)) {
       if (isImplied) break;
-      return { obstacle: `ORDER BY ${textOf(text, written)}` };
+      const why = isAmbiguous ? "is not clearly one of its columns" : "may have a collation";
+      return { obstacle: `ORDER BY ${textOf(text, written)}, which ${why}` };
     }
     const isNullLargest = hasNulls && isWord(written.at(-1), "LAST") !== isDescending;
     const position = column < 0 ? names.length + more.push(value) - 1 : column;

@@ -6,22 +6,16 @@ import { assert } from "../../../../../core/base/assert.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { beginWork } from "../../../../base/process/clock.ts";
 import type { LiveInfo, LiveRequest } from "../../../service/live.ts";
-import { ServiceError, type Statement } from "../../../service/node-service.ts";
+import { ServiceError } from "../../../service/node-service.ts";
 import { isExplaining } from "../../../service/query-rules.ts";
 import type { Program } from "../../../../base/sqlite/analysis/bytecode.ts";
-import type { Overlay } from "../../../readers/overlay.ts";
-import { type KeyedQuery, keyedQuery } from "../keys/keyed-query.ts";
-import { NeedsFullRuns } from "../keys/query-shape.ts";
-import { onlyInReaders, planRuns, type RunPlan } from "./run-plan.ts";
+import type { KeyedQuery } from "../keys/keyed-query.ts";
+import { QueryAnalysis } from "./query-analysis.ts";
+import type { RunPlan } from "./run-plan.ts";
 import type { FreshRow, KeyedRows } from "../results/keyed-rows.ts";
 import { KeyedRun, type WrittenRows } from "../results/keyed-run.ts";
 import type { LiveSchema } from "./live-schema.ts";
-import {
-  keyValues,
-  type QueryRunner,
-  type PreparedQuery,
-  tooMuch,
-} from "../scheduling/query-runner.ts";
+import { keyValues, type QueryRunner, tooMuch } from "../scheduling/query-runner.ts";
 import { areSortable, freshRow, CurrentRows, type Replacing } from "../results/query-rows.ts";
 import type { QueryDependencies, SourceKey } from "../keys/relevance.ts";
 import { ResultList } from "../../../../client/wire/result-list.ts";
@@ -46,7 +40,6 @@ const maxInstructions = 2000;
 /** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
 const msOfKey = 0.02;
 const fewKeys = 20;
-const tooLarge = "a result too large to be indexed within limits.memory";
 const tooManyRows = "a key that reads too many rows: a large group, or a join without an index";
 
 /** Ends a run that waits for a reader although its clients have left. */
@@ -60,14 +53,11 @@ export class SubscribedQuery implements QueryDependencies {
   readonly result: CurrentRows;
   request: LiveRequest;
   sources: ReadonlySet<string> | null;
-  keyed: KeyedQuery | null = null;
-  plan: RunPlan = onlyInReaders;
+  readonly #analysis: QueryAnalysis;
   /** Called when `sources` or `keyed` has been worked out again. */
   analyzed = (): void => {};
-  /** Why it is not keyed, or why its last re-run by key was given up. */
-  #obstacle: string | null = null;
-  /** Whether its result fits into memory only without the keys. */
-  #isTooLargeForKeys = false;
+  /** Whether its last re-run by key was given up. */
+  #wasKeyTooLarge = false;
   /** The schema that the query was analyzed for; null until it has adopted the current one. */
   schemaText: string | null = null;
   columns: readonly string[] = [];
@@ -87,8 +77,6 @@ export class SubscribedQuery implements QueryDependencies {
   place: LiveInfo["runs"] = "shared";
   /** When a reader started its current run; null if no reader is running it. */
   readingSinceMs: number | null = null;
-  /** The schema version for which `plan` was made, and the overlaid tables among its sources. */
-  #plannedFor = { schemaVersion: -1, overlaid: "" };
   /** The number of schema changes so far. Rows from a run under an earlier schema are discarded. */
   #schemas = 0;
   #isRecursive = false;
@@ -96,14 +84,13 @@ export class SubscribedQuery implements QueryDependencies {
   isWanted = (): boolean => true;
   /** Whether the query once blocked the whole process. */
   isSlow = false;
-  #ready: PreparedQuery | null = null;
-  #readyByKey: (PreparedQuery | null)[] = [];
 
   /** @param list the result of its last run. */
   constructor(runner: QueryRunner, request: LiveRequest, list = new ResultList()) {
     this.#runner = runner;
     this.result = new CurrentRows(request.ordered, list);
     this.request = request;
+    this.#analysis = new QueryAnalysis(runner, request.statement);
     this.sources = request.reads === null ? null : new Set(request.reads);
   }
 
@@ -150,96 +137,29 @@ export class SubscribedQuery implements QueryDependencies {
   #analyze(program: Program | null, schema: LiveSchema): void {
     this.schemaText = schema.text;
     this.#isRecursive = this.#runner.isRecursive(this.request.statement, this.request.prompt);
-    this.keyed = this.#keyedBy(program, null);
-    if (this.#overlay !== null) this.#adoptOverlay(program);
-    this.#plan(program);
+    this.#analysis.analyze(program, this.sources);
     this.analyzed();
   }
 
-  #plan(program: Program | null): void {
-    const { keyed, request } = this;
-    const overlaid = this.#overlaidTables;
-    this.#plannedFor = { schemaVersion: this.#runner.schemaVersion, overlaid };
-    this.#ready = null;
-    const planned = { statement: request.statement, keyed, isOverlaid: overlaid !== "" };
-    this.plan = program === null ? onlyInReaders : planRuns(this.#runner, { ...planned, program });
-    if (!this.plan.areKeysSafe) this.#written = null;
+  get keyed(): KeyedQuery | null {
+    return this.#analysis.keyed;
   }
 
-  /** Plans again if the statistics or the overlaid tables have changed. Call within a snapshot. */
-  #renewPlan(): void {
-    const { schemaVersion, overlaid } = this.#plannedFor;
-    const isSameOverlay = overlaid === this.#overlaidTables;
-    if (schemaVersion === this.#runner.schemaVersion && isSameOverlay) return;
-    const program = this.#runner.programOf(this.request.statement);
-    if (!isSameOverlay) this.#adoptOverlay(program);
-    this.#plan(program);
-  }
-
-  /** An overlay's views give the same rows as the stored ones, so the keys and the paths to them stay. */
-  #adoptOverlay(program: Program | null): void {
-    if (this.keyed === null) return;
-    const sql = this.#keyedBy(program, this.#overlay)?.sql;
-    if (sql === undefined) this.#dropKeys();
-    else this.keyed = { ...this.keyed, sql };
-  }
-
-  get #overlaidTables(): string {
-    const names = this.#runner.shownOverlay?.tables.map(({ name }) => name) ?? [];
-    return names.filter((name) => this.sources?.has(name) ?? true).join();
-  }
-
-  get #overlay(): Overlay | null {
-    return this.#overlaidTables === "" ? null : this.#runner.shownOverlay;
-  }
-
-  get #fullStatement(): Statement {
-    const sql = this.keyed?.sql;
-    return sql === undefined
-      ? this.request.statement
-      : { sql: sql.full, parameters: sql.parameters };
-  }
-
-  /** Null if it is not keyed; `obstacle` then says why. */
-  #keyedBy(program: Program | null, overlay: Overlay | null): KeyedQuery | null {
-    const runner = this.#runner;
-    const { statement } = this.request;
-    this.#obstacle = program === null ? "its length" : this.#isTooLargeForKeys ? tooLarge : null;
-    if (program === null || this.#isTooLargeForKeys) return null;
-    const columns = runner.columns(statement);
-    try {
-      const keyed = keyedQuery({ statement, columns, program }, runner.schema, overlay);
-      const { full, byKey } = keyed.sql;
-      if (byKey.length === 0) runner.prepare(full, null);
-      this.#readyByKey = byKey.map((sql) => runner.prepare(sql, null));
-      return keyed;
-    } catch (error) {
-      if (!(error instanceof NeedsFullRuns || error instanceof ServiceError)) throw error;
-      // SQLite refuses the keyed statement if, for example, ORDER BY computes with an alias.
-      const isRefused = error instanceof ServiceError;
-      this.#obstacle = isRefused
-        ? `a name that cannot be resolved (${error.message})`
-        : error.message;
-      return null;
-    }
-  }
-
-  #dropKeys(): void {
-    this.keyed = this.#written = null;
-    this.plan = onlyInReaders;
-    this.#plannedFor = { schemaVersion: -1, overlaid: "" };
-    this.result.forgetKeys();
-    this.analyzed();
-  }
-
-  get keyPaths(): KeyedQuery | null {
-    return this.keyed;
+  get plan(): RunPlan {
+    return this.#analysis.plan;
   }
 
   /** The part of its SQL for which some or all writes need a full run; null if there is none. */
   get obstacle(): string | null {
     if (this.isSlow) return "a run that blocked other live queries";
-    return this.plan.obstacle ?? this.keyed?.obstacle ?? this.#obstacle;
+    return this.#analysis.obstacle ?? (this.#wasKeyTooLarge ? tooManyRows : null);
+  }
+
+  #dropKeys(): void {
+    this.#analysis.dropKeys();
+    this.#written = null;
+    this.result.forgetKeys();
+    this.analyzed();
   }
 
   /** Call when the schema has changed. It must `adopt` the new one before its next run. */
@@ -287,7 +207,13 @@ export class SubscribedQuery implements QueryDependencies {
 
   /** Whether the next run may happen inline, where it blocks others. Call within a snapshot. */
   mayRunInline(): boolean {
-    if (this.request.prompt) this.#renewPlan();
+    const wasKeyed = this.keyed !== null;
+    if (this.request.prompt) this.#analysis.renew();
+    if (wasKeyed && this.keyed === null) {
+      this.#dropKeys();
+      return this.mayRunInline();
+    }
+    if (!this.plan.areKeysSafe) this.#written = null;
     if (this.#runner.readers === null) return true;
     if (this.isSlow || !this.request.prompt) return false;
     return this.plan.inline !== null || (!this.asksAll && this.result.byKey !== null);
@@ -313,9 +239,9 @@ export class SubscribedQuery implements QueryDependencies {
       if (error !== tooMuch) throw error;
       this.#written = null;
       // The next full run would very likely be stopped again.
-      if (isFull) this.plan = { ...this.plan, inline: null };
-      else this.#obstacle ??= tooManyRows;
-      if (this.#isTooLargeForKeys && this.keyed !== null) this.#dropKeys();
+      if (isFull) this.#analysis.plan = { ...this.plan, inline: null };
+      else this.#wasKeyTooLarge = true;
+      if (this.#analysis.isTooLargeForKeys && this.keyed !== null) this.#dropKeys();
       return null;
     } finally {
       this.tookMs = workedMs();
@@ -332,15 +258,11 @@ export class SubscribedQuery implements QueryDependencies {
   }
 
   #runAll(run: RunUsage): Replacing {
-    const { statement } = this.request;
-    const { sql, parameters } = this.plan.inline ?? this.#fullStatement;
-    const before = this.#ready;
-    this.#ready = this.#runner.prepare(sql, before);
-    if (this.#ready !== before || this.columns.length === 0) {
-      this.#checkColumns(this.#runner.columns(statement));
-    }
+    const { query, parameters, isNew } = this.#analysis.prepareFull();
+    if (isNew || this.columns.length === 0)
+      this.#checkColumns(this.#runner.columns(this.request.statement));
     const fresh: FreshRow[] = [];
-    this.#runner.eachRow(this.#ready, parameters, {}, (row) => {
+    this.#runner.eachRow(query, parameters, {}, (row) => {
       fresh.push(this.#counted(run, freshRow(this.keyed, row)));
     });
     this.#written = new Map();
@@ -349,7 +271,11 @@ export class SubscribedQuery implements QueryDependencies {
 
   #replaceAll(fresh: readonly FreshRow[]): Replacing {
     if (this.keyed?.sort != null && !areSortable(fresh)) {
-      this.keyed = { ...this.keyed, sort: null, obstacle: "ORDER BY on text that is not UTF-8" };
+      this.#analysis.keyed = {
+        ...this.keyed,
+        sort: null,
+        obstacle: "ORDER BY on text that is not UTF-8",
+      };
       this.result.forgetKeys();
     }
     return this.result.replaceAll(this.keyed, fresh);
@@ -360,8 +286,7 @@ export class SubscribedQuery implements QueryDependencies {
     const { memory } = this.#runner;
     const bytes = bytesOfRow(row);
     if (row.keys.length > 0 && run.bytes + bytes > memory.limit) {
-      this.#isTooLargeForKeys = true;
-      this.#obstacle = tooLarge;
+      this.#analysis.isTooLargeForKeys = true;
       throw tooMuch;
     }
     memory.add(run, bytes);
@@ -369,18 +294,18 @@ export class SubscribedQuery implements QueryDependencies {
   }
 
   #runKeys(
-    { sql, sort }: KeyedQuery,
+    keyed: KeyedQuery,
     byKey: KeyedRows,
     written: WrittenRows,
     run: RunUsage,
   ): Replacing | null {
     const runner = this.#runner;
+    const { sql, sort } = keyed;
     const keyedRun = (this.#keyedRun ??= new KeyedRun(sql.byKey.length));
     let usedPart = 0;
     const isEnough = (count: number): boolean => count >= runner.limits.keysOfTurn || usedPart >= 1;
     const isDone = keyedRun.advance(written, isEnough, (i, key) => {
-      const ready = runner.prepare(sql.byKey[i] as string, this.#readyByKey[i] ?? null);
-      this.#readyByKey[i] = ready;
+      const ready = this.#analysis.prepareByKey(keyed, i);
       const rows: FreshRow[] = [];
       runner.beginKey();
       runner.eachRow(ready, sql.parameters, keyValues(key), (row) => {
@@ -392,7 +317,8 @@ export class SubscribedQuery implements QueryDependencies {
     // A full run finds out whether the result has outgrown its limit.
     if (byKey.bytes + keyedRun.bytes > runner.memory.limit) throw tooMuch;
     if (!isDone) return null;
-    this.#keyedRun = this.#obstacle = null;
+    this.#keyedRun = null;
+    this.#wasKeyTooLarge = false;
     const { asked, found } = keyedRun;
     if (sort !== null && areSortable(found)) return byKey.replace(asked, found);
     if (found.length === 0 && !byKey.hasAny(asked)) return unchanged();
@@ -428,7 +354,7 @@ export class SubscribedQuery implements QueryDependencies {
     const run = (this.#readRows = memory.begin(untilMs < Infinity));
     const maxRows = this.#isRecursive ? maxRecursiveRows : Infinity;
     const reading = readers.read({
-      statement: this.#fullStatement,
+      statement: this.#analysis.fullStatement,
       // Under another schema a view may read other tables than clients were permitted.
       schemaVersion: () => this.#runner.versionOf(schemaText),
       timeoutMs,
