@@ -121,6 +121,17 @@ test("LQ11: a write wakes only the queries that it can affect, also beside silen
   expect(await runsAfter(() => world.overlay(null))).not.toContain("all in full");
 });
 
+test("LQ11: a large query runs in full only once, although the schema is first read during that run", async () => {
+  const world = fleet();
+  const runs = vi.spyOn(SubscribedQuery.prototype, "adopt");
+  onTestFinished(() => runs.mockRestore());
+  const other = world.follow("SELECT name FROM catalog_nodes");
+  await world.follow("SELECT * FROM catalog_health, (SELECT 1 UNION SELECT 2)");
+  await other;
+  await world.check();
+  expect(runs).not.toHaveBeenCalled();
+});
+
 test("LQ02: a changed row of an outer join keeps its number, although its siblings change too", async () => {
   const world = opened(shopCase.schema);
   world.write([

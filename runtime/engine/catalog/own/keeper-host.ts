@@ -34,6 +34,8 @@ export class KeeperHost {
   /** The key of each local registration, and the reverse. */
   readonly #keys = new Map<string, string>();
   readonly #registrations = new Map<string, string>();
+  /** The machines that are known to have no registered row. Finding that out takes reading all their rows. */
+  readonly #unregistered = new Set<string>();
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #unsubscribe: readonly (() => void)[];
   #isRunning = false;
@@ -75,8 +77,7 @@ export class KeeperHost {
     return {
       memberAt: (address) => state.members.get(address),
       holderOf: (node) => state.nodes.get(node)?.record?.member as Address | null | undefined,
-      // In doubt it has, which keeps the node's absence counted.
-      hasRows: (node) => this.#read((reader) => reader.hasRegistrations(node)) ?? true,
+      hasRows: (node) => this.#hasRegistrations(node),
       hasRemovals: (node) => this.#departures.removals.has(node),
       awayMs: (node) => this.#departures.awayMs.get(node),
       isNodeCurrent: () => registry.rows.isNodeCurrent(),
@@ -84,6 +85,21 @@ export class KeeperHost {
       isRegistered: (registration) => this.#keys.has(registration),
       isRemoved: (registration) => this.#isRemoved(registration),
     };
+  }
+
+  #hasRegistrations(node: string): boolean {
+    if (this.#unregistered.has(node)) return false;
+    // In doubt it has, which keeps the node's absence counted.
+    const has = this.#read((reader) => reader.hasRegistrations(node)) ?? true;
+    if (!has && this.#options.state.nodes.has(node)) this.#unregistered.add(node);
+    return has;
+  }
+
+  #mayRegister(node: string, { nodes, instances, checks }: CatalogChange): boolean {
+    const isAny = (reader: TableReader): boolean =>
+      [...(instances.get(node) ?? [])].some((id) => reader.instance(node, id)?.registration) ||
+      [...(checks.get(node) ?? [])].some((id) => reader.check(node, id)?.registration);
+    return nodes.has(node) || (this.#read(isAny) ?? true);
   }
 
   /** Null if the tables cannot be read. Once they can, the state reports that every node has changed. */
@@ -129,9 +145,13 @@ export class KeeperHost {
       this.#handle({ type: "removal", registration });
   }
 
-  #changed({ nodes, instances }: CatalogChange): void {
-    for (const node of new Set([...nodes, ...instances.keys()]))
+  #changed(change: CatalogChange): void {
+    const { nodes, instances } = change;
+    for (const node of new Set([...nodes, ...instances.keys()])) {
+      if (this.#unregistered.has(node) && this.#mayRegister(node, change))
+        this.#unregistered.delete(node);
       this.#handle({ type: "node", node });
+    }
     if (nodes.has(this.#name)) this.#tellInstance("");
     for (const id of instances.get(this.#name) ?? []) this.#tellInstance(id);
   }

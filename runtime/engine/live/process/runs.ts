@@ -20,6 +20,8 @@ export class Runs {
   readonly #lifecycle: Lifecycle;
   /** How often the schema has changed. */
   #schemaChanges = 0;
+  /** The `LiveSchema.text` of the last change. */
+  #schemaText = "";
   /** The subscription whose potentially slow query was started last. */
   #lastStartedId = "";
   #stopped = false;
@@ -65,8 +67,7 @@ export class Runs {
     live.opening = null;
     live.running = null;
     live.busy = false;
-    // The schema changed during the first run.
-    if (schemaChanges !== this.#schemaChanges) scheduler.outdate(live);
+    if (schemaChanges !== this.#schemaChanges) this.#outdateIfChanged(live);
     scheduler.soon();
   }
 
@@ -188,15 +189,17 @@ export class Runs {
 
   /** Each query adopts the new schema before its next run: thousands at once would block the process for seconds. */
   schemaChanged(): void {
-    const { runner, subscriptions, scheduler } = this.#parts;
+    const { runner, subscriptions } = this.#parts;
     this.#schemaChanges++;
-    const { text } = runner.schema;
-    for (const live of subscriptions) {
-      const { opening, query } = live;
-      // SQLite changes the schema version for new statistics too, and they follow every large write.
-      if (opening === null && (query.schemaText !== text || readsSchema(query)))
-        scheduler.outdate(live);
-    }
+    this.#schemaText = runner.schema.text;
+    for (const live of subscriptions) if (live.opening === null) this.#outdateIfChanged(live);
+  }
+
+  /** SQLite changes the schema version for new statistics too, and they follow every large write. */
+  #outdateIfChanged(live: Subscription): void {
+    const { query } = live;
+    if (query.schemaText !== this.#schemaText || readsSchema(query))
+      this.#parts.scheduler.outdate(live);
   }
 
   /**
