@@ -6,7 +6,7 @@
  */
 import type { Db, Statement } from "../../base/sqlite/db.ts";
 import { openReader } from "../store/local/reader.ts";
-import { localCommits } from "../store/database/local-commits.ts";
+import { localCommits } from "../store/tables/local-commits.ts";
 import type { Overlay } from "./overlay.ts";
 import { Shadows } from "./shadows.ts";
 

@@ -87,7 +87,7 @@ test("changed rows are reported in order: before a commit's answer, and on the p
   await expect.poll(() => new Set(keys(atB).map(String))).toEqual(new Set(keys(atA).map(String)));
 
   await write(b, "INSERT INTO seen VALUES (1)");
-  expect(atB.at(-1)).toEqual([{ table: "seen", keys: null }]);
+  expect(atB.at(-1)).toEqual([{ table: "seen", keys: [[1]] }]);
   const many = "WITH RECURSIVE n (i) AS (SELECT 10 UNION ALL SELECT i + 1 FROM n WHERE i < 3000)";
   await write(b, `INSERT INTO users ${many} SELECT i, 'u' || i FROM n`);
   expect(atB.at(-1)).toEqual([{ table: "users", keys: null }]);

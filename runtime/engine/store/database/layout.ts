@@ -27,7 +27,7 @@
  * - `patina_state`: one row with this node's identity, its clock, how far the log is folded, and how the file was
  *   last opened and closed (`stored-state.ts`). `normalised` equals `next_id` once all values are in this release's
  *   form (`legacy-values.ts`).
- * - `patina_local_commits`: a counter for readers (`local-commits.ts`).
+ * - `patina_local_commits`: a counter for readers (`tables/local-commits.ts`).
  * - `patina_clock_…`: clocks of a replicated table's rows, live or deleted (`clock-cell.ts`).
  * - `patina_rowid_…`: for a table whose key is not the rowid, clocks of live rows by rowid (`rowid-clocks.ts`).
  *   `keyed` in `patina_object`: some may still be stored by key.
@@ -46,7 +46,7 @@
  * - `patina_span`: clocks of many consecutive rows as one row (`clock-ranges.ts`). `n`: their table.
  */
 
-import { localCommitsTable } from "./local-commits.ts";
+import { localCommitsTable } from "../tables/local-commits.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
 import { type Db, StatementCache } from "../../../base/sqlite/db.ts";

@@ -12,7 +12,7 @@ import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { encodeNullableKey } from "../../../base/sqlite/nullable-key.ts";
 import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { FormerRows, reportedKeyOf } from "./former-rows.ts";
-import { countedLocalCommits, countLocalCommit } from "../database/local-commits.ts";
+import { countedLocalCommits, countLocalCommit } from "./local-commits.ts";
 import { ExactRows, type RowFate } from "./exact-rows.ts";
 import { reshapedTables, type TableShapes, tableShapes } from "./tables-to-recheck.ts";
 import type { TablePlan } from "./table-plan.ts";
