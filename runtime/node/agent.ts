@@ -44,6 +44,7 @@ import { measureMemory } from "../base/process/memory-use.ts";
 import { removeLeftovers } from "../engine/store/copies/backup-leftovers.ts";
 import { isLocked } from "../engine/store/database/open-database.ts";
 import type { ApiWorkers } from "../front/workers/api-workers.ts";
+import { watchDatabaseFiles } from "./file-watch.ts";
 import { frontEndKinds, httpApi } from "./front-end-list.ts";
 import { refuseIfLeft } from "./left-mark.ts";
 import { requireReadableState } from "./saved-state.ts";
@@ -90,6 +91,8 @@ interface StartOptions extends AgentOptions {
   /** The addresses that the front ends have bound. They are kept across the restart for a rebuild. */
   readonly bound: BoundAddresses;
   readonly left: () => void;
+  /** Called if this file of the database has been deleted or replaced. */
+  readonly lostFile: (file: string) => void;
 }
 
 /** A running node, as `startAgent` returns it. */
@@ -113,6 +116,8 @@ const briefLeaveMs = 50;
 const spanGraceMs = 1000;
 /** The limit on reader processes of the main process. */
 const maxReaders = 8;
+/** Without its files, a node may be unable to finish stopping. */
+const lostFileStopMs = 25_000;
 const expiryCheckMs = 12 * 3_600_000;
 const dayMs = 86_400_000;
 
@@ -137,7 +142,9 @@ export async function startAgent(given: AgentOptions): Promise<Agent> {
   const bound: BoundAddresses = new Map();
   let agent: Agent | null = null;
   const left = given.left ?? (() => void agent?.stop());
-  const options = { ...given, loaded: completeConfig(given.loaded), loadAgain, bound, left };
+  const lostFile = (file: string): void => void stopForLostFile(agent, file, given);
+  const loaded = completeConfig(given.loaded);
+  const options = { ...given, loaded, loadAgain, bound, left, lostFile };
   const { config } = options.loaded;
   const other = runningPid(config.db.path);
   // The pid file alone proves nothing: it may have been copied along with a database in use.
@@ -157,7 +164,7 @@ export async function startAgent(given: AgentOptions): Promise<Agent> {
     removeLeftovers(config.db.path);
     agent = new RebuildingAgent(await start(options, 0), {
       log: options.log.log,
-      restart: (loaded, rebuilds) => start({ ...options, loaded }, rebuilds),
+      restart: (inForce, rebuilds) => start({ ...options, loaded: inForce }, rebuilds),
       failed: (why) => options.failed(new AgentError("open", why)),
     });
     return agent;
@@ -165,6 +172,18 @@ export async function startAgent(given: AgentOptions): Promise<Agent> {
     removePid(config.db.path);
     throw error;
   }
+}
+
+/** An orderly stop saves what can be saved: it passes the last writes to the peers, and copies the log into the file. */
+async function stopForLostFile(
+  agent: Agent | null,
+  file: string,
+  { log, failed }: AgentOptions,
+): Promise<void> {
+  const why = `${file} was deleted, moved or replaced while the node was running`;
+  log.log.error({}, `${why}; stopping, because further writes would be lost`);
+  await Promise.race([agent?.stop().catch(() => {}), sleep(lostFileStopMs, null, { ref: false })]);
+  failed(new AgentError("disk", `${why}; stop a node before you change its files`));
 }
 
 /** Pins the gossip port that the system chose, so that a restart binds the same one. */
@@ -239,6 +258,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   ]);
   const expiry = setInterval(checkExpiry, expiryCheckMs);
   expiry.unref();
+  const endWatch = watchDatabaseFiles(config.db.path, options.lostFile);
   return {
     node,
     started,
@@ -250,6 +270,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
     stop: async (comesBack = false) => {
       node.announceStop();
       clearInterval(expiry);
+      endWatch();
       certificates.close();
       guard.stop();
       backups?.close();
