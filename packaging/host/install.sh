@@ -16,6 +16,10 @@ install_files() {
   [ ! -e /usr/lib/patina/bin/patina ] ||
     refuse "the Debian package is installed; upgrade it with apt, or remove it first, which keeps the data"
   # Before the running node is touched.
+  for program in groupadd useradd setpriv find; do
+    PATH=$PATH:/usr/sbin:/sbin command -v $program >/dev/null ||
+      refuse "the program $program is missing; install it with the host's package manager"
+  done
   (cd "$source" && bin/node -e 'new (require("better-sqlite3"))(":memory:")') ||
     refuse "this archive does not run here; it needs its own kind of processor (this is $(uname -m))," \
       "glibc 2.34 or later, libstdc++ and libatomic"

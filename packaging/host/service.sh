@@ -7,6 +7,7 @@ PATH=$PATH:/usr/sbin:/sbin
 
 home=$(cd "$(dirname "$0")/../.." && pwd -P)
 folder=/var/lib/patina
+backup_folder=/var/backups/patina
 # Up to release 0.5.0 the operator copied the unit by hand, and its dynamic user kept the files where only root can go.
 boot_link=/etc/systemd/system/multi-user.target.wants/patina.service
 copied_unit=/etc/systemd/system/patina.service
@@ -40,11 +41,12 @@ pause() {
 
 resume() {
   [ -e $paused_mark ] || return 0
-  rm $paused_mark
   timeout $start_limit_seconds systemctl start patina || {
     say "the program is installed, but the node is not ready; see journalctl -u patina"
     exit 1
   }
+  # Only now, so that completing a failed upgrade starts the node too.
+  rm $paused_mark
 }
 
 create_user() {
@@ -54,10 +56,12 @@ create_user() {
 }
 
 # Gives a folder to the node. Any file that somebody else put there may be a key, so only known files are opened to the
-# group. The modes are changed as the node's user, so that a link in the folder cannot make root change another file.
+# group, and only if the node did not own them yet: the operator may have closed them. The modes are changed as the
+# node's user, so that a link in the folder cannot make root change another file.
 hand_over() {
   (
     cd "$1"
+    foreign=$(find . -maxdepth 1 ! -user patina)
     chown -R -h patina:patina .
     setpriv --reuid patina --regid patina --clear-groups sh -ec '
       for file in * .[!.]*; do
@@ -66,12 +70,14 @@ hand_over() {
         database=${database%-shm}
         if [ -e "./$database-lock" ]; then database=state.db; fi
         case $database in
-        state.db | patina.toml | ca.pem) mode=g=r,o= ;;
+        state.db | patina.toml | ca.pem)
+          if printf "%s\n" "$0" | grep -qxF "./$file"; then mode=g=r,o=; else mode=g-wx,o=; fi
+          ;;
         *) mode=go= ;;
         esac
         [ -L "./$file" ] || chmod -f $mode "./$file" || [ ! -e "./$file" ]
       done
-      chmod 750 .'
+      chmod 750 .' "$foreign"
   )
 }
 
@@ -143,9 +149,11 @@ configure() {
 
 start() {
   # The operator may have chosen another user. systemd gives the folder to that one.
-  if [ -d $folder ] && [ "$(systemctl show --value -p User patina)" = patina ] &&
+  if [ "$(systemctl show --value -p User patina)" = patina ] &&
     [ "$(systemctl show --value -p DynamicUser patina)" = no ]; then
-    hand_over $folder
+    if [ -d $folder ]; then hand_over $folder; fi
+    # The unit lets the node write there only if the folder exists when it starts.
+    [ -e $backup_folder ] || install -d -o patina -g patina -m 700 $backup_folder
   fi
   rm -f $paused_mark
   # `enable` would keep a link to a unit that the operator has deleted.

@@ -20,6 +20,16 @@ async function formCluster({ step }: Trial, first: Guest, second: Guest): Promis
     assert.match(await first.run(found), /patina setup --join 10\.0\.0\.1:8787/);
     await writeFirstRow(first);
   });
+  await step("the service does not start before setup", async () => {
+    await second.refuses("systemctl start patina");
+    await second.refuses("test -e /var/lib/patina/state.db");
+  });
+  await step("a host that has founded by mistake cannot join until it starts over", async () => {
+    await second.run(manual.found);
+    const token = await first.run("cat /var/lib/patina/join.token");
+    assert.match(await second.refuses(manual.join.replace("TOKEN", token)), /to start over/);
+    await second.run(manual.startOver);
+  });
   await step("one command joins it, and the join token is stored nowhere", async () => {
     const token = await first.run(`${manual.createJoinToken} --quiet`);
     assert.match(await second.run(manual.join.replace("TOKEN", token)), /payments as db-2/);
@@ -38,10 +48,14 @@ async function formCluster({ step }: Trial, first: Guest, second: Guest): Promis
     await first.run(manual.configureResolver);
     assert.match(await first.until(manual.resolve), /^10\.0\.0\.2\s/);
   });
-  await step("setup may be repeated, but does not ignore a new setting", async () => {
-    const pid = await mainPid(first);
-    await first.run(found);
-    assert.match(await first.refuses(`${found} --set log.level=debug`), /to change log\.level/);
-    assert.equal(await mainPid(first), pid);
-  });
+  await step(
+    "setup may be repeated, but neither opens a closed database nor ignores a new setting",
+    async () => {
+      const pid = await mainPid(first);
+      await first.run(`chmod 600 /var/lib/patina/state.db\n${found}`);
+      assert.equal(await first.run("stat -c %a /var/lib/patina/state.db"), "600");
+      assert.match(await first.refuses(`${found} --set log.level=debug`), /to change log\.level/);
+      assert.equal(await mainPid(first), pid);
+    },
+  );
 }

@@ -55,6 +55,11 @@ export async function maintainPackage({ step }: Trial, host: Guest): Promise<voi
   await step("the package upgrades a running node", () =>
     checkUpgrade(host, `${manual.upgrade} --reinstall -y`),
   );
+  await step("an upgrade that fails for a bad setting can be completed", async () => {
+    await host.run(`cp ${configFile} good.toml; echo 'bad = 1' >> ${configFile}`);
+    await host.refuses(`${manual.upgrade} --reinstall -y`);
+    await checkUpgrade(host, `cp good.toml ${configFile}; dpkg --configure -a`);
+  });
   await step("removing and purging the package keep the data", () =>
     checkRemoval(host, `${manual.removePackage} -y\napt purge -y patina`),
   );

@@ -28,6 +28,7 @@ export const manual = {
   reload: example("service", "systemctl reload"),
   configureResolver: example("service", "mkdir"),
   resolve: example("service", "getent"),
+  startOver: example("service", "systemctl stop"),
   removePackage: example("service", "apt remove"),
   removeArchive: example("service", "/usr/local/lib/patina/install"),
   buildAndRunImage: example("service", "podman build"),

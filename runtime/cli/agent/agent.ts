@@ -16,7 +16,7 @@ import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { tuneOnceStarted } from "../../base/process/v8-options.ts";
 import { freeWhenIdle } from "../../base/process/idle-gc.ts";
 import { type NodeLog, startLog } from "../../engine/observe/logger.ts";
-import { asCliError, readConfig } from "../common/config-source.ts";
+import { asCliError, isUnconfigured, readConfig } from "../common/config-source.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { holdServedUrl, localUrl } from "../common/served-url.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -25,6 +25,7 @@ import { prepare, type StartFlags } from "./prepare.ts";
 
 export interface AgentFlags extends StartFlags {
   readonly untilStdinEnds?: true;
+  readonly requireSetup?: true;
   readonly reload?: number;
   readonly json?: true;
 }
@@ -57,7 +58,13 @@ export async function agentCommand(given: AgentFlags, terminal: Terminal): Promi
   });
   // Waiting for an issuer, and copying or migrating the database, have no time bound either.
   const opening = setInterval(() => manager.starting("starting"), startingEveryMs).unref();
-  const { flags, loaded, started } = await prepare(given, terminal);
+  const { flags, loaded, started } = await prepare(given, "agent", terminal);
+  // Such a node would be alone, and its API would be open to every user of the host.
+  if (flags.requireSetup === true && isUnconfigured(loaded))
+    throw new CliError(
+      exitCodes.configuration,
+      "this host has no node yet: run patina setup with --init to found a cluster, or with --join ADDRESS to join one",
+    );
   const { name, log: logging } = loaded.config;
   const log = startLog({ ...logging, name });
   const ending = new Ending();
@@ -102,7 +109,7 @@ export async function agentCommand(given: AgentFlags, terminal: Terminal): Promi
     const { actorId } = agent.node;
     terminal.print(JSON.stringify({ name, actor_id: actorId, gossip: address, api }));
   }
-  started(address, "agent");
+  started(address);
   const status = `gossip ${address}, API ${api.join(", ")}`;
   clearInterval(opening);
   notifyWhenReady(agent, manager, status);

@@ -18,6 +18,10 @@ export const add: AddCommand = (program) => {
       "stop when standard input is closed; for programs that start nodes",
     )
     .option(
+      "--require-setup",
+      "refuse to start with neither settings nor a database; for service managers",
+    )
+    .option(
       "--reload <PID>",
       "start no node, but reload the one that runs with these options as this process; for service managers",
       wholeNumber("--reload", 1, 2 ** 31 - 1),

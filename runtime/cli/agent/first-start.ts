@@ -40,7 +40,6 @@ import { makeFolder } from "../../engine/store/file/sync.ts";
 import { parseHostPort } from "../../engine/transport/address.ts";
 import { Credentials } from "../../engine/transport/credentials.ts";
 import { makeEmpty } from "../../node/reseeded.ts";
-import { usageError } from "../common/exit-codes.ts";
 import { ignoreInGit, isInRepository } from "../common/git-ignore.ts";
 import { tokenFileName } from "../common/project-files.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -48,6 +47,7 @@ import { ownStatements } from "../schema/schema-model.ts";
 import { readTextFile, writeFiles } from "../tls/tls-files.ts";
 import { makeJoinToken } from "./join-token.ts";
 import { readRestoreNote, removeRestoreNote } from "./restore-note.ts";
+import { TakenFolderError } from "./taken-folder.ts";
 
 type Values = Record<string, unknown>;
 
@@ -191,8 +191,8 @@ function planned(sources: ConfigSources, values: Values): LoadedConfig {
       `${inherit.origin}: remove inherit = false, or the node could not read its ${configFile}`,
     );
   if (existsSync(configFile))
-    throw usageError(
-      `${resolve(configFile)} already exists, without certificates: rename it and pass it with -c, or choose another folder with --dir`,
+    throw new TakenFolderError(
+      `${resolve(configFile)} already exists, without certificates: rename it, and pass it to patina agent with -c`,
     );
   makeFolder(dirname(loaded.config.db.path));
   return loaded;
@@ -205,8 +205,8 @@ async function applicant(paths: readonly string[], terminal: Terminal): Promise<
       existsSync(path),
     );
     if (there !== undefined)
-      throw usageError(
-        `${resolve(there)} already exists: a new node needs a folder of its own; choose one with --dir, and bring any rows there with patina restore --dir`,
+      throw new TakenFolderError(
+        `${resolve(there)} already exists: a new node needs a folder of its own, into which patina restore --dir can bring any rows`,
       );
     write({ [applicantFile]: JSON.stringify(await makeApplicant(Date.now())) });
     if (isInRepository(".")) ignoreInGit(".", ["*.key", "*.token", "*state.db*"], terminal);

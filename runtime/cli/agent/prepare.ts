@@ -29,6 +29,7 @@ import { CliError, exitCodes, fileError, usageError } from "../common/exit-codes
 import type { ConfigFlags } from "../common/options.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { readTextFile } from "../tls/tls-files.ts";
+import { type StartCommand, TakenFolderError, takenFolderRemedies } from "./taken-folder.ts";
 
 export interface StartFlags extends ConfigFlags {
   readonly init?: true;
@@ -44,8 +45,8 @@ interface Prepared<Flags> {
   /** With `--name` and `--join` as settings. */
   readonly flags: Flags;
   readonly loaded: LoadedConfig;
-  /** Call once the node listens. @param command with which further hosts are told to join */
-  readonly started: (address: string, command: "agent" | "setup") => void;
+  /** Call once the node listens. */
+  readonly started: (address: string) => void;
 }
 
 const defaultPort = 8787;
@@ -58,14 +59,18 @@ const retryMs = 2000;
 /** @throws CliError */
 export async function prepare<Flags extends StartFlags>(
   given: Flags,
+  command: StartCommand,
   terminal: Terminal,
 ): Promise<Prepared<Flags>> {
   // The first process of a container ignores signals that it does not handle.
-  const stop = (): never => process.exit(exitCodes.ok);
+  const stop = (): never =>
+    process.exit(command === "agent" ? exitCodes.ok : exitCodes.interrupted);
   process.on("SIGTERM", stop).on("SIGINT", stop);
   try {
-    return await prepareFolder(given, terminal);
+    return await prepareFolder(given, command, terminal);
   } catch (error) {
+    if (error instanceof TakenFolderError)
+      throw usageError(`${error.message}; ${takenFolderRemedies[command]}`);
     if (error instanceof JoinError)
       throw new CliError(
         exitCodes[error.code === "unavailable" ? "unreachable" : "unauthorized"],
@@ -82,6 +87,7 @@ export async function prepare<Flags extends StartFlags>(
 
 async function prepareFolder<Flags extends StartFlags>(
   given: Flags,
+  command: StartCommand,
   terminal: Terminal,
 ): Promise<Prepared<Flags>> {
   const seeds = given.join?.split(",").map(seedOf) ?? [];
@@ -119,11 +125,18 @@ async function prepareFolder<Flags extends StartFlags>(
       "this database was restored from a cluster with certificates, but the node starts without them and without that cluster's API tokens; to recover the cluster, stop the node and add --init or --join",
     );
   await checkCertificate(config, given, token, terminal);
-  if (seeds.length > 0) warnOfForeignToken(config, token, terminal);
+  const foreign = seeds.length > 0 ? whyTokenIsForeign(config, token) : null;
+  if (foreign !== null) {
+    // After the authority is replaced, a member's command line may still hold its first token.
+    const { bootstrap } = configOf(given).config.gossip;
+    const isRepeated = command === "agent" || seeds.every((seed) => bootstrap.includes(seed));
+    if (!isRepeated) throw new TakenFolderError(foreign);
+    terminal.complain(`the join token is ignored: ${foreign}; ${takenFolderRemedies[command]}`);
+  }
   return {
     flags,
     loaded,
-    started: (address, command) => {
+    started: (address) => {
       if (firstToken === null) return;
       // Anything but a terminal is likely to be a log.
       const shown = process.stderr.isTTY ? firstToken : "TOKEN";
@@ -151,9 +164,7 @@ async function checkCertificate(
   retireAuthorities(config, successions);
   const { name, notBeforeMs, expiresMs, role } = readCertificate(readTls(tls).cert);
   if (name !== (flags.name ?? name))
-    throw usageError(
-      `${dirname(tls.certFile)} belongs to the member ${name}; choose another folder with --dir`,
-    );
+    throw new TakenFolderError(`${dirname(tls.certFile)} belongs to the member ${name}`);
   // Only a running node can give its name to a key that was certified by hand.
   const needsDecree =
     role === null && decrees.some(({ subject }) => subject === subjectOfName(name));
@@ -183,23 +194,20 @@ async function checkCertificate(
   });
 }
 
-/** Not an error: after the authority is replaced, a member's command line may still hold its first token. */
-function warnOfForeignToken(config: NodeConfig, token: () => JoinToken, terminal: Terminal): void {
+function whyTokenIsForeign(config: NodeConfig, token: () => JoinToken): string | null {
   const { tls } = config.gossip;
-  if (tls === null) return;
+  if (tls === null) return null;
   let pin: string;
   try {
     pin = token().pin;
   } catch {
     // A member starts although its token is gone.
-    return;
+    return null;
   }
   const { ca, cert } = readTls(tls);
   const { name, cluster } = readCertificate(cert);
-  if (parseCertificates(ca).some((root) => pinOf(root, cluster) === pin)) return;
-  terminal.complain(
-    `the join token is ignored: ${dirname(tls.certFile)} already belongs to the member ${name}, and the token is from another cluster or certificate authority; to join another cluster, choose an empty folder with --dir`,
-  );
+  if (parseCertificates(ca).some((root) => pinOf(root, cluster) === pin)) return null;
+  return `${dirname(tls.certFile)} already belongs to the member ${name}, and the token is from another cluster or certificate authority`;
 }
 
 /** The first of the files that is missing or damaged. One that merely cannot be read is reported later. */

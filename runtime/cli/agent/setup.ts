@@ -8,17 +8,22 @@ import { dirname, join } from "node:path";
 import { isDeepStrictEqual, parseEnv } from "node:util";
 import { ConfigErrors } from "../../engine/config/config-error.ts";
 import { gatherConfig, serviceFolder } from "../../engine/config/load-config.ts";
+import type { NodeConfig } from "../../engine/config/node-config.ts";
+import { readTls } from "../../engine/config/tls-files.ts";
 import { externalAddress } from "../../engine/joining/own-address.ts";
+import { readCertificate } from "../../engine/security/certificate-info.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { asCliError, configOf, sourcesOf } from "../common/config-source.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import type { CommonFlags } from "../common/patina-command.ts";
+import { serviceEnvironmentFile as environmentFile } from "../common/service-files.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { manualFolder, programVersion } from "../common/version.ts";
 import { prepare, type StartFlags } from "./prepare.ts";
+import { takenFolderRemedies } from "./taken-folder.ts";
 
 const configFile = join(serviceFolder, "patina.toml");
-const environmentFile = "/etc/default/patina";
+const defaultDatabase = join(serviceFolder, "state.db");
 /** Where the unit looks for the program (systemd.exec(5)). */
 const servicePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin";
 
@@ -33,12 +38,14 @@ export async function setupCommand(
   useServiceEnvironment();
   let announce = (): void => {};
   if (makesMember) {
-    if (existsSync(configFile)) refuseOtherSettings(flags);
-    else checkDatabasePath(flags);
+    const isMember = existsSync(configFile);
+    if (isMember) refuseOtherSettings(flags);
+    else checkNewNode(flags);
     mkdirSync(serviceFolder, { recursive: true, mode: 0o750 });
-    const { loaded, started } = await prepare({ ...flags, dir: serviceFolder }, terminal);
+    const { loaded, started } = await prepare({ ...flags, dir: serviceFolder }, "setup", terminal);
+    if (isMember) reportMembership(loaded.config, flags, terminal);
     const address = await externalAddress(loaded.config).catch(() => "ADDRESS");
-    announce = () => started(address ?? loaded.config.gossip.addr, "setup");
+    announce = () => started(address ?? loaded.config.gossip.addr);
   }
   terminal.talk("Waiting until the service is ready; journalctl -u patina shows its log.");
   startService();
@@ -56,7 +63,7 @@ function checkNodeExists({ set, name, cluster, token, tokenFile }: StartFlags): 
     throw usageError(
       `these options need --init or --join; to change a node's settings, edit ${configFile}`,
     );
-  const signs = [configFile, "/etc/patina/config.toml", environmentFile];
+  const signs = [configFile, defaultDatabase, "/etc/patina/config.toml", environmentFile];
   // Other users may be unable to look into the folder. They are refused next.
   if (process.getuid?.() === 0 && !signs.some((path) => existsSync(path)))
     throw usageError(
@@ -74,11 +81,8 @@ function checkHost(): void {
     throw usageError(
       `the service would not find a working Patina ${programVersion()} first in ${servicePath}; install the Debian package or the archive`,
     );
-  const pid = runningPid(join(serviceFolder, "state.db"));
-  if (
-    pid !== null &&
-    String(pid) !== outputOf("systemctl", "show", "--value", "-p", "MainPID", "patina")
-  )
+  const pid = runningPid(defaultDatabase);
+  if (pid !== null && pid !== servicePid())
     throw usageError(
       `a node that was started by hand (process ${pid}) uses ${serviceFolder}; stop it first`,
     );
@@ -114,6 +118,25 @@ function refuseOtherSettings({ set = [] }: StartFlags): void {
   }
 }
 
+/** So that nobody takes a command that changed nothing for one that founded or joined. */
+function reportMembership({ gossip }: NodeConfig, flags: StartFlags, terminal: Terminal): void {
+  if (gossip.tls === null) return;
+  const { name, cluster } = readCertificate(readTls(gossip.tls).cert);
+  const membership = `already the member ${name} of the cluster ${cluster}`;
+  if (cluster !== (flags.cluster ?? cluster))
+    throw usageError(`this host is ${membership}; ${takenFolderRemedies.setup}`);
+  terminal.talk(`This host is ${membership}. To add a host, use patina join-token create.`);
+}
+
+function checkNewNode(flags: StartFlags): void {
+  // Its readiness would pass for that of the new node.
+  if (servicePid() !== null)
+    throw usageError(
+      `the service is already running, without ${configFile}; ${takenFolderRemedies.setup}`,
+    );
+  checkDatabasePath(flags);
+}
+
 /** The unit lets the node write nowhere else. */
 function checkDatabasePath(flags: StartFlags): void {
   let path: string;
@@ -141,6 +164,10 @@ function startService(): void {
     exitCodes.failure,
     `the service did not start; correct the cause, and run patina setup${why}`,
   );
+}
+
+function servicePid(): number | null {
+  return Number(outputOf("systemctl", "show", "--value", "-p", "MainPID", "patina")) || null;
 }
 
 /** Null if the program is missing or fails. */

@@ -1,4 +1,5 @@
 /** Loads the configuration that a command line names, and converts its errors to CliError. */
+import { existsSync } from "node:fs";
 import { ConfigError } from "../../engine/config/config-error.ts";
 import {
   type ConfigSources,
@@ -39,6 +40,12 @@ export function runningConfigOf(
 /** @throws ConfigError */
 export function readConfig(flags: ConfigFlags): LoadedConfig {
   return loadConfig(sourcesOf(flags));
+}
+
+/** Whether nothing points to a node: no file, no setting, and no database at the default path. */
+export function isUnconfigured({ files, settings, config }: LoadedConfig): boolean {
+  const hasSettings = files.length > 0 || settings.some(({ origin }) => origin !== "default");
+  return !hasSettings && !existsSync(config.db.path);
 }
 
 export function sourcesOf({ config, set }: ConfigFlags): ConfigSources {

@@ -1,8 +1,9 @@
 /** `patina doctor`: prints one line per check as it completes, and exits with 1 if any finds a problem. */
-import type { LoadedConfig } from "../../engine/config/load-config.ts";
+import { type LoadedConfig, serviceFolder } from "../../engine/config/load-config.ts";
 import { whyTooLittleMemory } from "../../engine/config/memory.ts";
 import type { ConfigFlags } from "../common/options.ts";
-import { runningConfigOf } from "../common/config-source.ts";
+import { isUnconfigured, runningConfigOf } from "../common/config-source.ts";
+import { isServiceFolderClosed } from "../common/service-files.ts";
 import {
   checkCertificates,
   checkClock,
@@ -64,6 +65,11 @@ export async function doctorCommand(flags: DoctorFlags, terminal: Terminal): Pro
 /** The checks of the machine and its files, and then the list of the node, if it runs. */
 async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<Finding> {
   const { config, files } = loaded;
+  // Every further finding would be about a node that does not exist.
+  if (isUnconfigured(loaded) && isServiceFolderClosed()) {
+    const what = `you cannot read ${serviceFolder}, which has the service's files; use sudo`;
+    return yield { check: "permissions", verdict: "problem", what };
+  }
   const isRunning = runningPid(config.db.path) !== null;
   const { findings: listed, counters } = isRunning
     ? await checkNode(config, tokenOf({}) ?? tokenBeside(files[0]))

@@ -1,8 +1,9 @@
 /** Finds keys and tokens that the readers of the database, or all users, can read. */
-import { realpathSync } from "node:fs";
+import { readFileSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { LoadedConfig } from "../../engine/config/load-config.ts";
+import { type LoadedConfig, serviceFolder } from "../../engine/config/load-config.ts";
 import { tokenFileName } from "../common/project-files.ts";
+import { serviceEnvironmentFile } from "../common/service-files.ts";
 import { statIfPossible } from "../config/node-user.ts";
 import { finding } from "./checks.ts";
 import type { Finding } from "./doctor.ts";
@@ -18,7 +19,8 @@ export function* checkSecrets(loaded: LoadedConfig): Generator<Finding> {
     // Another group, such as Debian's ssl-cert, is a usual way to share a key with a service.
     if (!isPublic && (database === null || !isReadable(path, database.gid))) continue;
     const readers = isPublic ? "every user" : "the database's group";
-    const what = `${readers} can read the secret in ${path}; give it to the node's user, with mode 600`;
+    const owner = path === serviceEnvironmentFile ? "root" : "the node's user";
+    const what = `${readers} can read the secret in ${path}; give it to ${owner}, with mode 600`;
     yield finding("permissions", "warning", what);
   }
 }
@@ -29,6 +31,17 @@ function* secretFiles({ config, files, settings }: LoadedConfig): Generator<stri
   for (const { tls } of config.api.pg ?? []) if (tls) yield tls.keyFile;
   for (const file of files)
     for (const name of [tokenFileName, "join.token"]) yield join(dirname(file), name);
+  if (dirname(config.db.path) === serviceFolder && hasSecret(serviceEnvironmentFile))
+    yield serviceEnvironmentFile;
+}
+
+/** A join token, as a variable or an option, or the secret key of a bucket. */
+function hasSecret(environmentFile: string): boolean {
+  try {
+    return /patina_join_|^\s*\w*(SECRET|TOKEN)\w*=./m.test(readFileSync(environmentFile, "utf8"));
+  } catch {
+    return false;
+  }
 }
 
 /** For a user who owns nothing on the path, and is a member of this group only. */

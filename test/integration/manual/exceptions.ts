@@ -129,6 +129,7 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "docs/operate/service.md: systemctl reload patina": guest,
   "docs/operate/service.md: mkdir -p /etc/systemd/resolved.conf.d": guest,
   "docs/operate/service.md: getent hosts web.service.consul": guest,
+  "docs/operate/service.md: systemctl stop patina": guest,
   "docs/operate/service.md: apt remove patina": guest,
   "docs/operate/service.md: /usr/local/lib/patina/install --remove": guest,
   "docs/operate/service.md: podman build --format docker -f packaging/Dockerfile -t patina .":

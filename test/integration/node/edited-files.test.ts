@@ -1,6 +1,6 @@
-/** A running node whose operator edits its files, and makes mistakes. */
+/** A node whose operator edits its files, and makes mistakes. */
 import { generateKeyPairSync } from "node:crypto";
-import { appendFileSync, copyFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { needsLinux } from "../../support/needs.ts";
@@ -38,3 +38,12 @@ test(
     expect(await ping()).toMatchObject(responds);
   },
 );
+
+test("with --require-setup, a node without settings does not create a database", async () => {
+  const { dir } = await plannedCluster({ nodes: 1 });
+  const cwd = join(dir, "empty");
+  mkdirSync(cwd);
+  const refused = await patina(["agent", "--require-setup"], { cwd });
+  expect(refused).toMatchObject({ status: 3, stderr: expect.stringContaining("patina setup") });
+  expect(readdirSync(cwd)).toEqual([]);
+});

@@ -180,7 +180,7 @@ describe("the unit", () => {
     expect(file("../docs/operate/install.md")).toContain(
       /^EnvironmentFile=-(.*)$/m.exec(unit)?.[1],
     );
-    expect(unit).toMatch(/^ExecStart=.*patina agent \$PATINA_ARGS$/m);
+    expect(unit).toMatch(/^ExecStart=.*patina agent --require-setup \$PATINA_ARGS$/m);
     expect(unit).toMatch(/^Type=notify$/m);
     // A later line adds to what the first lets through.
     const filters = [...unit.matchAll(/^SystemCallFilter=(.*)$/gm)].map(([, names]) => names);
