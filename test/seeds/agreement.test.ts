@@ -64,6 +64,10 @@ test("AG23: a recovery refuses a backup that has part of a transaction and no ch
   ]);
 });
 
+test("AG23: a recovery may pass over a row that has reached a mirror before any checkpoint (seed 20681)", () => {
+  expect(runAgreement("20681").result.violations).toEqual([]);
+});
+
 test("AG12: the model refuses a lock that is granted twice", () => {
   const verdicts = grantedTwice().map((history) => checkLinearizable(model, history).verdict);
   expect(new Set(verdicts)).toEqual(new Set(["violation"]));

@@ -87,9 +87,9 @@ export class RecoveringNode implements RecoveryHost<Wait> {
   }
 }
 
-/** A row that is newer than its mirror's checkpoint is part of a write that has not arrived whole, and may be lost. */
+/** A row that no checkpoint of its mirror covers is part of a write that has not arrived whole, and may be lost. */
 function serialVouchedBy(table: MirrorTable): number {
   const serial = serialOf(table.get(contentsKey)?.value);
   const checkpoint = parseCheckpoint(table.get(checkpointKey));
-  return checkpoint !== null && checkpoint.index <= serial ? 0 : serial;
+  return checkpoint !== null && checkpoint.index > serial ? serial : 0;
 }
