@@ -64,6 +64,7 @@ describe("the same answer as PostgreSQL", () => {
     SELECT JSON_OBJECT('s' VALUE s, 'j': j RETURNING jsonb), JSON_OBJECT('i': i), JSON_OBJECT(), JSON_ARRAY(i, b NULL ON NULL RETURNING jsonb), JSON_ARRAY(s, 1 NULL ON NULL) FROM a
     SELECT JSON_OBJECT('j': j, 'a': 1)::text, JSON_ARRAY(j NULL ON NULL) FROM a
     SELECT nullif(ratio, 0.1::float8), nullif(ratio, 0.1::float4), nullif(ratio, 1) FROM c
+    SELECT ratio IN ($1, ratio, floor(ratio)), ratio IN (1.1, 0.2), ratio IN (1.1), ratio IN (1.1, floor(ratio)), ratio NOT IN (1.1, 2, floor(ratio)), 1.1 IN (1.1::real, 2::real) FROM c <- ["1.1"]
     SELECT word NOT IN ($1, code, tags[1]), (code || ' ')::varchar IN ('x'::text, code) FROM c <- ["a"]
     SELECT (SELECT y.t IN ($1, '2024-02-01T09:00:00Z', x.t)) FROM a x, b y <- ["2024-02-29"]
     SELECT 3::int8 << n, -5 >> n, 3 << n, 3::int2 << n, '1' << n FROM unnest(ARRAY[0, 15, 31, 32, 63, 64, -1, NULL]) n

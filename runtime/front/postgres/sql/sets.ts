@@ -84,7 +84,8 @@ function typedList(
   values: readonly Expr[],
   columns: ReadonlySet<Expr>,
 ): readonly Expr[] {
-  const listed = values.filter((value) => !columns.has(value));
+  // The left side may also be an item.
+  const listed = values.filter((value, i) => i === 0 || !columns.has(value));
   const type = commonType(listed);
   if (
     type === null ||
@@ -93,7 +94,11 @@ function typedList(
     (listed.length < 3 && texts.includes(type))
   )
     return values;
-  return values.map((value) => (value.type === "unknown" ? convert(context, value, type) : value));
+  // PostgreSQL makes an array of two or more such items. So they are rounded to `real`, which a single one is not.
+  const rounded = type === "float4" && listed.length > 2 ? listed.slice(1) : [];
+  return values.map((value) =>
+    value.type === "unknown" || rounded.includes(value) ? convert(context, value, type) : value,
+  );
 }
 
 /** Whether `amongTimes` serves a test of these rows, of which the first is the subject. */
