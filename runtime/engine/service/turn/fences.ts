@@ -59,7 +59,8 @@ export class Fences {
   readonly #writer: FencedWriter;
   readonly #ownName: string;
   #names: ReadonlySet<string> = new Set();
-  #sinceMs = 0;
+  /** Since when each of the holder's sessions has had the turn; under null, an operator's command. */
+  #sinceMs: ReadonlyMap<number | null, number> = new Map();
   readonly #waiting = new Set<() => void>();
 
   constructor(writer: FencedWriter, ownName: string) {
@@ -68,11 +69,14 @@ export class Fences {
   }
 
   async set(holder: string | null, names: readonly string[]): Promise<OwnHeads> {
-    const before = this.turn?.who;
+    const earlier = holder === this.holder && this.#names.size > 0 ? this.#sinceMs : undefined;
     this.holder = holder;
     this.#names = new Set(names);
     this.generation++;
-    if (this.turn?.who !== before) this.#sinceMs = machineMs();
+    const sessions = this.#named(sessionPrefix).map((text) => Number.parseInt(text, 10));
+    this.#sinceMs = new Map(
+      [...sessions, this.#blockingSession()].map((id) => [id, earlier?.get(id) ?? machineMs()]),
+    );
     // A migration here has lost its turn, and its versions must not be reported.
     if (holder !== null) this.catchUp();
     const fenced = this.confirm();
@@ -98,11 +102,22 @@ export class Fences {
   get turn(): OpenTurn | null {
     if (this.#names.size === 0) return null;
     const node = this.holder ?? this.#ownName;
-    // An earlier session keeps the turn only for its advisory lock, and for a short time.
-    const session = Number.parseInt(this.#named(sessionPrefix).at(-1) ?? "", 10) || null;
+    const session = this.#blockingSession();
     const who = this.describeSession(session) ?? `node ${node}`;
     const tables = this.#named(tablePrefix);
-    return { node, session, who, tables, forMs: machineMs() - this.#sinceMs };
+    const forMs = machineMs() - (this.#sinceMs.get(session) ?? machineMs());
+    return { node, session, who, tables, forMs };
+  }
+
+  /**
+   * A node's sessions share its turn, and some only wait or hold an advisory lock. The one to name has fenced tables, or
+   * else came first. `fenceNames` lists each session after its tables.
+   */
+  #blockingSession(): number | null {
+    const names = [...this.#names];
+    const firstTable = names.findIndex((name) => name.startsWith(tablePrefix));
+    const name = names.find((one, i) => i > firstTable && one.startsWith(sessionPrefix));
+    return name === undefined ? null : Number.parseInt(name.slice(sessionPrefix.length), 10);
   }
 
   /** Null unless this session has the turn. */

@@ -1,0 +1,49 @@
+/** Which session a member names when several sessions of one node share its turn to migrate. */
+import { setTimeout as sleep } from "node:timers/promises";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { Claim, type ClaimSession } from "../../../../../runtime/engine/service/turn/claim.ts";
+import { fenceNames, Fences } from "../../../../../runtime/engine/service/turn/fences.ts";
+
+function newFences(): Fences {
+  const fence = { set: async () => ({}), interruptMigration() {} };
+  return new Fences({ fence } as never, "n0");
+}
+
+function namesOf(id: number, tables: readonly string[], locks: readonly string[] = []): string[] {
+  const claim = new Claim({ id, describe: () => "user app" } as ClaimSession);
+  for (const table of tables) claim.tables.add(table);
+  claim.locks = locks;
+  return fenceNames(claim);
+}
+
+test("TU09: the session that has fenced tables is named, among any that only wait or hold a lock", () => {
+  const locks = fc.array(fc.subarray(["1", "2"]), { maxLength: 3 });
+  return fc.assert(
+    fc.asyncProperty(locks, locks, async (before, after) => {
+      const fences = newFences();
+      await fences.set("n1", [
+        ...before.flatMap((keys, i) => namesOf(10 + i, [], keys)),
+        ...namesOf(7, ["items"]),
+        ...after.flatMap((keys, i) => namesOf(20 + i, [], keys)),
+      ]);
+      expect(fences.turn).toMatchObject({ node: "n1", session: 7, tables: ["items"] });
+    }),
+  );
+});
+
+test.each([[["items"]], [[]]])(
+  "TU09: a tool that keeps retrying does not hide a session that idles with the tables %j",
+  async (tables) => {
+    const fences = newFences();
+    const idler = namesOf(7, tables);
+    await fences.set("n1", idler);
+    await sleep(5);
+    const forMs = fences.turn?.forMs ?? Infinity;
+    for (const names of [[...idler, ...namesOf(8, [], ["1"])], idler]) {
+      await fences.set("n1", names);
+      expect(fences.turn?.session).toBe(7);
+      expect(fences.turn?.forMs).toBeGreaterThanOrEqual(forMs);
+    }
+  },
+);
