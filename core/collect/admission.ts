@@ -20,6 +20,8 @@ interface Known {
   askedMs: number;
   /** The number of unanswered questions. */
   asked: number;
+  /** Whether its report has been withdrawn once in this epoch. */
+  wasDoubted: boolean;
 }
 
 export class Admission {
@@ -44,6 +46,18 @@ export class Admission {
     if (now.monoMs - known.askedMs < askEveryMs) return 0;
     known.askedMs = now.monoMs;
     return ++known.asked;
+  }
+
+  /**
+   * Withdraws a member's admission until it reports again. This happens once in an epoch, so that a member which stands
+   * by its report is not refused for ever. @returns whether it was withdrawn
+   */
+  doubt(from: Address): boolean {
+    const known = this.#known.get(from);
+    if (known === undefined || known.wasDoubted) return false;
+    known.wasDoubted = true;
+    known.upTo = -1;
+    return true;
   }
 
   /** Records which round a member has agreed to. @returns whether the member is newly admitted */
@@ -82,7 +96,7 @@ export class Admission {
     let known = this.#known.get(address);
     if (known === undefined || known.epoch !== epoch) {
       if (this.#known.size >= maxKnown) this.#known.clear();
-      known = { epoch, upTo: -1, askedMs: -Infinity, asked: 0 };
+      known = { epoch, upTo: -1, askedMs: -Infinity, asked: 0, wasDoubted: false };
       this.#known.set(address, known);
     }
     return known;

@@ -8,6 +8,8 @@ import type { Address } from "../base/ids.ts";
 import type { Effect, MemberNotice, Now, StoreResponse } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import type { Collection, Participant } from "../node/collection.ts";
+import type { VersionRange } from "../node/store.ts";
+import { VersionSet } from "../sync/version-set.ts";
 import {
   type CollectAnswer,
   collectDecoders,
@@ -65,6 +67,8 @@ export class Collector {
   /** Whether the node has started from a backup or a copy. */
   isRestored = false;
   #fresh: boolean;
+  /** The stable versions as a set, which is made once in an era. */
+  #stable = { ranges: [] as readonly VersionRange[], set: new VersionSet() };
   #startedMs = 0;
 
   constructor(options: CollectorOptions) {
@@ -211,6 +215,21 @@ export class Collector {
         "it does not report which tombstones it has collected; if it runs an older release, upgrade it";
       notify({ type: "rejected", from, plane: "sync", why }, out);
     }
+    return false;
+  }
+
+  /**
+   * Whether an admitted member's request is served (CT28). One that lacks a stable version is probably a new database
+   * at the address of the one that was admitted. It would take purged deletes for overwritten versions, and pass that on.
+   */
+  serves(now: Now, from: Address, wants: readonly VersionRange[], out: Effect[]): boolean {
+    const { stable } = this.collection;
+    if (this.#stable.ranges !== stable)
+      this.#stable = { ranges: stable, set: VersionSet.of(stable) };
+    const lacksStable =
+      stable.length > 0 && VersionSet.of(wants).common(this.#stable.set).count > 0;
+    if (!lacksStable || !this.#admission.doubt(from)) return true;
+    this.#ask(now, from, out);
     return false;
   }
 

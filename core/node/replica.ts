@@ -166,6 +166,7 @@ export class Replica {
       rng,
       chunks,
       authorWatch: this.#authorWatch,
+      serves: (now, from, wants, out) => this.#collector.serves(now, from, wants, out),
     });
     this.#watch = this.#makeWatch(ids);
     const { membership } = this;

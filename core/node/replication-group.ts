@@ -34,6 +34,7 @@ export interface GroupOptions {
   readonly rng: Rng;
   readonly chunks: ChunkPool | undefined;
   readonly authorWatch: SyncOptions["authorWatch"];
+  readonly serves?: SyncOptions["serves"];
 }
 
 export class ReplicationGroup {
@@ -60,6 +61,7 @@ export class ReplicationGroup {
       members,
       authors: options.authors,
       stallOf: options.stallOf,
+      serves: options.serves,
       authorWatch,
       batching: this.#batching,
       config: config.sync,

@@ -85,7 +85,7 @@ export class Serving {
 
   request(from: Address, message: Of<"request">, out: Effect[]): void {
     if (this.#open.size >= maxServing) {
-      sendDone(from, encodeDone(message.id, true, [], []), out);
+      this.refuse(from, message, out);
       notify({ type: "overflow", queue: "serving", count: 1 }, out);
       return;
     }
@@ -98,6 +98,11 @@ export class Serving {
     this.#open.set(id, { peer: from, id: message.id });
     const maxBytes = Math.min(message.maxBytes, maxServedBytes);
     out.push({ type: "store", id, request: { type: "serve", wants, maxBytes } });
+  }
+
+  /** The peer then asks elsewhere, or later. */
+  refuse(from: Address, message: Of<"request">, out: Effect[]): void {
+    sendDone(from, encodeDone(message.id, true, [], []), out);
   }
 
   /** Handles the store's answer to request `id`. Returns false if it is not a serve request. */

@@ -9,6 +9,7 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { BatchDelay } from "../gossip/batching.ts";
 import type { Backlog, Effect, MemberState, Now, StoreResponse } from "../node/event.ts";
+import type { Want } from "../node/store.ts";
 import { notify } from "../node/notify.ts";
 import { IdSource, machines } from "../node/ids.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
@@ -44,6 +45,8 @@ const forgiveAfterMs = 10_000;
 /** How long the markers from a departed peer may still wait for release before they are dropped. */
 const goneMarkersMs = 2000;
 
+type Serves = (now: Now, from: Address, wants: readonly Want[], out: Effect[]) => boolean;
+
 export interface SyncOptions {
   readonly self: Address;
   readonly ledger: Ledger;
@@ -56,6 +59,8 @@ export interface SyncOptions {
   readonly rng: Rng;
   readonly batching: BatchDelay;
   readonly authorWatch: Pick<AuthorWatch, "told" | "agreed">;
+  /** Whether a peer's request for these versions is served. By default all are. */
+  readonly serves?: Serves | undefined;
 }
 
 export class Sync {
@@ -76,6 +81,7 @@ export class Sync {
   readonly #digestTimer: TimerSlot;
   readonly #workTimer: TimerSlot;
   readonly #authorWatch: SyncOptions["authorWatch"];
+  readonly #serves: Serves;
   #forgivenMs = 0;
 
   constructor(options: SyncOptions) {
@@ -83,6 +89,7 @@ export class Sync {
     const ids = new IdSource(machines.sync);
     this.#ledger = ledger;
     this.#authorWatch = options.authorWatch;
+    this.#serves = options.serves ?? (() => true);
     this.#inbox = inbox;
     this.#state = state;
     this.#config = config;
@@ -267,7 +274,8 @@ export class Sync {
         if (this.peerHoldings.told(from, message)) return null;
         return this.#pulls.tell(now, from, message, out);
       case "request":
-        this.#serving.request(from, message, out);
+        if (this.#serves(now, from, message.wants, out)) this.#serving.request(from, message, out);
+        else this.#serving.refuse(from, message, out);
         return null;
       case "chunks":
         return this.#pulls.chunks(now, from, message);

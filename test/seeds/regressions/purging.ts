@@ -23,6 +23,16 @@ export const purging: readonly Regression[] = [
     symptom: /the versions held make no such row/,
   },
   {
+    title: "CT28: a host that is emptied at once does not pass on a purged delete as overwritten",
+    mutant: {
+      name: "collect-serves-emptied-node",
+      file: "core/collect/collector.ts",
+      find: "!lacksStable || !this.#admission.doubt(from)",
+      replace: "true",
+    },
+    symptom: /the versions held make no such row/,
+  },
+  {
     title: "CT04: a member is not admitted only because a later round lists it",
     mutant: {
       name: "collect-later-round-admits",

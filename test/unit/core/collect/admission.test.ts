@@ -23,3 +23,15 @@ test("CT04: a member of a cancelled round is not taken for one of an earlier-num
   admission.round = 7;
   expect([admission.admits(level), admission.admits(behind)]).toEqual([true, false]);
 });
+
+test("CT28: a member that repeats its report is doubted only once in an epoch", () => {
+  const admission = new Admission();
+  const member = "n1" as Address;
+  admission.round = 5;
+  for (const epoch of [1, 2]) {
+    admission.told(member, epoch, 5);
+    expect([admission.doubt(member), admission.admits(member)]).toEqual([true, false]);
+    expect(admission.told(member, epoch, 5)).toBe(true);
+    expect([admission.doubt(member), admission.admits(member)]).toEqual([false, true]);
+  }
+});
