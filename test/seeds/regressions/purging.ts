@@ -20,7 +20,8 @@ export const purging: readonly Regression[] = [
       find: "this.isRestored && !this.#admission.hasReported(from)",
       replace: "false",
     },
-    symptom: /the versions held make no such row/,
+    // CT28 saves this run too, but not a peer that fetches from the restored host before that asks for anything.
+    symptom: "another trace",
   },
   {
     title: "CT28: a host that is emptied at once does not pass on a purged delete as overwritten",
