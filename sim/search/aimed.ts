@@ -25,9 +25,27 @@ export const aimed: Strategy = {
       ...maybe(0.2, killThenPowerLoss),
       ...maybe(0.35, heldMessages),
       ...maybe(0.6, lateMessages),
-    ];
+    ].map(crashLimit(arena));
   },
 };
+
+/** Far above what finds bugs: a run of the example Raft seldom has a hundred crashes. */
+const crashes = { atOnce: 300, perSecond: 50 };
+
+/**
+ * Makes tactics share one allowance of crashes. A restart causes steps, at which a tactic may crash the node again a
+ * millisecond later. Without a limit, such a run takes minutes.
+ */
+function crashLimit({ fromMs }: Arena): (tactic: Tactic) => Tactic {
+  let used = 0;
+  return (tactic) => (moment) => {
+    const blow = tactic(moment);
+    if (blow?.action !== "crash" && blow?.action !== "blackout") return blow;
+    if (used >= crashes.atOnce + (crashes.perSecond * (moment.nowMs - fromMs)) / 1000) return null;
+    used++;
+    return blow;
+  };
+}
 
 /** Late messages cause steps, which would bring more of them without end. */
 const lateGapMs = 5;

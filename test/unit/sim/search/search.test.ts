@@ -2,7 +2,9 @@ import { expect, test } from "vitest";
 import raft from "../../../../experiments/examples/raft.ts";
 import {
   createRun,
+  runScenario,
   type Scenario,
+  type SimModule,
   strategies,
   type Strategy,
   swarmScenario,
@@ -82,4 +84,22 @@ test.each([
   [{ tactics: () => [() => ({ action: "crash", longestMs: 1, nodes: [9] })] }, "blow.nodes[0]"],
 ])("a mistake in a user's strategy is named: %#", (given, text) => {
   expect(() => ran("a", readStrategy(given))).toThrow(text);
+});
+
+test("the default strategy does not keep a node in a loop of restarts", () => {
+  let starts = 0;
+  const use: SimModule = {
+    protocol(node) {
+      starts++;
+      const greet = () => {
+        node.setTimer("greet", 1000);
+        for (let i = 0; i < 150; i++) node.send(node.peers, { kind: "hello" });
+      };
+      return { start: greet, timer: greet, message() {} };
+    },
+  };
+  // This seed draws the tactic that restarts a node when it sends.
+  runScenario(swarmScenario(58, 3), { seed: 58, use });
+  expect(starts).toBeGreaterThan(300);
+  expect(starts).toBeLessThan(800);
 });
