@@ -1,5 +1,5 @@
 /** Finds the member behind an author id, for the machines that decide how long to wait for its versions. */
-import type { ActorId } from "../base/ids.ts";
+import type { ActorId, Address } from "../base/ids.ts";
 import type { Collector } from "../collect/collector.ts";
 import type { Membership } from "../swim/membership.ts";
 import type { Authors } from "../sync/stalls.ts";
@@ -33,6 +33,10 @@ export class KnownAuthors implements Authors {
       this.#found.set(actor, members.find(({ state }) => state === "alive") ?? members[0]);
     }
     return this.#found.get(actor);
+  }
+
+  epochOf(member: Address): number | undefined {
+    return this.#membership.identityOf(member)?.epoch;
   }
 
   /** How many of an author's versions are known to be missing. The rest of one that was lost with it will never come. */

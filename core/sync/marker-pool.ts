@@ -194,7 +194,7 @@ export class MarkerPool {
     return monoMs - group.touchedMs < patienceMs[author?.state ?? "left"];
   }
 
-  /** Drops the open group of a peer that can no longer list its holdings. Its closed groups may still be released. */
+  /** Drops the open group of a peer that can no longer list what it held. Its closed groups may still be released. */
   forgetOpen(peer: Address): boolean {
     const group = this.#openOf(peer);
     if (group === undefined) return false;

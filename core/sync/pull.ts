@@ -4,6 +4,7 @@ import { IntervalSet } from "../base/interval-set.ts";
 import type { WireHash } from "../wire/wire-hash.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
+import { EarlierListings } from "./earlier-listings.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Ranges } from "./marker-pool.ts";
 import type { AskedWant, PartOffer } from "./wants.ts";
@@ -30,6 +31,7 @@ export class Pull {
   offered: Ranges = new Map();
   /** The versions that the peer has listed as stranded, and that are new to this node. */
   stranded: Ranges = new Map();
+  readonly earlier = new EarlierListings();
   readonly parts: PartOffer[] = [];
   readonly requests: OpenRequest[] = [];
   nextPage = 0;

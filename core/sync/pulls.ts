@@ -19,7 +19,7 @@ import { bucketBits, type Ledger } from "./ledger.ts";
 import type { MarkerPool } from "./marker-pool.ts";
 import { type OpenRequest, Pull } from "./pull.ts";
 import { type AskedWant, choosePartWants, chooseWants, unask, wireWants } from "./wants.ts";
-import type { Stalls } from "./stalls.ts";
+import type { Authors, Stalls } from "./stalls.ts";
 import type { StallOf } from "../stall/stall.ts";
 
 /** Maximum listings of holdings in one pull: a peer that changes faster than it is read is left alone for a while. */
@@ -46,6 +46,7 @@ export class Pulls {
   readonly #inbox: Inbox;
   readonly #markers: MarkerPool;
   readonly #stalls: Stalls;
+  readonly #authors: Authors;
   readonly #config: SyncConfig;
   readonly #batching: BatchDelay;
   readonly #stallOf: StallOf;
@@ -66,6 +67,7 @@ export class Pulls {
     inbox: Inbox,
     markers: MarkerPool,
     stalls: Stalls,
+    authors: Authors,
     config: SyncConfig,
     rng: Rng,
     batching: BatchDelay,
@@ -78,6 +80,7 @@ export class Pulls {
     this.#inbox = inbox;
     this.#markers = markers;
     this.#stalls = stalls;
+    this.#authors = authors;
     this.#config = config;
     // A random start, so that an answer meant for an earlier run of this node, which may have held more, is not
     // accepted.
@@ -158,6 +161,8 @@ export class Pulls {
     pull.stage = "fetching";
     pull.told = message.holdings;
     pull.rounds++;
+    if (!pull.earlier.add(pull.offered, this.#authors.epochOf(from), !pull.incomplete))
+      this.#markers.forgetOpen(from);
     if (!pull.incomplete) {
       this.#markers.close(now.monoMs, from, pull.offered, message.isUnordered);
       this.#stalls.told(from, pull.offered);

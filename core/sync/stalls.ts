@@ -16,6 +16,8 @@ import { isBeingPushed } from "./wants.ts";
 export interface Authors {
   /** The other member that writes as this author; undefined if none does any more. */
   memberOf(actor: ActorId): { readonly address: Address; readonly state: MemberState } | undefined;
+  /** Undefined if there is no such member. */
+  epochOf(member: Address): number | undefined;
   /** Whether the cluster still waits for a member that is out of reach. */
   awaitsMember(now: Now): boolean;
 }

@@ -102,6 +102,7 @@ export class Sync {
       inbox,
       this.#markers,
       this.#stalls,
+      authors,
       config,
       rng.fork("pulls"),
       options.batching,

@@ -3,6 +3,17 @@ import { listed, type Regression } from "../replay/regression.ts";
 
 export const spreading: readonly Regression[] = [
   {
+    title:
+      "SY30: the listing of an emptied host does not release the markers of its former database",
+    mutant: {
+      name: "sync-trusts-another-database",
+      file: "core/sync/earlier-listings.ts",
+      find: "return isSame;",
+      replace: "return true;",
+    },
+    symptom: /is missing; the versions held make it/,
+  },
+  {
     title: "CA02: a returning node publishes an instance whose removal a namesake has deleted",
     mutant: {
       name: "catalog-withdrawn-removal-is-missed",

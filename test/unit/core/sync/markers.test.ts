@@ -128,6 +128,35 @@ describe("markers", () => {
     expect(heldOf(cluster, 2, actorOf(0))).toEqual([[1, 2]]);
   });
 
+  test.each([
+    { loss: "its whole database, and nobody has heard of its restart", isHeard: false, kept: 0 },
+    { loss: "only what it wrote after its first listing", isHeard: true, kept: 1 },
+  ])("SY30: a marker is not released by a peer that has lost $loss", ({ isHeard, kept }) => {
+    const cluster = new Cluster({ nodes: 2 });
+    const history = new History();
+    const peer = cluster.node(0);
+    cluster.run(1000);
+    cluster.loses = ({ effect }) => effect.plane === "gossip";
+    put(cluster, history, 0, "a", "old");
+    const older = new MemoryStore({ actor: actorOf(0), schema });
+    const wants = [{ actor: actorOf(0), from: 1, to: 1 }];
+    if (kept > 0) older.receive(startMs, peer.store.serve(wants, 1e6).chunks, []);
+    const runUntil = (kind: string): void => {
+      for (let ms = 0; ms < 5000 && cluster.sentOf(kind).length === 0; ms++) cluster.run(1);
+      expect(cluster.sentOf(kind)).toHaveLength(1);
+    };
+    runUntil("syncRequest");
+    put(cluster, history, 0, "a", "new");
+    peer.store.checkpoint();
+    runUntil("syncDone");
+    expect(cluster.sentOf("syncChunks")).toEqual([]);
+    Object.assign(peer, { store: older });
+    if (!isHeard) cluster.loses = ({ effect }) => effect.plane !== "sync";
+    cluster.restart(0);
+    runHonest(cluster, history, 3000);
+    expect(heldOf(cluster, 1, actorOf(0))).toHaveLength(kept);
+  });
+
   const action = fc.oneof(
     {
       weight: 8,

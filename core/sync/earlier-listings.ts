@@ -1,0 +1,39 @@
+/**
+ * What a peer has listed so far in one pull. Its markers are safe only under a later listing of the same database (SY30).
+ * But questions go to an address, where a process may have started since with an empty or older database.
+ */
+import type { Ranges } from "./marker-pool.ts";
+
+export class EarlierListings {
+  /** The listed versions that this node lacked. */
+  readonly #listed: Ranges = new Map();
+  #epoch: number | undefined;
+
+  /**
+   * Adds a listing.
+   * @param epoch the peer's, as far as this node knows. The listing may come before the news of a restart
+   * @param isWhole false if part of the listing may be missing
+   * @returns false if the earlier listings may be another database's
+   */
+  add(offered: Ranges, epoch: number | undefined, isWhole: boolean): boolean {
+    const hasRestarted = this.#epoch !== undefined && epoch !== this.#epoch;
+    const isSame = !hasRestarted && !(isWhole && this.#hasLost(offered));
+    this.#epoch = epoch;
+    if (!isSame) this.#listed.clear();
+    for (const [ledger, versions] of offered) {
+      const known = this.#listed.get(ledger);
+      if (known === undefined) this.#listed.set(ledger, versions.clone());
+      else known.addAll(versions);
+    }
+    return isSame;
+  }
+
+  /** Whether the peer no longer offers a version that this node still lacks. A database never loses one. */
+  #hasLost(offered: Ranges): boolean {
+    for (const [ledger, versions] of this.#listed) {
+      const lacking = versions.ranges().flatMap((range) => ledger.lacking(...range));
+      if (lacking.some((range) => offered.get(ledger)?.hasAll(...range) !== true)) return true;
+    }
+    return false;
+  }
+}
