@@ -17,6 +17,8 @@ export type Start = Extract<Event, { type: "start" }>;
 
 /** The oldest absences come first. To look at all for each member that returns would be slow when a large partition heals. */
 const maxLookedAt = 64;
+/** A member whose clock was set back takes the next epoch at each start. None of those may equal its end's, or the end would hold while it runs. */
+const spareEpochs = 1000;
 
 export class MemberRecords {
   readonly patience: Patience;
@@ -194,9 +196,8 @@ export class MemberRecords {
     if (member?.state === "alive" || member?.state === "suspect") return null;
     this.followMoves();
     const atMs = Math.max(0, Math.floor(now.wallMs));
-    // An epoch is the time of a start, so this covers a member that is not listed any more.
-    const { epoch = atMs, incarnation = 0 } = member ?? {};
     const absence = this.#absences.get(address);
+    const { epoch = epochAfter(absence?.life, atMs), incarnation = 0 } = member ?? {};
     const known = member ?? absence;
     const nodeId = absence?.state === "moved" ? undefined : (known?.nodeId ?? undefined);
     return { address, epoch, incarnation, atMs, name: known?.name, nodeId };
@@ -244,6 +245,14 @@ export class MemberRecords {
     const state = absence.state === "unmet" ? "down" : absence.state;
     this.#absences.set(address, { ...absence, address, state });
   }
+}
+
+/**
+ * An epoch that covers every life of a member that is not listed any more. An epoch is the time of a start, so the present
+ * will do, unless one of the two clocks was wrong.
+ */
+function epochAfter(last: Life | undefined, wallMs: number): number {
+  return last === undefined || last.epoch < wallMs ? wallMs : last.epoch + spareEpochs;
 }
 
 /** A member that is unmet was last seen before this run, and so before any news that the run has brought. */

@@ -3,6 +3,16 @@ import { listed, type Regression } from "../replay/regression.ts";
 
 export const joining: readonly Regression[] = [
   {
+    title: "MR01: a restarted node can forget a lost host whose clock was ahead",
+    mutant: {
+      name: "members-end-trusts-clocks",
+      file: "core/members/member-records.ts",
+      find: "last === undefined || last.epoch < wallMs",
+      replace: "true",
+    },
+    symptom: /is not ready .* after the operator has followed every remedy/,
+  },
+  {
     title: "LN07: a founder that yields to a forgotten member waits for its data",
     mutant: {
       name: "life-yields-and-founds-again",

@@ -63,6 +63,36 @@ test("MR01: the end of a member does not hold for the next one at its address", 
   expect([fleet.awaited(0), fleet.awaited(1)]).toEqual([["n9"], ["n9"]]);
 });
 
+test.each([
+  { returns: "in the same run", starts: 0 },
+  { returns: "in its next run", starts: 1 },
+])(
+  "MR01: an unlisted member that started with its clock ahead can be removed, until it returns $returns",
+  ({ starts }) => {
+    const fleet = new Fleet({ nodes: 3 });
+    const ahead = fleet.node(2);
+    const epoch = startMs + 12 * 86_400_000;
+    ahead.replica = ahead.boot(epoch);
+    fleet.join(2, 0);
+    fleet.run(5000);
+    ahead.down = true;
+    const restarts = [0, 1].map((n) => fleet.stop(n));
+    for (const [n, start] of restarts.entries()) start(1 - n);
+    fleet.run(5000);
+    expect([fleet.awaited(0), fleet.awaited(1)]).toEqual([["n2"], ["n2"]]);
+    fleet.forget(0, 2);
+    fleet.run(5000);
+    expect([fleet.awaited(0), fleet.awaited(1)]).toEqual([[], []]);
+    ahead.replica = ahead.boot(epoch + starts);
+    fleet.join(2, 0);
+    fleet.run(5000);
+    expect([0, 1].map((n) => fleet.node(n).replica.retired.has(address("n2")))).toEqual([
+      false,
+      false,
+    ]);
+  },
+);
+
 test("MR02: nodes that agree send as little about 5,000 ends as about one, and a newcomer gets them once", () => {
   const [few, many] = [1, 5000].map((count) => {
     const fleet = new Fleet({ nodes: 5, absent: [4] });
