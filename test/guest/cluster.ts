@@ -27,7 +27,11 @@ async function formCluster({ step }: Trial, first: Guest, second: Guest): Promis
   await step("a host that has founded by mistake cannot join until it starts over", async () => {
     await second.run(manual.found);
     const token = await first.run("cat /var/lib/patina/join.token");
-    assert.match(await second.refuses(manual.join.replace("TOKEN", token)), /to start over/);
+    const join = manual.join.replace("TOKEN", token);
+    assert.match(await second.refuses(join), /to start over/);
+    // The former node is still running, and must not be taken for the new one.
+    await second.run("rm /var/lib/patina/patina.toml");
+    assert.match(await second.refuses(join), /the service is already running/);
     await second.run(manual.startOver);
   });
   await step("one command joins it, and the join token is stored nowhere", async () => {
