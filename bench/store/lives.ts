@@ -1,6 +1,6 @@
 /**
- * `npm run bench lives`: what named lives cost. This store and that of the last release do the same writes in turn, in one
- * process. A write is counted once where it is made, and once where it is merged.
+ * `npm run bench lives`: what named lives cost. This store and that of 0.5.0, which has none, do the same writes in turn, in
+ * one process. A write is counted once where it is made, and once where it is merged.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,7 +14,7 @@ import type { Chunk } from "../../core/node/store.ts";
 import { median } from "../../runtime/cli/common/format.ts";
 import { formatTable } from "../../runtime/cli/common/table.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
-import { releases, unpackRelease } from "../common/releases.ts";
+import { unpackRelease } from "../common/releases.ts";
 import { cpuOf, integerTable, type Measures, rowOf, shuffled } from "./local.ts";
 
 const usage = `usage: npm run bench lives -- [--rows N] [--hosts N] [--reps N]
@@ -142,13 +142,15 @@ export async function run(args: readonly string[]): Promise<void> {
     process.exitCode = 2;
     return;
   }
-  const folder = unpackRelease(releases.at(-1) as string);
-  if (folder === null) throw new Error("this clone lacks the commit of the last release");
+  const folder = unpackRelease("316f28c5");
+  if (folder === null) throw new Error("this clone lacks the commit of release 0.5.0");
   try {
     const path = join(folder, "runtime/engine/store/sqlite-store.ts");
-    const last = (await import(pathToFileURL(path).href)) as { SqliteStore: typeof SqliteStore };
+    const released = (await import(pathToFileURL(path).href)) as {
+      SqliteStore: typeof SqliteStore;
+    };
     const runs = Array.from({ length: reps }, () =>
-      [SqliteStore, last.SqliteStore].map((Store) => measure(Store, rows, hosts)),
+      [SqliteStore, released.SqliteStore].map((Store) => measure(Store, rows, hosts)),
     );
     const names = [...(runs[0]?.[0]?.keys() ?? [])].sort(
       (a, b) => Number(a < "µ") - Number(b < "µ"),
@@ -160,7 +162,7 @@ export async function run(args: readonly string[]): Promise<void> {
       return [name, now.toFixed(1), before.toFixed(1), (now / before).toFixed(2)];
     });
     const table = formatTable(
-      [["", "now", "last release", "ratio"], ...lines],
+      [["", "now", "0.5.0", "ratio"], ...lines],
       ["left", "right", "right", "right"],
     );
     process.stdout.write(`${table.join("\n")}\n`);
