@@ -2,16 +2,21 @@
  * Keeps order around quarantined versions (OR05). They count as held, so that a canary table or a missing column does not
  * stop everything else that their author writes. Within the tables that they write, nothing may overtake them.
  */
-import { type ActorId, compareIds } from "../base/ids.ts";
+import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
+import { birthOf } from "../crdt/life.ts";
 import type { Chunk } from "../node/store.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
-import { decodeChanges } from "../wire/changes.ts";
+import {
+  decodeChanges,
+  outlineChanges,
+  type RowChange,
+  type VersionName,
+} from "../wire/changes.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { Births, isPartial, withoutRow } from "./births.ts";
+import { type Head, inMergeOrder } from "./merge-order.ts";
 import type { TableView } from "./port.ts";
-
-type Head = Pick<Chunk, "actor" | "version" | "hlc">;
 
 /** A quarantined version and its reason, which the versions behind it inherit. */
 interface Obstacle {
@@ -35,7 +40,7 @@ export class HeldBack {
     return this.#tables.has(table);
   }
 
-  /** @param tables the result of `tablesOf` */
+  /** @param tables those of its footprint */
   add({ actor, version, hlc }: Head, tables: readonly string[], why: string): void {
     const obstacle = { head: { actor, version, hlc }, why };
     for (const id of tables) {
@@ -58,44 +63,64 @@ export class HeldBack {
         if (table === undefined || rules === undefined) continue;
         const first = table.firstOf.get(actor);
         if (first !== undefined && first.head.version < version) return first.why;
-        // An insert has an earlier stamp than the updates of its row.
-        if (compareHlc(table.oldest.head.hlc, hlc) >= 0) continue;
+        const updates = changes.filter(
+          (change) => isPartial(rules, change) && obstacleTo(table, change, hlc) !== undefined,
+        );
+        if (updates.length === 0) continue;
         const births = new Births();
         for (const change of changes) if (!isPartial(rules, change)) births.add(change);
-        const updates = changes.filter((change) => isPartial(rules, change));
-        if (withoutRow(view, rules, updates).some((change) => !births.has(change)))
-          return table.oldest.why;
+        const missing = withoutRow(view, rules, updates).find((change) => !births.has(change));
+        if (missing !== undefined) return (obstacleTo(table, missing, hlc) as Obstacle).why;
       }
     }
     return null;
   }
 }
 
-/** The tables that a quarantined version holds back. Never that of the schema, whose rows are what ends a quarantine. */
-export function tablesOf(chunks: Iterable<Chunk>): string[] {
+/** The version that an update must stay behind if its row is missing, since it may be the row's insert. */
+function obstacleTo(table: HeldTable, update: RowChange, stamp: Hlc): Obstacle | undefined {
+  const insert = birthOf(update);
+  const first = insert === null ? undefined : table.firstOf.get(insert.actor);
+  if (insert !== null && first !== undefined && first.head.version <= insert.version) return first;
+  // Unless a clock is wrong, an insert has an earlier stamp than the updates of its row.
+  return compareHlc(table.oldest.head.hlc, stamp) < 0 ? table.oldest : undefined;
+}
+
+/** What the order needs to know of a version. */
+export interface Footprint {
+  /** The tables that it holds back in quarantine. Never that of the schema, whose rows are what ends a quarantine. */
+  readonly tables: readonly string[];
+  /** The versions that began the named lives which it updates: of each other author, the last. */
+  readonly inserts: readonly VersionName[];
+}
+
+export function footprintOf(chunks: Iterable<Chunk>): Footprint {
   const tables = new Set<string>();
+  const inserts = new Map<ActorId, VersionName>();
   try {
     for (const chunk of chunks)
-      for (const { table } of decodeChanges(chunk.payload, chunk)) tables.add(table);
+      for (const change of outlineChanges(chunk.payload, chunk)) {
+        tables.add(change.table);
+        if (change.inserter === chunk.actor || change.causalLength % 2 === 0) continue;
+        const insert = birthOf(change);
+        if (insert !== null && insert.version > (inserts.get(insert.actor)?.version ?? 0))
+          inserts.set(insert.actor, insert);
+      }
   } catch (error) {
-    // The merge found its reason before it came to the damaged chunk.
+    // The merge reports the damage, unless it finds a reason for a quarantine first.
     if (!(error instanceof WireError)) throw error;
   }
   tables.delete(schemaTable);
-  return [...tables];
+  return { tables: [...tables], inserts: [...inserts.values()] };
 }
 
-/** Sorts versions so that each comes after those that it may have to stay behind: by stamp, but each author's by number. */
-export function inReleaseOrder<Version extends Head>(versions: readonly Version[]): Version[] {
-  const latest = new Map<ActorId, Hlc>();
-  return versions
-    .toSorted((a, b) => compareIds(a.actor, b.actor) || a.version - b.version)
-    .map((version) => {
-      const before = latest.get(version.actor) ?? version.hlc;
-      const stamp = compareHlc(before, version.hlc) > 0 ? before : version.hlc;
-      latest.set(version.actor, stamp);
-      return { version, stamp };
-    })
-    .sort((a, b) => compareHlc(a.stamp, b.stamp))
-    .map(({ version }) => version);
+/** Sorts versions so that each comes after those that it may have to stay behind. */
+export function inReleaseOrder<Version extends Head>(
+  versions: readonly Version[],
+  footprint: (version: Version) => Footprint,
+): Version[] {
+  const sorted = versions.toSorted((a, b) => a.version - b.version);
+  const byAuthor = [...Map.groupBy(sorted, ({ actor }) => actor).values()];
+  const streams = byAuthor.map((own) => own.values());
+  return [...inMergeOrder(streams, (version) => footprint(version).inserts)];
 }

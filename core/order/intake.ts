@@ -1,12 +1,14 @@
 /** One request's passage through the gate: merges each author's versions as far as they are in order, and stages the rest. */
-import { Heap } from "../base/heap.ts";
 import type { ActorId } from "../base/ids.ts";
-import { compareHlc } from "../clock/hlc.ts";
 import type { Chunk, VersionRange } from "../node/store.ts";
+import { VersionSet } from "../sync/version-set.ts";
+import { namesLives } from "../wire/changes.ts";
 import { WireError } from "../wire/wire-error.ts";
 import type { Arrivals } from "./arrivals.ts";
 import { isBracket } from "./brackets.ts";
+import { footprintOf } from "./held-back.ts";
 import type { MergeBatch } from "./merge-batch.ts";
+import { inMergeOrder } from "./merge-order.ts";
 import { Inspection, isUnmet, type Need } from "./needs.ts";
 import type { OrderPort } from "./port.ts";
 import type { Stage } from "./stage.ts";
@@ -66,29 +68,25 @@ export class Intake {
 
   /** Merges the staged versions among `vouched` and the markers in one transaction, whatever they seem to need (OR04). */
   applyVouched(vouched: readonly VersionRange[], overwritten: readonly VersionRange[]): void {
-    // In the order of their stamps, so that the store quarantines an insert before it gets the row's updates (OR05).
-    const heads = new Heap<{ chunk: Chunk; readonly rest: Iterator<Chunk, undefined> }>((a, b) =>
-      compareHlc(a.chunk.hlc, b.chunk.hlc),
+    const byAuthor = Map.groupBy(VersionSet.of(vouched).ranges(), ({ actor }) => actor);
+    const chunks = inMergeOrder(
+      byAuthor.values().map((ranges) => this.#stagedIn(ranges)),
+      (chunk) => (namesLives(chunk.payload) ? footprintOf([chunk]).inserts : []),
     );
-    for (const { actor, from, to } of vouched) {
-      const rest = this.#stage.chunks(actor, from, to);
-      const { value: chunk } = rest.next();
-      if (chunk !== undefined) heads.push({ chunk, rest });
-    }
-    if (heads.size === 0) {
+    const { value: first } = chunks.next();
+    if (first === undefined) {
       this.#batch.flush(overwritten);
       return;
     }
     this.#port.atomically(() => {
-      for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
-        this.#batch.add(head.chunk);
-        const { value: chunk } = head.rest.next();
-        if (chunk === undefined) continue;
-        head.chunk = chunk;
-        heads.push(head);
-      }
+      this.#batch.add(first);
+      for (const chunk of chunks) this.#batch.add(chunk);
       this.#batch.flush(overwritten);
     });
+  }
+
+  *#stagedIn(ranges: readonly VersionRange[]): Generator<Chunk, undefined> {
+    for (const { actor, from, to } of ranges) yield* this.#stage.chunks(actor, from, to);
   }
 
   /**

@@ -66,7 +66,7 @@ import { serveVersions } from "./serve.ts";
 import { type BrokenCheck, brokenIn, type Check, Transaction } from "./transaction.ts";
 import { someLiving, StoredVersion, VersionLog } from "./version-log.ts";
 import { Gate } from "../../core/order/gate.ts";
-import { HeldBack, inReleaseOrder, tablesOf } from "../../core/order/held-back.ts";
+import { HeldBack, inReleaseOrder } from "../../core/order/held-back.ts";
 import { MemoryOrder } from "./memory-order.ts";
 
 export interface MemoryStoreOptions {
@@ -380,13 +380,19 @@ export class MemoryStore implements Store {
   #quarantine(stored: StoredVersion, why: string): void {
     stored.quarantined = why;
     this.#quarantined.push(stored);
-    this.#order.heldBack.add(stored, tablesOf(stored.chunks), why);
+    this.#order.heldBack.add(stored, stored.footprint.tables, why);
   }
 
   /** Empties the quarantine. @returns its versions */
   #takeQuarantined(): StoredVersion[] {
+    const versions = this.#orderedQuarantine();
+    this.#quarantined.length = 0;
     this.#order.heldBack = new HeldBack();
-    return inReleaseOrder(this.#quarantined.splice(0));
+    return versions;
+  }
+
+  #orderedQuarantine(): StoredVersion[] {
+    return inReleaseOrder(this.#quarantined, ({ footprint }) => footprint);
   }
 
   #keep(stored: StoredVersion): void {
@@ -481,7 +487,7 @@ export class MemoryStore implements Store {
   }
 
   waitingVersions(): readonly VersionRange[] {
-    return inReleaseOrder(this.#quarantined).map(({ actor, version }) => ({
+    return this.#orderedQuarantine().map(({ actor, version }) => ({
       actor,
       from: version,
       to: version,
@@ -629,7 +635,7 @@ export class MemoryStore implements Store {
     store.#state.purged.stable = this.#state.purged.stable;
     store.#state.hasNamedLives ||= this.hasNamedLives;
     // Last, since the canary's order must hold them again, and CT02 must apply once they are released.
-    const heldBack = inReleaseOrder(this.#quarantined)
+    const heldBack = this.#orderedQuarantine()
       .filter(({ log, version }) => !lostOf(log).has(version))
       .flatMap(({ chunks }) => chunks);
     if (heldBack.length > 0) store.receive(wallMs, heldBack, []);

@@ -5,6 +5,7 @@ import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
 import { Origin } from "../../core/crdt/origin.ts";
 import type { ActorHoldings, Chunk, PartialHolding, VersionRange } from "../../core/node/store.ts";
+import { type Footprint, footprintOf } from "../../core/order/held-back.ts";
 
 /** A complete version with its content. Also the `Origin` of the state that it wrote. */
 export class StoredVersion extends Origin {
@@ -12,6 +13,7 @@ export class StoredVersion extends Origin {
   readonly chunks: readonly Chunk[];
   /** Why the version is quarantined; null if it is applied. */
   quarantined: string | null = null;
+  #footprint: Footprint | null = null;
 
   /** `dead`: the list that the version adds itself to when its last live piece is overwritten. */
   constructor(
@@ -24,6 +26,10 @@ export class StoredVersion extends Origin {
     super(log.actor, hlc, version, dead as Origin[]);
     this.log = log;
     this.chunks = chunks;
+  }
+
+  get footprint(): Footprint {
+    return (this.#footprint ??= footprintOf(this.chunks));
   }
 }
 

@@ -9,6 +9,7 @@ import type { Store } from "../../core/node/store.ts";
 import { casesContract } from "./cases-contract.ts";
 import { collectContract } from "./collect-contract.ts";
 import { commitContract } from "./commit-contract.ts";
+import { heldBackContract } from "./held-back-contract.ts";
 import { livesContract } from "./lives-contract.ts";
 import { logContract } from "./log-contract.ts";
 import { mergeContract } from "./merge-contract.ts";
@@ -51,6 +52,7 @@ export function storeContract(name: string, tested: StoreUnderTest): void {
     repairContract(tested);
     schemaContract(tested);
     orderContract(tested);
+    heldBackContract(tested);
     sealContract(tested);
     casesContract(tested);
     collectContract(tested);

@@ -42,7 +42,7 @@ import type { Thresholds } from "../../../base/process/thresholds.ts";
 import { mark } from "../../../base/process/marks.ts";
 import { Sequences } from "../sequences/sequences.ts";
 import { StoreError } from "../../../base/sqlite/store-error.ts";
-import type { HeldBack } from "../../../../core/order/held-back.ts";
+import type { Footprint, HeldBack } from "../../../../core/order/held-back.ts";
 import { Censuses } from "./censuses.ts";
 import { readNamedSince, writeNamedSince } from "./named-since.ts";
 import { Fence } from "./fence.ts";
@@ -122,8 +122,8 @@ export class Engine {
   held: HeldTables = new Map();
   /** What the quarantined versions hold back; null until it is read from the file (`merge/quarantine.ts`). */
   heldBack: HeldBack | null = null;
-  /** The tables that each quarantined version writes, by `versionKey`, so that it is not decoded again for that. */
-  readonly quarantinedTables = new Map<string, readonly string[]>();
+  /** The footprint of each quarantined version, by `versionKey`, so that it is not decoded again for that. */
+  readonly quarantinedFootprints = new Map<string, Footprint>();
   /** The wall clock at the last merge request; 0 if there was none. */
   nowMs = 0;
   /** The change capture; null if changes are not captured. */

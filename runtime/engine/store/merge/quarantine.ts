@@ -17,7 +17,12 @@ import {
 } from "./merge-versions.ts";
 import { type ChunkList, chunksOnDemand } from "../log/chunk-list.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
-import { HeldBack, inReleaseOrder, tablesOf } from "../../../../core/order/held-back.ts";
+import {
+  type Footprint,
+  footprintOf,
+  HeldBack,
+  inReleaseOrder,
+} from "../../../../core/order/held-back.ts";
 import { EngineTables } from "./table-view.ts";
 
 export interface HeldVersion {
@@ -116,7 +121,7 @@ export function releaseQuarantined(
   const ids = waitingIds(engine).filter((id) => {
     if (!only) return true;
     const origin = engine.origins.get(id);
-    const tables = tablesWrittenBy(engine, origin);
+    const { tables } = footprintIn(engine, origin);
     return !tables.some((table) => isHeld(engine.held, table, origin.hlc, engine.nowMs));
   });
   if (ids.length === 0) return { versions: [], farFuture: 0, summary: engine.summary() };
@@ -150,7 +155,8 @@ function setReason(engine: Engine, id: number, why: string): void {
 }
 
 function originsOf(engine: Engine, ids: readonly number[]): LogOrigin[] {
-  return inReleaseOrder(ids.map((id) => engine.origins.get(id)));
+  const origins = ids.map((id) => engine.origins.get(id));
+  return inReleaseOrder(origins, (origin) => footprintIn(engine, origin));
 }
 
 /** Applies the rows copied for a schema change, inside the transaction that creates their tables. */
@@ -182,14 +188,15 @@ export function holdBack(
   chunks?: ChunkList,
 ): void {
   const inherited = why.startsWith(failedPrefix) ? behindFailure : why;
-  heldBack.add(origin, tablesWrittenBy(engine, origin, chunks), inherited);
+  heldBack.add(origin, footprintIn(engine, origin, chunks).tables, inherited);
 }
 
-function tablesWrittenBy(engine: Engine, origin: LogOrigin, chunks?: ChunkList): readonly string[] {
+function footprintIn(engine: Engine, origin: LogOrigin, chunks?: ChunkList): Footprint {
   const key = versionKey(origin);
-  const tables = engine.quarantinedTables.get(key) ?? tablesOf(chunks ?? contentOf(engine, origin));
-  engine.quarantinedTables.set(key, tables);
-  return tables;
+  const footprint =
+    engine.quarantinedFootprints.get(key) ?? footprintOf(chunks ?? contentOf(engine, origin));
+  engine.quarantinedFootprints.set(key, footprint);
+  return footprint;
 }
 
 /** Like `prepareVersion`, but a version may also have to stay behind a quarantined one (OR05). */
@@ -251,7 +258,7 @@ function release(
   });
   if (wallMs !== null) engine.observe(wallMs, origin.hlc);
   engine.statements.get("DELETE FROM patina_quarantine WHERE id = ?").run(origin.id);
-  engine.quarantinedTables.delete(versionKey(origin));
+  engine.quarantinedFootprints.delete(versionKey(origin));
   return true;
 }
 
