@@ -129,6 +129,7 @@ export class Replica {
   };
   /** The group for the regional tables; null if there are none. */
   #region: RegionalGroup | null = null;
+  #regionalDrops: readonly number[] = [];
   /** How many regional groups this replica has had. */
   #regions = 0;
   #started = false;
@@ -334,12 +335,14 @@ export class Replica {
    * Call when the store's schema has changed.
    * @param schema the hash of the new schema, as in the options
    * @param quarantined whether versions still wait for a schema that has their tables and columns
+   * @param regionalDrops a hash of each regional table and column that the cluster's schema has dropped
    */
-  schemaChanged(schema: string, quarantined: boolean): void {
+  schemaChanged(schema: string, quarantined: boolean, regionalDrops: readonly number[] = []): void {
     const { state } = this.#all;
     state.schema = hashOfHex(schema);
     state.quarantined = quarantined;
-    this.#region?.schemaChanged(state.schema, quarantined);
+    this.#regionalDrops = regionalDrops;
+    this.#region?.schemaChanged(state.schema, quarantined, regionalDrops);
   }
 
   handle(now: Now, event: Event, out: Effect[]): void {
@@ -580,6 +583,7 @@ export class Replica {
     const { schema, quarantined } = this.#all.state;
     const state = new StateView(summary.regional ?? emptySummary, schema);
     state.quarantined = quarantined;
+    state.drops = this.#regionalDrops;
     const region = new RegionalGroup({
       self,
       name,

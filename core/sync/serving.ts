@@ -14,6 +14,7 @@ import {
   encodeChunks,
   hasSeals,
   encodeDone,
+  maxDrops,
   maxOverwrittenRanges,
   maxRangesPerEntry,
   maxWants,
@@ -105,12 +106,20 @@ export class Serving {
     sendDone(from, encodeDone(message.id, true, [], []), out);
   }
 
-  /** Handles the store's answer to request `id`. Returns false if it is not a serve request. */
-  stored(id: number, response: StoreResponse, out: Effect[]): boolean {
+  /**
+   * Handles the store's answer to request `id`. Returns false if it is not a serve request.
+   * @param drops those that the store's markers may rest on (RG12)
+   */
+  stored(
+    id: number,
+    response: StoreResponse,
+    out: Effect[],
+    drops: readonly number[] = [],
+  ): boolean {
     const request = this.#open.get(id);
     if (request === undefined) return false;
     this.#open.delete(id);
-    if (response.type === "serve") this.#answer(request, response, out);
+    if (response.type === "serve") this.#answer(request, response, drops, out);
     else sendDone(request.peer, encodeDone(request.id, true, [], []), out);
     return true;
   }
@@ -144,7 +153,12 @@ export class Serving {
     }
   }
 
-  #answer({ peer, id }: ServedRequest, served: Served, out: Effect[]): void {
+  #answer(
+    { peer, id }: ServedRequest,
+    served: Served,
+    drops: readonly number[],
+    out: Effect[],
+  ): void {
     let frame: Chunk[] = [];
     let bytes = 0;
     for (const chunk of served.chunks) {
@@ -159,7 +173,8 @@ export class Serving {
     if (frame.length > 0) sendChunks(peer, id, frame, out);
     const overwritten = served.overwritten.slice(0, maxOverwrittenRanges);
     const rest = served.rest.slice(0, maxWants);
-    sendDone(peer, encodeDone(id, false, overwritten, rest), out);
+    const named = overwritten.length === 0 ? [] : drops.slice(0, maxDrops);
+    sendDone(peer, encodeDone(id, false, overwritten, rest, named), out);
   }
 }
 

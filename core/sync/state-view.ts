@@ -7,6 +7,8 @@ export class StateView {
   schema: WireHash;
   /** Whether any versions are in quarantine. If so, equal holdings need not mean equal rows. */
   quarantined = false;
+  /** The result of `regionalDropsIn`. Empty for shared versions, whose listings name the drops themselves. */
+  drops: readonly number[] = [];
   #summary: StoreSummary;
   #hash: WireHash | null = null;
 
@@ -23,6 +25,11 @@ export class StateView {
 
   get summary(): StoreSummary {
     return this.#summary;
+  }
+
+  /** Whether this node has applied all these drops of a peer. */
+  hasDropped(drops: readonly number[] = []): boolean {
+    return drops.length === 0 || new Set(drops).isSubsetOf(new Set(this.drops));
   }
 
   update(summary: StoreSummary): void {

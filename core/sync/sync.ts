@@ -157,7 +157,8 @@ export class Sync {
 
   /** Handles the store's answer to an anti-entropy request. */
   stored(now: Now, id: number, response: StoreResponse, out: Effect[]): void {
-    if (!this.#serving.stored(id, response, out)) this.#repair.stored(now, id, response, out);
+    if (!this.#serving.stored(id, response, out, this.#state.drops))
+      this.#repair.stored(now, id, response, out);
     this.#work(now, out);
   }
 
@@ -280,8 +281,11 @@ export class Sync {
         return null;
       case "chunks":
         return this.#pulls.chunks(now, from, message);
-      case "done":
-        return this.#pulls.done(now, from, message, out);
+      case "done": {
+        // The markers are asked for again later, when the drops have come with the shared versions (RG12).
+        const failed = message.failed || !this.#state.hasDropped(message.drops);
+        return this.#pulls.done(now, from, { ...message, failed }, out);
+      }
       case "tableDigests":
       case "tablesDiffer":
       case "rangeDigests":

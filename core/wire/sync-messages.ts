@@ -83,12 +83,16 @@ export type SyncMessage =
       readonly overwritten: readonly VersionRange[];
       /** Versions that the peer holds but that did not fit in `maxBytes`. They must be requested again. */
       readonly rest: readonly Want[];
+      /** The drops that the markers may rest on (RG12). Absent if there are none, and from releases up to 0.5.0. */
+      readonly drops?: readonly number[];
     }
   | RepairMessage;
 
 /** The most wanted ranges in one request, and the most ranges in one answer. */
 export const maxWants = 1024;
 export const maxOverwrittenRanges = 65_536;
+/** The most drops in one answer. Overflow policy: the rest are not named, and so not waited for. */
+export const maxDrops = 16_384;
 /** The most ranges in one holdings entry or want; further ranges go into another. */
 export const maxRangesPerEntry = 4096;
 const maxEntriesPerPage = 4096;
@@ -208,6 +212,7 @@ export function encodeDone(
   failed: boolean,
   overwritten: readonly VersionRange[],
   rest: readonly Want[],
+  drops: readonly number[] = [],
 ): Uint8Array {
   beginMessage(writer, "syncDone");
   writer.varint(id);
@@ -219,6 +224,9 @@ export function encodeDone(
     writer.varint(to - from);
   }
   writeWants(writer, rest);
+  // Earlier releases count this field as unknown, so it is left out unless it is needed.
+  if (drops.length > 0) writer.varint(drops.length);
+  for (const drop of drops) writer.u32(drop);
   return writer.finish();
 }
 
@@ -344,7 +352,9 @@ function readDone(r: Reader): SyncMessage {
     if (to > versionBound) throw new WireError("version out of range");
     overwritten.push({ actor, from, to });
   }
-  return { type: "done", id, failed, overwritten, rest: readWants(r) };
+  const done = { type: "done", id, failed, overwritten, rest: readWants(r) } as const;
+  const length = r.remaining === 0 ? 0 : r.count(4, maxDrops);
+  return length === 0 ? done : { ...done, drops: Array.from({ length }, () => r.u32()) };
 }
 
 export const syncDecoders: DecoderTable<SyncMessage> = decoderTable<SyncMessage>({

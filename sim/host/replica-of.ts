@@ -30,7 +30,7 @@ export function replicaOf(
     moves: store.region !== node.region,
     ...shared,
   });
-  if (store.quarantined > 0) tellSchema(replica, store);
+  if (store.quarantined > 0 || (store.regionalDrops ?? []).length > 0) tellSchema(replica, store);
   return replica;
 }
 
@@ -42,6 +42,9 @@ export function migrate({ store, replica, schema }: SimNode, wallMs: number): vo
 }
 
 /** Notifies the replica that the store's schema has changed. */
-export function tellSchema(replica: Replica, { tables, quarantined }: SimStore): void {
-  replica.schemaChanged(schemaHash(tables), quarantined > 0);
+export function tellSchema(
+  replica: Replica,
+  { tables, quarantined, regionalDrops }: SimStore,
+): void {
+  replica.schemaChanged(schemaHash(tables), quarantined > 0, regionalDrops);
 }

@@ -139,7 +139,7 @@ export function latestIn(state: MemoryState, changes: readonly RowChange[]): Hlc
   );
 }
 
-function schemaRows(state: MemoryState): SchemaRow[] {
+export function schemaRows(state: MemoryState): SchemaRow[] {
   const rows: SchemaRow[] = [];
   for (const [kind, owner, id, name, sql, place, gone, dropped] of state.rows(schemaTable)) {
     if (name === null || sql === null || kind === canaryKind) continue;

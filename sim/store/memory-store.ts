@@ -54,6 +54,7 @@ import { type Applied, MemoryState } from "./memory-state.ts";
 import {
   addSchemaTable,
   followSchema,
+  schemaRows,
   latestIn,
   schemaChanges,
   schemaDigest,
@@ -67,6 +68,7 @@ import { type BrokenCheck, brokenIn, type Check, Transaction } from "./transacti
 import { someLiving, StoredVersion, VersionLog } from "./version-log.ts";
 import { Gate } from "../../core/order/gate.ts";
 import { HeldBack, inReleaseOrder } from "../../core/order/held-back.ts";
+import { regionalDropsIn } from "../../core/schema/regional-drops.ts";
 import { MemoryOrder } from "./memory-order.ts";
 
 export interface MemoryStoreOptions {
@@ -141,6 +143,12 @@ export class MemoryStore implements Store {
   get tables(): readonly TableSchema[] {
     const schemas = [...this.#state.tables.values()].map((table) => table.rules.schema);
     return this.#followed === 0 ? schemas : schemas.filter(({ name }) => name !== schemaTable);
+  }
+
+  get regionalDrops(): readonly number[] {
+    return this.#state.hasRegional && this.#followed > 0
+      ? regionalDropsIn(schemaRows(this.#state))
+      : [];
   }
 
   /** Counts changes of the schema that came from the cluster. */

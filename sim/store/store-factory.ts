@@ -99,6 +99,8 @@ export interface SimStore extends Store {
   releaseDue(wallMs: number): ReceiveOutcome | null;
   /** Counts changes of the schema that came from the cluster. */
   readonly followed: number;
+  /** A hash of each regional table and column that the cluster's schema has dropped. */
+  readonly regionalDrops?: readonly number[];
   /** Switches to `actor`, which must be unused, for all further writes. */
   renew(actor: ActorId): void;
 }

@@ -263,7 +263,13 @@ function encodeSync(message: SyncMessage): Uint8Array {
     case "chunks":
       return encodeChunks(message.id, message.chunks);
     case "done":
-      return encodeDone(message.id, message.failed, message.overwritten, message.rest);
+      return encodeDone(
+        message.id,
+        message.failed,
+        message.overwritten,
+        message.rest,
+        message.drops,
+      );
     default:
       return encodeRepair(message);
   }
@@ -521,6 +527,7 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
         { maxLength: 5 },
       ),
       rest: fc.array(anyWant, { maxLength: 5 }),
+      drops: fc.array(fc.nat(2 ** 32 - 1), { minLength: 1, maxLength: 5 }),
     }),
   ),
   rangeDigest: sync(anyRepair),

@@ -79,6 +79,8 @@ export interface StoredSchema {
   readonly hash: string;
   readonly tables: readonly string[];
   readonly history?: ChangeHistory;
+  /** The result of `regionalDropsIn`. */
+  readonly regionalDrops?: readonly number[];
 }
 
 /** A transaction in a group. */

@@ -9,6 +9,7 @@ import { assert } from "../../../core/base/assert.ts";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
 import { orderFor } from "../../../core/schema/canary.ts";
+import { regionalDropsIn } from "../../../core/schema/regional-drops.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Collection } from "../../../core/node/collection.ts";
@@ -243,6 +244,10 @@ class DiskStore extends SqliteStore {
 
   get quarantined(): number {
     return quarantinedVersions(this.engine).length;
+  }
+
+  get regionalDrops(): readonly number[] {
+    return regionalDropsIn(this.cluster.rows());
   }
 
   look(): FileLook {

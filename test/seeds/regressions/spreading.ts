@@ -14,6 +14,16 @@ export const spreading: readonly Regression[] = [
     symptom: /is missing; the versions held make it/,
   },
   {
+    title: "RG12: regional markers wait for the drop of the column that their versions wrote",
+    mutant: {
+      name: "sync-markers-overtake-a-drop",
+      file: "core/sync/sync.ts",
+      find: "!this.#state.hasDropped(message.drops)",
+      replace: "false",
+    },
+    symptom: /^whole-versions: .* the versions held make it/,
+  },
+  {
     title: "CA02: a returning node publishes an instance whose removal a namesake has deleted",
     mutant: {
       name: "catalog-withdrawn-removal-is-missed",

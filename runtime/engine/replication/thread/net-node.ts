@@ -199,7 +199,11 @@ export class NetNode {
       transport.closeRefused?.();
     }
     if (doubt === "none") this.#authorship.admitWrites(null);
-    this.#parts.host.replica.schemaChanged(schema.hash, opened.quarantined.length > 0);
+    this.#parts.host.replica.schemaChanged(
+      schema.hash,
+      opened.quarantined.length > 0,
+      schema.regionalDrops,
+    );
     this.#requests.quarantined.replace(opened.quarantined);
     this.#requests.questions.statements = schema.statements;
     this.#requests.agreement = new LazyHost({

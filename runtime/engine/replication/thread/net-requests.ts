@@ -455,7 +455,7 @@ export class NetRequests {
   tookSchema({ schema, summary, quarantined }: SchemaNews): void {
     const { host } = this.#parts;
     this.questions.statements = schema.statements;
-    host?.schemaChanged(schema.hash, quarantined.length > 0, summary);
+    host?.schemaChanged(schema, quarantined.length > 0, summary);
     for (const actor of this.quarantined.replace(quarantined)) this.moved(actor);
   }
 

@@ -38,6 +38,7 @@ import { noteBuffers } from "../../../base/process/dead-buffers.ts";
 import { SystemRng } from "../../../base/process/random.ts";
 import { RefusedVersions } from "./refused-versions.ts";
 import { assert } from "../../../../core/base/assert.ts";
+import type { StoredSchema } from "../../writer/messages.ts";
 
 export interface ReplicaHostOptions {
   readonly identity: Identity;
@@ -224,8 +225,12 @@ export class ReplicaHost {
   }
 
   /** Call when the schema has changed or quarantined versions were applied. @param waiting whether any remain */
-  schemaChanged(hash: string, waiting: boolean, summary: StoreSummary): void {
-    this.replica.schemaChanged(hash, waiting);
+  schemaChanged(
+    { hash, regionalDrops }: StoredSchema,
+    waiting: boolean,
+    summary: StoreSummary,
+  ): void {
+    this.replica.schemaChanged(hash, waiting, regionalDrops);
     if (hash !== this.#schemaHash) this.#trace({ k: "schema", hash });
     this.#schemaHash = hash;
     this.handle({ type: "committed", chunks: [], summary });

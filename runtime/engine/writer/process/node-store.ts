@@ -12,6 +12,7 @@ import {
   type SchemaSource,
   splitSchema,
 } from "../../../../core/schema/schema-source.ts";
+import { regionalDropsIn } from "../../../../core/schema/regional-drops.ts";
 import {
   countFailed,
   failedVersions,
@@ -430,6 +431,7 @@ export class NodeStore {
       hash: hash.digest("hex").slice(0, 16),
       tables: this.sqlite.tables.map(({ name }) => name),
       history: changeHistory(this.sqlite.engine),
+      regionalDrops: regionalDropsIn(this.sqlite.cluster.rows()),
     };
   }
 }

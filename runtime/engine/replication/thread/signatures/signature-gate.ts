@@ -222,14 +222,14 @@ export class SignatureGate {
   #filterMarkers({ from, bytes, head }: Item): Uint8Array {
     const decoded = decodeMessage(bytes, syncDecoders, maxSyncBytes);
     if (decoded.type !== "message" || decoded.message.type !== "done") return bytes;
-    const { id, failed, overwritten, rest } = decoded.message;
+    const { id, failed, overwritten, rest, drops } = decoded.message;
     if (overwritten.length === 0) return bytes;
     const { nowMs, others, isAuthor } = this.#options;
     // An author needs no witness: it could as well have kept the version to itself.
     const own = overwritten.filter(({ actor }) => isAuthor(from, actor));
     const said = overwritten.filter(({ actor }) => !isAuthor(from, actor));
     const believed = this.#witnesses.hear(nowMs(), from.address, said, others(head !== null));
-    return encodeDone(id, failed, [...own, ...believed], rest);
+    return encodeDone(id, failed, [...own, ...believed], rest, drops);
   }
 
   #reject(from: Peer, why: string, count: number): void {

@@ -84,6 +84,18 @@ describe("the schema and regions", () => {
     expect([rowsOf(ams), rowsOf(iad)]).toEqual([[["a", "x", 1]], inIad]);
   });
 
+  test("RG12: all nodes report the same drops of regional columns and tables, and no others", () => {
+    const [ams, iad] = three();
+    const narrow = near.replace(", other TEXT", "");
+    const counts = [[near], [narrow], []].map((schema) => {
+      change(ams, ...schema, "CREATE TABLE stays (k TEXT NOT NULL PRIMARY KEY)");
+      const { regionalDrops } = ams.schema();
+      expect(iad.schema().regionalDrops).toEqual(regionalDrops);
+      return regionalDrops?.length;
+    });
+    expect(counts).toEqual([0, 1, 2]);
+  });
+
   test("RG06: a dropped regional table is restored with its rows in each region that runs the undo", () => {
     const [ams, iad, iad2] = three();
     expect(ams.planSchema(files(kv)).loses).toEqual([

@@ -323,6 +323,14 @@ describe("markers", () => {
     expect(delivered.map(believed)).toEqual([[], [[5, 9]], [[8, 12]]]);
   });
 
+  test("RG12: an answer keeps the drops that its markers rest on", async () => {
+    const { sealing, delivered, settled } = host([]);
+    const markers = [{ actor: bob.actor, from: 1, to: 9 }];
+    sealing.message(peer, "sync", encodeDone(1, false, markers, [], [7]));
+    await settled();
+    expect(delivered).toEqual([encodeDone(1, false, [], [], [7])]);
+  });
+
   test("one peer alone is believed after a while, for what it said then", async () => {
     const { sealing, delivered, clock, settled } = host([]);
     sealing.message(peer, "sync", done(1, 9));

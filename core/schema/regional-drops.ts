@@ -1,0 +1,19 @@
+/**
+ * A drop ends the content of the versions that wrote the table or column, so peers serve those as markers. But a drop is a
+ * shared version, which no regional listing names. Regional markers therefore come with the drops that they may rest on (RG12).
+ */
+import { hashText } from "../base/hash.ts";
+import { goneIn, type SchemaRow } from "./schema-rows.ts";
+import { regionalMark } from "./schema-text.ts";
+
+/** A 32-bit hash of each dropped regional table, and of each dropped column of a regional table, in ascending order. */
+export function regionalDropsIn(rows: readonly SchemaRow[]): number[] {
+  const gone = goneIn(rows);
+  const names = rows
+    .filter(({ kind, sql }) => kind === "table" && sql.startsWith(regionalMark))
+    .flatMap(({ id }) => {
+      const columns = Array.from(gone.columns.get(id) ?? [], (column) => `${id}\0${column}`);
+      return gone.tables.has(id) ? [id, ...columns] : columns;
+    });
+  return names.map((name) => hashText(name).lo >>> 0).sort((a, b) => a - b);
+}
