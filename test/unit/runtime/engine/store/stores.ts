@@ -1,5 +1,5 @@
 /** Opens SQLite stores for tests, moves versions between them, and looks at what they hold. */
-import { afterEach } from "vitest";
+import { afterEach, beforeEach } from "vitest";
 import { actorId } from "../../../../../core/base/ids.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
 import type { Chunk, CommitOutcome } from "../../../../../core/node/store.ts";
@@ -7,6 +7,9 @@ import { SqliteStore } from "../../../../../runtime/engine/store/sqlite-store.ts
 import type { SqliteStoreOptions } from "../../../../../runtime/engine/store/store-options.ts";
 
 export const t0 = 1_780_000_000_000;
+
+/** The clock of local transactions. */
+let wallMs = t0;
 
 export interface StoreMaker {
   (
@@ -19,6 +22,10 @@ export interface StoreMaker {
 /** To be called inside `describe`; closes what it opened after each test. */
 export function storeMaker(): StoreMaker {
   let stores: SqliteStore[] = [];
+  // Test files share this module, and a clock that others have advanced would give far stamps.
+  beforeEach(() => {
+    wallMs = t0;
+  });
   afterEach(() => {
     for (const store of stores) store.close();
     stores = [];
@@ -40,8 +47,6 @@ export function sql(
   if (outcome.type === "failed") throw new Error(`${outcome.code}: ${outcome.error}`);
   return outcome.chunks;
 }
-
-let wallMs = t0;
 
 export function trySql(
   store: SqliteStore,
