@@ -213,7 +213,11 @@ export class RegionalGroup {
     this.#group.state.update(regional);
   }
 
-  schemaChanged(schema: StateView["schema"], quarantined: boolean, drops: readonly number[]): void {
+  schemaChanged(
+    schema: StateView["schema"],
+    quarantined: boolean,
+    drops: readonly number[] = [],
+  ): void {
     this.#group.state.schema = schema;
     this.#group.state.drops = drops;
     this.#group.state.quarantined = quarantined;
