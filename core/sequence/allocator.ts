@@ -23,7 +23,7 @@ export interface AllocatorOutput {
   readonly delayMs: number | null;
   /** The node may now leave the cluster. Further steps do nothing. */
   readonly hasLeft: boolean;
-  /** The addresses of the roster that are not running. The next view must say which of them have ended. */
+  /** The addresses of the roster that are not running, and those struck from it. The next view must say which of them have ended. */
   readonly away: readonly Address[];
 }
 
@@ -106,7 +106,8 @@ export class Allocator {
     const searchMs = wants.length > 0 ? this.#nextMs : Infinity;
     const dueMs = Math.min(searchMs, this.#claimant.dueMs, this.#succession.dueMs);
     const delayMs = dueMs === Infinity ? null : Math.max(1, dueMs - nowMs);
-    const { outbox, away } = this.peers;
+    const { outbox } = this.peers;
+    const away = [...this.peers.away, ...this.peers.struck];
     return { sends: outbox.splice(0), delayMs, hasLeft: this.#succession.hasLeft, away };
   }
 

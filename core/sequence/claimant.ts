@@ -9,6 +9,8 @@ import type { Voter } from "./voter.ts";
 const burstMs = 10_000;
 /** A claim goes on without a voter that has been asked this often, if it can. */
 const maxAsked = 2;
+/** So many changes of a claim's voters are sent at once. Answers can cause changes, so sending all could grow into a flood (SQ15). */
+const maxPrompt = 4;
 
 export class Claimant {
   readonly #peers: Peers;
@@ -21,6 +23,8 @@ export class Claimant {
   #skipped: readonly Address[] = [];
   /** How often the silent voters have been asked. */
   #asked = 0;
+  /** How often the claim has got a new hash. */
+  #changes = 0;
   #claim: RangeMessage<"claim"> | null = null;
   #need: Need | null = null;
   /** When to repeat the claim; without one, the end of the back-off. */
@@ -66,6 +70,7 @@ export class Claimant {
 
   #propose(isPoll: boolean, ranges: RangeMessage<"claim">["ranges"]): void {
     const id = this.#peers.newId();
+    this.#changes = 0;
     const { term, granted } = this.#peers.ranges;
     const known = { term, granted: granted.ranges() };
     this.#claim = { kind: "claim", id, hash: -1, isPoll, ranges, absent: [], roster: [], ...known };
@@ -100,7 +105,7 @@ export class Claimant {
       this.#claim = { ...this.#claim, hash, absent };
       this.#votes.clear();
       this.#asked = 0;
-      this.#nextMs = nowMs;
+      if (this.#changes++ <= maxPrompt) this.#nextMs = nowMs;
       this.count(nowMs, view.self, this.#voter.vote(this.#claim));
       return this.advance(nowMs);
     }

@@ -7,7 +7,7 @@ import type { MemberView } from "./peers.ts";
 /** The latest ends keep their members from entering the roster through another node's. Others are struck a step later. */
 const latestEnds = 256;
 
-/** @param away the addresses of the roster that were not running at the allocator's last step */
+/** @param away see `AllocatorOutput.away` */
 export function membersInView(
   replica: Replica,
   away: readonly Address[],

@@ -50,7 +50,7 @@ export function followMoves(
   const reused = [...electors, ...pending].filter((one) => moves.has(one) && holders.get(one));
   ranges.electors = afterMoves(electors, moves);
   ranges.witnesses = afterMoves(witnesses, moves);
-  ranges.openVote &&= { ...ranges.openVote, voters: afterMoves(ranges.openVote.voters, moves) };
+  ranges.changeVoters((voters) => afterMoves(voters, moves));
   ranges.pending = [...new Set([...afterMoves(pending, moves), ...reused])];
   ranges.isUnsaved = true;
   return moves;

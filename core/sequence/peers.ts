@@ -43,6 +43,8 @@ export const slowMs = 60_000;
 export const leastWitnesses = 3;
 /** About so many nodes greet a newcomer, however large the cluster is. */
 const greeters = 16;
+/** Overflow policy: the oldest is dropped. */
+const maxStruck = 256;
 
 export class Peers {
   readonly ranges: Ranges;
@@ -51,6 +53,8 @@ export class Peers {
   /** Members of a release without sequences. They own nothing, and do not vote. */
   readonly older = new Set<Address>();
   view: MemberView;
+  /** The forgotten addresses that have left the roster. Views must go on naming them, or they would enter it again. */
+  struck: readonly Address[] = [];
   #greeted: readonly Address[] = [];
 
   constructor(ranges: Ranges, rng: Rng, view: MemberView) {
@@ -69,6 +73,8 @@ export class Peers {
     const unheard = this.ranges.term > 0 ? [] : (view.unheard ?? []);
     this.enrol([...view.up, ...(view.stalled ?? []), ...view.down, ...left, ...unheard]);
     const moves = followMoves(this.ranges, view.self, view.members ?? []);
+    const ended = view.forgotten.filter((one) => this.ranges.roster.has(one));
+    if (ended.length > 0) this.struck = [...new Set([...this.struck, ...ended])].slice(-maxStruck);
     this.ranges.strike([view.self, ...view.forgotten]);
     return moves;
   }

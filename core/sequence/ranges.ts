@@ -15,6 +15,8 @@ export interface OpenVote {
   readonly absent: readonly Address[];
   /** Release 0.4.0 did not store them. */
   readonly ranges?: readonly Interval[];
+  /** The term in which the claim was made. Releases up to 0.5.0 did not store it. */
+  readonly term?: number;
 }
 
 export interface SavedRanges {
@@ -33,6 +35,8 @@ export interface SavedRanges {
   readonly holders?: readonly (readonly [Address, MemberKey | null])[];
   /** Release 0.4.0 did not store them. */
   readonly claims?: readonly Claim[];
+  /** The open votes before `openVote`. Releases up to 0.5.0 did not store them. */
+  readonly earlierVotes?: readonly OpenVote[];
 }
 
 /** `count` consecutive numbers are wanted somewhere in `from`..`max`. */
@@ -74,7 +78,8 @@ export class Ranges {
   pending: readonly Address[];
   /** Which node each of these addresses stands for, if that is known; null if it has moved away. */
   holders: ReadonlyMap<Address, MemberKey | null>;
-  openVote: OpenVote | null;
+  /** Oldest first. There are several if two leaders claim at once, or one has given up a claim. */
+  openVotes: readonly OpenVote[];
   /** Repeated to voters that have missed it. */
   lastWon: RangeMessage<"won"> | null;
   /** The won claims that this database has voted for. The list is replaced when it changes. */
@@ -93,10 +98,15 @@ export class Ranges {
     this.used = IntervalSet.of(own?.used ?? []);
     this.witnesses = own?.witnesses ?? [];
     this.term = own?.term ?? 0;
-    this.openVote = own?.openVote ?? null;
+    this.openVotes = own?.openVote == null ? [] : [...(own.earlierVotes ?? []), own.openVote];
     this.lastWon = own?.lastWon ?? null;
     this.electors = own?.electors ?? [];
     this.pending = own?.pending ?? own?.roster ?? [];
+  }
+
+  /** The last of the open votes. */
+  get openVote(): OpenVote | null {
+    return this.openVotes.at(-1) ?? null;
   }
 
   /** Whether the node knows of no won claim, and so of no witness. */
@@ -112,6 +122,11 @@ export class Ranges {
     this.isUnsaved = true;
   }
 
+  /** Call when voters have moved or resigned. */
+  changeVoters(change: (voters: readonly Address[]) => Address[]): void {
+    this.openVotes = this.openVotes.map((vote) => ({ ...vote, voters: change(vote.voters) }));
+  }
+
   /**
    * Takes over the votes of the database that a rebuild replaces. Unlike a backup's they are current, and newcomers
    * that became witnesses while they fetched a snapshot may be most of the witnesses.
@@ -125,7 +140,7 @@ export class Ranges {
     this.electors = former.electors;
     this.witnesses = former.witnesses;
     this.pending = former.pending;
-    this.openVote = former.openVote;
+    this.openVotes = former.openVotes;
     this.lastWon = former.lastWon;
     this.isUnsaved = true;
   }
@@ -154,6 +169,7 @@ export class Ranges {
       electors: this.electors,
       pending: this.pending,
       openVote: this.openVote,
+      earlierVotes: this.openVotes.slice(0, -1),
       lastWon: this.lastWon,
       holders: [...this.holders],
       claims: this.claims,

@@ -20,8 +20,8 @@ export interface Mandate {
  * @param ownClaim the id of the claim that the node is making
  */
 export function mandateOf(ranges: Ranges, ownClaim?: number): Mandate | null {
-  const { author, granted, roster, openVote } = ranges;
-  if (!ranges.isBeforeFirstClaim || (openVote !== null && openVote.id !== ownClaim)) return null;
+  const { author, granted, roster, openVotes } = ranges;
+  if (!ranges.isBeforeFirstClaim || openVotes.some(({ id }) => id !== ownClaim)) return null;
   return { author, granted: granted.ranges(), roster: [...roster] };
 }
 

@@ -51,7 +51,7 @@ export class Succession {
     ranges.pending = [...new Set([...ranges.pending, ...inherited])].filter(isOther);
     ranges.electors = ranges.electors.filter(isOther);
     ranges.witnesses = ranges.witnesses.filter(isOther);
-    ranges.openVote &&= { ...ranges.openVote, voters: ranges.openVote.voters.filter(isOther) };
+    ranges.changeVoters((voters) => voters.filter(isOther));
     ranges.isUnsaved = true;
     this.#resigned = [...this.#resigned.filter(isOther), from];
   }
@@ -107,7 +107,7 @@ export class Succession {
     if (term === 0 || (heirs.length === 0 && ranges.witnesses.length > 0)) return;
     const id = ranges.openVote?.id ?? 0;
     ranges.witnesses = ranges.electors = [];
-    ranges.openVote = null;
+    ranges.openVotes = [];
     ranges.isUnsaved = true;
     const resign = { kind: "resign", term, pending, granted: granted.ranges(), id } as const;
     for (const to of lenders) this.#peers.send(to, resign);

@@ -1,8 +1,12 @@
-/** Votes on claims, including the node's own (SQ02, SQ03). */
+/** Votes on claims, including the node's own (SQ02, SQ03, SQ14). */
 import { hashText } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import type { Peers } from "./peers.ts";
+import type { OpenVote } from "./ranges.ts";
+
+/** Overflow policy: the oldest is dropped. */
+const maxOpenVotes = 8;
 
 export class Voter {
   readonly #peers: Peers;
@@ -21,7 +25,7 @@ export class Voter {
 
   vote(claim: RangeMessage<"claim">): RangeMessage<"vote"> {
     const { ranges } = this.#peers;
-    const { id, absent } = claim;
+    const { id, absent, term } = claim;
     const { voters, hash } = this.electorate(absent);
     const present = new Set(voters);
     const witnesses = ranges.witnesses.filter((one) => present.has(one));
@@ -31,10 +35,12 @@ export class Voter {
     const isFree = !claim.ranges.some((range) => ranges.granted.hasAny(...range));
     const isGranted =
       hash === claim.hash &&
-      (isFree || id === ranges.openVote?.id) &&
+      (isFree || ranges.openVotes.some((one) => one.id === id)) &&
       (!isWitness || witnesses.length > absent.length - excused.length);
     if (isGranted && !claim.isPoll) {
-      ranges.openVote = { id, hash, voters, absent, ranges: claim.ranges };
+      const vote = { id, hash, voters, absent, ranges: claim.ranges, term };
+      const others = ranges.openVotes.filter((one) => one.id !== id);
+      ranges.openVotes = [...others, vote].slice(-maxOpenVotes);
       ranges.grant(claim.ranges);
       // The claim may be won without this node hearing of it.
       ranges.witnesses = witnesses;
@@ -52,16 +58,26 @@ export class Voter {
   won(message: RangeMessage<"won">): void {
     const { id, hash, term } = message;
     const { ranges } = this.#peers;
-    const vote = ranges.openVote;
-    if (id !== vote?.id || hash !== vote.hash || (term > 0 && term < ranges.term)) return;
+    const vote = ranges.openVotes.find((one) => one.id === id && one.hash === hash);
+    if (vote === undefined || (term > 0 && term < ranges.term)) return;
     ranges.learnTerm(term);
     ranges.witnesses = ranges.electors = vote.voters;
     // An earlier release begins no new term, so a resignation must name these voters.
     if (term === 0) ranges.pending = vote.voters;
     for (const range of vote.ranges ?? []) ranges.recordClaim(range, id);
     ranges.strike(vote.absent);
-    ranges.openVote = null;
+    const others = term === 0 ? [] : ranges.openVotes.filter((one) => one !== vote);
+    for (const other of others) if ((other.term ?? -1) >= term - 1) this.#allowFor(other);
+    ranges.openVotes = others.filter((one) => (one.term ?? -1) >= term);
     ranges.isUnsaved = true;
     ranges.lastWon = message;
+  }
+
+  /** Another claim may have been won too, and other voters may have granted it last (SQ14). */
+  #allowFor({ voters }: OpenVote): void {
+    const { ranges } = this.#peers;
+    ranges.witnesses = ranges.witnesses.filter((one) => voters.includes(one));
+    ranges.pending = [...new Set([...ranges.pending, ...voters])];
+    this.#peers.enrol(voters);
   }
 }

@@ -1,4 +1,4 @@
-/** Runs `core/sequence` on every host, with the replica's member list. No number may be given twice. */
+/** Runs `core/sequence` on every host, with the replica's member list. No number may be given twice, and no host may flood the others. */
 import type { Address } from "../../core/base/ids.ts";
 import { type History, historyWith } from "../../core/lineage/greeting.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
@@ -19,13 +19,15 @@ const max = 2 ** 40;
 const stepMs = 100;
 /** Each number is followed by a jump of up to this, so that a short run uses up many ranges. */
 const maxJump = 50_000;
+/** Far more messages than a host needs to send in a second. */
+const floodPerSec = 2000;
 
 export class Numbers implements Check, Histories {
   /** The hosts that have given a number since this was last cleared. */
   readonly served = new Set<SimNode>();
   /** The numbers that `script` has taken. */
   readonly given = new Set<number>();
-  /** Numbers that two sides may both have claimed, having been told to forget each other (`docs/develop/sequences.md`). */
+  /** Numbers that two sides may both have claimed, since an operator has made one forget the other (`docs/develop/sequences.md`). */
   readonly #contested = new IntervalSet();
   /** Until those sides have met again: what had been claimed before. */
   #uncontested: IntervalSet | null = null;
@@ -40,6 +42,7 @@ export class Numbers implements Check, Histories {
   readonly #leavers = new Map<SimNode, boolean>();
   readonly #dueMs = new Map<SimNode, number>();
   readonly #positions = new Map<SimNode, number>();
+  readonly #sent = new Map<SimNode, { readonly second: number; readonly count: number }>();
 
   constructor(fleet: Fleet, handshakes: Handshakes, rng: Rng) {
     this.#handshakes = handshakes;
@@ -72,6 +75,12 @@ export class Numbers implements Check, Histories {
   /** Call when the sides of a partition are told to forget each other. */
   split(): void {
     this.#uncontested ??= this.#owned();
+  }
+
+  /** Call when a host is told to forget members, and knows none of their successors. These may have claimed already. */
+  strand(node: SimNode): void {
+    const [before, { granted }] = [this.#uncontested ?? this.#owned(), this.#rangesOf(node)];
+    this.#uncontested = IntervalSet.of(granted.ranges().flatMap((one) => before.within(...one)));
   }
 
   #owned(): IntervalSet {
@@ -177,7 +186,7 @@ export class Numbers implements Check, Histories {
     const ranges = this.#rangesOf(node);
     const { isInCluster, claims } = this.#handshakes.lineageOf(node);
     const view = {
-      ...viewOf(node, [...ranges.roster]),
+      ...viewOf(node, [...ranges.roster, ...(this.#allocators.get(node)?.peers.struck ?? [])]),
       claims,
       isLeaving: this.#leavers.has(node),
     };
@@ -190,8 +199,19 @@ export class Numbers implements Check, Histories {
     this.#dueMs.set(node, this.#fleet.nowMs + (delayMs ?? Infinity));
     if (hasLeft) this.#leavers.set(node, true);
     for (const [to, message] of sends)
-      this.#fleet.send(node, to, "ranges", (peer) => this.#step(peer, [[view.self, message]]));
+      if (this.#maySend(node))
+        this.#fleet.send(node, to, "ranges", (peer) => this.#step(peer, [[view.self, message]]));
     return allocator;
+  }
+
+  /** A flood is reported and cut off, since it would keep the run from ending. */
+  #maySend(node: SimNode): boolean {
+    const [second, before] = [Math.floor(this.#fleet.nowMs / 1000), this.#sent.get(node)];
+    const count = before?.second === second ? before.count + 1 : 1;
+    this.#sent.set(node, { second, count });
+    if (count === floodPerSec)
+      this.#fleet.report(`${node.name} sends ${count} messages about sequence numbers in a second`);
+    return count < floodPerSec;
   }
 }
 

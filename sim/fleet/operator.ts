@@ -246,9 +246,35 @@ export class Operator {
             replica?.retired.has(one) === false && name === node.name && states.includes(state)
           );
         });
-        if (!isReused) told?.signal({ type: "retire", address: one });
+        if (isReused || told === undefined) continue;
+        if (countsOn(told, node) && this.#isStranded(told)) {
+          this.#parts.numbers.strand(told);
+          this.#mergeForks();
+        }
+        told.signal({ type: "retire", address: one });
       }
     }
+  }
+
+  /**
+   * Whether the host is cut off from others, and knows none of them. Once it has forgotten those that they have replaced,
+   * it cannot tell itself from the sole survivor, and claims numbers like one.
+   */
+  #isStranded(host: SimNode): boolean {
+    const { hosts, world } = this.#fleet;
+    const beyond = [...hosts].filter((other) => world.apart(host.n, other.n));
+    const isKnown = ({ address: at, name }: SimNode) =>
+      host.replica?.membership.memberOf(at)?.name === name;
+    return beyond.length > 0 && !beyond.some(isKnown);
+  }
+
+  /** Sides that have claimed the same numbers refuse each other, until the operator orders the merge. */
+  #mergeForks(): void {
+    const [{ hosts }, { handshakes }] = [this.#fleet, this.#parts];
+    handshakes.refused = (a, b) => {
+      if (hosts.has(a) && hosts.has(b) && handshakes.haveForked(a, b))
+        handshakes.mergeWith(a).push(b.address);
+    };
   }
 
   /** Each side of a partition is told that the other is gone, so that both purge. */
@@ -256,13 +282,8 @@ export class Operator {
     const fleet = this.#fleet;
     const one = this.#some([...fleet.hosts]);
     const other = [...fleet.hosts].filter((host) => !one.includes(host));
-    const { numbers, handshakes } = this.#parts;
-    numbers.split();
-    // Sides that have claimed the same numbers refuse each other, until the operator orders the merge.
-    handshakes.refused = (a, b) => {
-      if (fleet.hosts.has(a) && fleet.hosts.has(b) && handshakes.haveForked(a, b))
-        handshakes.mergeWith(a).push(b.address);
-    };
+    this.#parts.numbers.split();
+    this.#mergeForks();
     this.#cut(one, 5000);
     for (let i = 0; i < 10; i++) {
       this.#forget(one, other);
@@ -314,6 +335,12 @@ export class Operator {
     const untilMs = forMs === undefined ? null : atMs + forMs;
     return this.#faults.inject({ kind: "partition", atMs, groups, oneway: false, untilMs });
   }
+}
+
+/** Whether the host lists the other, and has not heard that it left. */
+function countsOn({ replica }: SimNode, other: SimNode): boolean {
+  const members = replica?.membership.members() ?? [];
+  return members.some(({ name, state }) => name === other.name && state !== "left");
 }
 
 /** An empty node may join any cluster. */

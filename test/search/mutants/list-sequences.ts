@@ -3,6 +3,7 @@ import type { Mutant } from "./mutant.ts";
 
 const byNemesis = { sim: [], tests: ["test/unit/core/sequence/nemesis.test.ts"] };
 const byReplacing = { sim: [], tests: ["test/unit/core/sequence/replacing.test.ts"] };
+const byRivals = { sim: [], tests: ["test/unit/core/sequence/two-leaders.test.ts"] };
 const byScript = { sim: [], tests: ["test/unit/core/sequence/allocator.test.ts"] };
 
 export const sequenceMutants: readonly Mutant[] = [
@@ -73,7 +74,7 @@ export const sequenceMutants: readonly Mutant[] = [
   {
     name: "sequence-grants-twice",
     file: "core/sequence/voter.ts",
-    find: "(isFree || id === ranges.openVote?.id)",
+    find: "(isFree || ranges.openVotes.some((one) => one.id === id))",
     replace: "true",
     fault: "a voter grants a range to two claims",
     ...byScript,
@@ -84,6 +85,30 @@ export const sequenceMutants: readonly Mutant[] = [
     find: "ranges.witnesses = witnesses;",
     replace: "",
     fault: "a voter that missed the outcome sides with those it left out",
+    ...byScript,
+  },
+  {
+    name: "sequence-ignores-rival-claim",
+    file: "core/sequence/voter.ts",
+    find: "this.#allowFor(other);",
+    replace: "void other;",
+    fault: "two claims of one term are won, and the voters of each become a majority of their own",
+    ...byRivals,
+  },
+  {
+    name: "sequence-knows-only-last-vote",
+    file: "core/sequence/voter.ts",
+    find: "const maxOpenVotes = 8;",
+    replace: "const maxOpenVotes = 1;",
+    fault: "voters that have since voted for a rival claim do not become witnesses of the won one",
+    ...byRivals,
+  },
+  {
+    name: "sequence-repeats-every-change",
+    file: "core/sequence/claimant.ts",
+    find: "if (this.#changes++ <= maxPrompt) this.#nextMs = nowMs;",
+    replace: "this.#nextMs = nowMs;",
+    fault: "a roster that keeps changing makes the leader flood the others with claims",
     ...byScript,
   },
   {

@@ -105,6 +105,26 @@ export const joining: readonly Regression[] = [
     symptom: /gives no sequence number/,
   },
   {
+    title: "LN08: a host that has forgotten the members replaced in its absence merges on an order",
+    mutant: {
+      name: "operator-overlooks-stranded-host",
+      file: "sim/fleet/operator.ts",
+      find: "countsOn(told, node) && this.#isStranded(told)",
+      replace: "false",
+    },
+    symptom: /gives the sequence number \d+ a second time/,
+  },
+  {
+    title: "SQ15: a restored node claims numbers once its silent seed is forgotten",
+    mutant: {
+      name: "sequence-enrols-struck-address",
+      file: "core/sequence/peers.ts",
+      find: "if (ended.length > 0) this.struck =",
+      replace: "if (false) this.struck =",
+    },
+    symptom: /gives no sequence number/,
+  },
+  {
     title:
       "SQ12: a restored host does not claim the numbers of a seed that joined after its backup",
     mutant: listed("sequence-restored-node-ignores-seeds"),

@@ -326,3 +326,19 @@ test("SQ11: a node that restarts tells the newcomers in its first view (seed swe
   const { sends } = new Allocator(ranges, rng, view).step(0, { view, heard: [] }, []);
   expect(sends).toMatchObject([["c", { granted: ranges.granted.ranges() }]]);
 });
+
+test("SQ15: a roster that changes at every step causes no flood of claims (seed sweep/6446)", () => {
+  const leader = new Cluster("abc").nodes.get("a") as Allocator;
+  const { view } = leader.peers;
+  const borrow = { kind: "borrow", id: 1, from: 5e6, max, count: 1, mayClaim: true } as const;
+  leader.step(10_000, { view, heard: [[address("b"), borrow]] }, []);
+  const claimsAt = (nowMs: number, more: Partial<MemberView>) =>
+    leader
+      .step(nowMs, { view: { ...view, ...more }, heard: [] }, [])
+      .sends.filter(([to, { kind }]) => to === "b" && kind === "claim").length;
+  let claims = 0;
+  for (let i = 0; i < 100; i++)
+    claims += claimsAt(10_000 + i, i % 2 === 0 ? { down: list("z") } : { forgotten: list("z") });
+  expect(claims).toBe(4);
+  expect(claimsAt(11_000, {})).toBe(1);
+});

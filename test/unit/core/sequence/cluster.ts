@@ -22,7 +22,7 @@ export class Cluster {
   /** Who does nothing, although the others list them as running. */
   unanswering = "";
   sent = 0;
-  #nowMs = 0;
+  nowMs = 0;
 
   constructor(names: Iterable<string> = "") {
     this.run(names);
@@ -37,10 +37,10 @@ export class Cluster {
     const side = list(names);
     const due = new Map<string, number>();
     const mail = new Map(side.map((name) => [name, [] as AllocatorInput["heard"][number][]]));
-    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += 10) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += 10) {
       for (const [self, inbox] of mail) {
         if (this.older.includes(self) || this.unanswering.includes(self)) continue;
-        if (inbox.length === 0 && (due.get(self) ?? 0) > this.#nowMs) continue;
+        if (inbox.length === 0 && (due.get(self) ?? 0) > this.nowMs) continue;
         const up = side.filter((one) => one !== self);
         const view = {
           self,
@@ -56,8 +56,8 @@ export class Cluster {
           this.nodes.get(self) ?? new Allocator(new Ranges(author), createRng(self), view);
         this.nodes.set(self, node);
         const windows = this.windowsOf.get(self) ?? this.windows;
-        const out = node.step(this.#nowMs, { view, heard: inbox.splice(0) }, windows);
-        due.set(self, this.#nowMs + (out.delayMs ?? Infinity));
+        const out = node.step(this.nowMs, { view, heard: inbox.splice(0) }, windows);
+        due.set(self, this.nowMs + (out.delayMs ?? Infinity));
         for (const [to, message] of out.sends) {
           this.sent++;
           const got = decodeHost(encodeHost({ kind: "ranges", id: rangesId, message }));
@@ -70,10 +70,10 @@ export class Cluster {
   }
 
   /** Whether this side gets numbers that nobody has had. */
-  claims(side: string, more: Partial<MemberView> = {}): boolean {
+  claims(side: string, more: Partial<MemberView> = {}, ms = 65_000): boolean {
     const from = (this.windows[0] as Interval)[0] + 10_000_000;
     this.windows = [[from, max]];
-    this.run(side, more, 65_000);
+    this.run(side, more, ms);
     return this.ranges(side.at(-1) as string).countOwned(from, max) > 0;
   }
 }
