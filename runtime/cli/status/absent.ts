@@ -1,4 +1,4 @@
-/** The part of `patina members` that says what waits for the absent members. */
+/** The parts of `patina members` that concern the absent members. */
 import { type AbsentMember, type PatinaClient, PatinaError } from "../../client/client.ts";
 import { formatTable } from "../common/table.ts";
 
@@ -10,6 +10,18 @@ export async function absentOf(client: PatinaClient): Promise<readonly AbsentMem
     if (error instanceof PatinaError && error.status === 404) return [];
     throw error;
   }
+}
+
+/** Null unless most members are down. The node cannot tell whether they are lost, or it is cut off itself. */
+export async function minorityWarning(client: PatinaClient): Promise<string | null> {
+  const [members, absent] = await Promise.all([client.members(), absentOf(client)]);
+  const reached = members.filter(({ state }) => state === "alive").length;
+  const down = absent.filter(({ state }) => state === "down").length;
+  if (down <= reached) return null;
+  return (
+    `warning: this node reaches only ${reached} of ${reached + down} members. Forget no more of them if it may be cut off from the cluster: ` +
+    "both sides could then give the same sequence numbers, and run the same migration"
+  );
 }
 
 export function absentLines(absent: readonly AbsentMember[]): string[] {

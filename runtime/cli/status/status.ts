@@ -5,7 +5,7 @@ import { formatTable } from "../common/table.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
-import { absentLines, absentOf } from "./absent.ts";
+import { absentLines, absentOf, minorityWarning } from "./absent.ts";
 import type { Style, Terminal } from "../common/terminal.ts";
 
 export interface MembersFlags extends NodeFlags {
@@ -203,7 +203,11 @@ export async function forgetCommand(
   flags: MembersFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const forgotten = await withNode(flags, (client) => client.forgetMember(name));
+  const [warning, forgotten] = await withNode(
+    flags,
+    async (client) => [await minorityWarning(client), await client.forgetMember(name)] as const,
+  );
+  if (warning !== null) terminal.talk(warning);
   if (flags.json === true) terminal.print(JSON.stringify({ forgotten }));
   else if (forgotten.join() === name) terminal.print(`forgot ${name}`);
   else terminal.print(`forgot ${name} at ${forgotten.join(", ")}`);

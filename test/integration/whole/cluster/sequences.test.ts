@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { removeDatabase } from "../../../../runtime/engine/writer/rebuild/database-files.ts";
 import { schema, withoutSmall, Writes } from "../../../support/serial-writes.ts";
+import type { WholeHost } from "../../../../runtime/lab/whole/hosts/host.ts";
 import { onWholeNodes, simulated, sleep } from "../../../support/whole-cluster.ts";
 import { plannedCluster, startedCluster } from "../../../support/whole/planned-cluster.ts";
 import { poll } from "../../../support/whole/poll.ts";
@@ -138,6 +139,22 @@ test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a
     await poll(async () => (await forget()).status).toBe(200);
     await writes.insert(3, "wide", 5000);
     await writes.expectAllKept();
+  }));
+
+test("patina members forget warns on a node that reaches a minority", () =>
+  onWholeNodes({ hosts: 4 }, async ([a, b, c, d]) => {
+    const forget = async ({ name }: WholeHost) => {
+      await poll(() => a.api.get("/v1/members/absent").then(({ text }) => text)).toContain(
+        `"${name}"`,
+      );
+      return await a.run("members", "forget", name);
+    };
+    await b.stop("SIGKILL");
+    expect(await forget(b)).toMatchObject({ code: 0, stderr: "" });
+    await Promise.all([c, d].map((host) => host.stop("SIGKILL")));
+    await sleep(60_000);
+    const warning = expect.stringContaining("warning: this node reaches only 1 of 3 members");
+    expect(await forget(c)).toMatchObject({ code: 0, stderr: warning });
   }));
 
 test("an export waits for a busy writer, instead of recording an earlier position of a sequence", () =>
