@@ -21,6 +21,8 @@ export class Claimant {
   readonly #told = new Set<Address>();
   /** The voters that the claim goes on without, although they are listed as running. */
   #skipped: readonly Address[] = [];
+  /** The addresses that this node has forgotten and a voter has not. The claim counts them as absent (SQ16). */
+  readonly #disputed = new Set<Address>();
   /** How often the silent voters have been asked. */
   #asked = 0;
   /** How often the claim has got a new hash. */
@@ -60,6 +62,7 @@ export class Claimant {
     if (!this.isIdle(nowMs) || !this.#peers.hasJoined) return;
     this.#need = need;
     this.#skipped = [];
+    this.#disputed.clear();
     this.#propose(true, []);
   }
 
@@ -79,6 +82,8 @@ export class Claimant {
   count(nowMs: number, from: Address, vote: RangeMessage<"vote">): void {
     const claim = this.#claim;
     if (vote.id !== claim?.id) return;
+    const { forgotten } = this.#peers.view;
+    for (const one of vote.roster) if (forgotten.includes(one)) this.#disputed.add(one);
     if (vote.hash === claim.hash) {
       if (vote.isGranted) this.#votes.set(from, vote);
       else if (vote.roster.length === 0) this.#giveUp(nowMs);
@@ -97,7 +102,7 @@ export class Claimant {
     if (this.#claim === null) return false;
     const { view, ranges, away, leader } = this.#peers;
     const skipped = this.#skipped.filter((one) => ranges.roster.has(one));
-    const absent = [...new Set([...away, ...skipped])].sort();
+    const absent = [...new Set([...away, ...skipped, ...this.#disputed])].sort();
     if (this.#claim.term !== ranges.term) this.#propose(true, []);
     if (this.#claim.isPoll && leader !== view.self) return this.#giveUp(nowMs);
     const { voters, hash } = this.#voter.electorate(absent);

@@ -112,6 +112,14 @@ export const sequenceMutants: readonly Mutant[] = [
     ...byScript,
   },
   {
+    name: "sequence-waits-for-equal-ends",
+    file: "core/sequence/claimant.ts",
+    find: "[...away, ...skipped, ...this.#disputed]",
+    replace: "[...away, ...skipped]",
+    fault: "no claim is won while a voter counts an address that the leader has forgotten",
+    ...byScript,
+  },
+  {
     name: "sequence-ignores-resignation",
     file: "core/sequence/allocator.ts",
     find: "return this.#succession.resigned(from, message);",

@@ -342,3 +342,18 @@ test("SQ15: a roster that changes at every step causes no flood of claims (seed 
   expect(claims).toBe(4);
   expect(claimsAt(11_000, {})).toBe(1);
 });
+
+test.each(["a", "b", "ab", "bc"])(
+  "SQ16: claims go on if only %s have forgotten a member (seed sweep/9178)",
+  (names) => {
+    const cluster = new Cluster("abcd");
+    for (const name of names) cluster.forgottenBy.set(name, list("d"));
+    expect(cluster.claims("abc")).toBe(true);
+  },
+);
+
+test("SQ03, SQ16: a minority does not claim because its leader alone has forgotten the others", () => {
+  const cluster = new Cluster("abcde");
+  cluster.forgottenBy.set("a", list("cde"));
+  expect(cluster.claims("ab")).toBe(false);
+});

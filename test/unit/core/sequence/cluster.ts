@@ -1,5 +1,5 @@
 /** Allocators on a network without delay or loss. */
-import { actorId, address } from "../../../../core/base/ids.ts";
+import { type Address, actorId, address } from "../../../../core/base/ids.ts";
 import type { Interval } from "../../../../core/base/interval-set.ts";
 import { Allocator, type AllocatorInput } from "../../../../core/sequence/allocator.ts";
 import type { MemberView } from "../../../../core/sequence/peers.ts";
@@ -16,6 +16,8 @@ export class Cluster {
   windows: Interval[] = [[1, max]];
   /** The windows of the nodes whose sequences stand elsewhere. */
   readonly windowsOf = new Map<string, Interval[]>();
+  /** The lists of the nodes that differ from the others about who has been forgotten. */
+  readonly forgottenBy = new Map<string, Address[]>();
   older = "";
   /** Who never hears that a claim was won. */
   deaf = "";
@@ -49,7 +51,7 @@ export class Cluster {
           up,
           down: [],
           left: [],
-          forgotten: [],
+          forgotten: this.forgottenBy.get(self) ?? [],
           ...more,
         };
         const node =
