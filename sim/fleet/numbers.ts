@@ -72,6 +72,12 @@ export class Numbers implements Check, Histories {
     this.#ranges.set(node, new Ranges(node.actor, saved));
   }
 
+  /** The absent addresses that the host names when it has no number, and of which it does not know whose they were. */
+  unknownAwaited(node: SimNode): Address[] {
+    const { away = [], ranges } = this.#allocators.get(node)?.peers ?? {};
+    return away.filter((one) => ranges?.holders.has(one) === false);
+  }
+
   /** Call when the sides of a partition are told to forget each other. */
   split(): void {
     this.#uncontested ??= this.#owned();

@@ -210,8 +210,7 @@ export class Operator {
   *tidying(): Script {
     for (; !this.#isGentle; yield 500) {
       const { running, nowMs, world } = this.#fleet;
-      if (nowMs > world.scenario.durationMs + graceMs && !running.some(isReady))
-        this.#forgetVacated(running);
+      if (nowMs > world.scenario.durationMs + graceMs) this.#forgetVacated(running);
       for (const [node, orLeft] of this.#gone) {
         this.#forget(
           running,
@@ -222,14 +221,20 @@ export class Operator {
     }
   }
 
-  /** Without a complete peer, a new host waits for a seed that has moved away, and asks to have it forgotten (RD06). */
+  /**
+   * Hosts may ask to have an address forgotten from which another has moved. Without a complete peer, a new host waits for
+   * such a seed (RD06). After the loss of most witnesses, a claim waits for one that an old roster has brought back (SQ03).
+   */
   #forgetVacated(running: readonly SimNode[]): void {
     const vacated = new Set([...this.#movedFrom.values()].flat());
     for (const host of this.#fleet.hosts) vacated.delete(host.address);
-    for (const host of running)
-      for (const one of host.waits?.life.awaited ?? [])
-        if (vacated.has(one) && host.seeds.includes(one))
-          host.signal({ type: "retire", address: one });
+    for (const host of running) {
+      const awaited = running.some(isReady)
+        ? this.#parts.numbers.unknownAwaited(host)
+        : (host.waits?.life.awaited ?? []).filter((one) => host.seeds.includes(one));
+      for (const one of awaited)
+        if (vacated.has(one)) host.signal({ type: "retire", address: one });
+    }
   }
 
   /** By name, or by an address that a node says it waits for. */

@@ -88,10 +88,20 @@ export const simulator: readonly Regression[] = [
     mutant: {
       name: "operator-keeps-vacated-addresses",
       file: "sim/fleet/operator.ts",
-      find: "vacated.has(one) && host.seeds.includes(one)",
+      find: "host.seeds.includes(one)",
       replace: "false",
     },
     symptom: /is not ready after the faults/,
+  },
+  {
+    title: "SQ03: a minority of witnesses claims once a running host's former address is forgotten",
+    mutant: {
+      name: "operator-ignores-awaited-voters",
+      file: "sim/fleet/operator.ts",
+      find: "this.#parts.numbers.unknownAwaited(host)",
+      replace: "[]",
+    },
+    symptom: /gives no sequence number/,
   },
   {
     title: "RD07: a founder gives numbers when all members that it remembers are forgotten",
