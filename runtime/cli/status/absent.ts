@@ -19,8 +19,8 @@ export async function minorityWarning(client: PatinaClient): Promise<string | nu
   const down = absent.filter(({ state }) => state === "down").length;
   if (down <= reached) return null;
   return (
-    `warning: this node reaches only ${reached} of ${reached + down} members. Forget no more of them if it may be cut off from the cluster: ` +
-    "both sides could then give the same sequence numbers, and run the same migration"
+    `warning: this node reaches only ${reached} of ${reached + down} members. Before you forget another, check that this node is not cut off from the cluster. ` +
+    "If it is, both sides could issue the same sequence numbers and run the same migration."
   );
 }
 
