@@ -8,6 +8,7 @@ import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import type { CellWrite, Life, RowChange, VersionName } from "../wire/changes.ts";
 import { endOf, lifeBornIn, nameOfLife } from "./life.ts";
+import { mainLifeOf } from "./main-life.ts";
 import type { PreparedChange } from "./merge.ts";
 import type { Origin } from "./origin.ts";
 import { OpError } from "./op-values.ts";
@@ -60,14 +61,12 @@ export function netChange(
   named: VersionName | null,
 ): NetChange | null {
   const lives = before === undefined ? [] : livesOf(before);
-  const main = lives.at(-1);
+  const main = mainLifeOf(lives);
   if (before !== undefined && main !== undefined && after.alive && !after.born) {
     const cells = changedCells(rules, before, main, after, actor);
     if (cells.columns.length === 0) return null;
-    const writes = [
-      ...resetsOf(rules, lives.slice(0, -1), main, after),
-      { life: nameOfLife(main), cells },
-    ];
+    const others = lives.filter((life) => life !== main);
+    const writes = [...resetsOf(rules, others, main, after), { life: nameOfLife(main), cells }];
     return change(rules, after, writes, latestStamp(before, cells.columns));
   }
   if (!after.alive && main === undefined) return null;

@@ -32,7 +32,7 @@ export class Row {
   inserter: ActorId | undefined = undefined;
   /**
    * The slots, sorted by inserter, if there are several. The other fields are then for reading only: they show what the
-   * living slots merge to, under the name of the main life.
+   * living slots merge to, under the name of the last of them.
    */
   slots: Row[] | null = null;
   /** 0: never inserted; odd: alive; even: deleted. */

@@ -11,7 +11,7 @@ export function slotsOf(row: Row): readonly Row[] {
   return row.slots ?? (row.causalLength === 0 ? [] : [row]);
 }
 
-/** The living slots. The last is the main life, which takes the updates (CR38). */
+/** The living slots, sorted by inserter. */
 export function livesOf(row: Row): Row[] {
   return slotsOf(row).filter((slot) => slot.alive);
 }

@@ -1,6 +1,7 @@
 /**
  * Records each client's transaction in the terms of `meaning.ts`: what it did to each row, and which earlier writes of
- * that row its node had applied. Of a payload it takes the values and the kind of change, never the life that it names.
+ * that row its node had applied. Of a payload it takes the values, the kind of change and the life that an update goes to,
+ * but never the lives that a delete ends.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import { normalise } from "../../core/crdt/affinity.ts";
@@ -50,7 +51,8 @@ export class ClientWrites {
       const unseen = new Set<ClientWrite>(this.of(row).filter((one) => !isApplied(one.version)));
       const hasSeen = unseen.size === 0 ? always : (one: ClientWrite) => !unseen.has(one);
       const { actor, hlc } = version;
-      this.#add(row, { actor, hlc, action, cells, hasSeen, version, isClients: true });
+      const inserter = changes.at(-1)?.inserter;
+      this.#add(row, { actor, hlc, action, cells, inserter, hasSeen, version, isClients: true });
     }
   }
 

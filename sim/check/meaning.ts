@@ -27,6 +27,8 @@ export interface ClientWrite extends Stamped {
   /** `replace` is a delete and an insert. */
   readonly action: "insert" | "replace" | "update" | "delete";
   readonly cells: readonly Cell[];
+  /** For an update, the inserter of the life that its node chose. Any life that the node has seen will do. */
+  readonly inserter?: string | undefined;
   /** Whether the writer's node had applied this earlier write. */
   hasSeen(earlier: ClientWrite): boolean;
 }
@@ -67,7 +69,7 @@ export function survivingLives(writes: readonly ClientWrite[], counts: Filter): 
     }
     if (by.action !== "update") continue;
     // An update goes to one life, so that an increment counts once. A reset cancels the seen increments of all.
-    const [main] = seen.sort((a, b) => (a.insert.actor > b.insert.actor ? -1 : 1));
+    const main = seen.find(({ insert }) => insert.actor === by.inserter);
     for (const cell of by.cells) {
       if (cell.how !== "reset") main?.entries.push({ ...cell, by });
       else

@@ -27,8 +27,6 @@ export interface Request {
 
 interface Write extends Request {
   readonly text: string;
-  /** The writes of the same row that had reached its host. */
-  readonly seen: readonly Write[];
   /** The writes of the same row that happened before it. */
   readonly past: ReadonlySet<Write>;
   /** A host has the write if it holds one of these: its version, or all that a host held once it was rebuilt. */
@@ -63,7 +61,7 @@ export class WriteHistory implements Check {
     const passesOn = (one: Write) => kind !== "delete" || one.kind === "delete";
     const past = new Set(seen.flatMap((one) => (passesOn(one) ? [one, ...one.past] : one)));
     const text = `${kind} ${id} at ${node.name} (${Math.round(this.#fleet.nowMs)} ms)`;
-    this.#writes.push({ ...request, text, seen, past, carriers: [[version]], isExcused: false });
+    this.#writes.push({ ...request, text, past, carriers: [[version]], isExcused: false });
   }
 
   /** Call before the host is among the fleet's. */
@@ -158,15 +156,12 @@ function explains(writes: readonly Write[], write: Write, row?: readonly number[
   const values = write.kind === "update" ? row.slice(0, 1) : row;
   if (values.every((value) => rivals.some(({ id }) => id === value))) return true;
   // An update goes with the life that a delete ends, and the row remains through an insert that the delete has not seen.
-  return writes.some((one) => mayTakeAlong(one, write) && explains(writes, one, row));
+  return rivals.some((one) => mayTakeAlong(one, write) && explains(writes, one, row));
 }
 
 function mayTakeAlong(rival: Write, write: Write): boolean {
   const isUpdate = write.kind !== "delete" && write.read.length > 0;
-  if (!isUpdate || rival.kind !== "delete" || write.seen.includes(rival)) return false;
-  // Writes of different hosts arrive in any order, so an insert may have overtaken the delete that it follows.
-  const known = write.past.has(rival) ? write.seen : [...write.past];
-  return known.some((one) => rival.past.has(one));
+  return isUpdate && rival.kind === "delete" && [...rival.past].some((one) => write.past.has(one));
 }
 
 function rowsOf(store: Store): Map<unknown, number[]> {

@@ -199,6 +199,52 @@ export function livesContract(tested: StoreUnderTest): void {
       expect(stores.flatMap((store) => rows(store))).toEqual([]);
     });
 
+    describe.each([
+      ["the smaller", alice, bob],
+      ["the larger", bob, alice],
+    ])("when the first inserter has %s id", (_which, first, second) => {
+      test("CR38: an update outlasts a delete that the next insert has overtaken", () => {
+        const [a, b, c] = [open(first), open(second), open(carol)];
+        commit(a, t0, insert({ v: "old" }));
+        syncAll(a, b, c);
+        receive(b, t0, ...commit(a, t0 + 1, remove));
+        const inserted = commit(b, t0 + 2, insert({ v: "new" }));
+        commit(c, t0 + 3, update({ v: "concurrent with the delete" }));
+        receive(c, t0, ...inserted);
+        commit(c, t0 + 4, update({ v: "kept", n: 1 }));
+        syncAll(a, b, c);
+        for (const store of [a, b, c]) expect(rows(store)).toEqual([[k, "kept", 1, null]]);
+      });
+
+      test("CR38: an update outlasts a REPLACE that the next REPLACE has overtaken", () => {
+        const [a, b, c, d] = [open(first), open(second), open(carol), open(dora)];
+        commit(a, t0, insert());
+        syncAll(a, b, c, d);
+        receive(b, t0, ...commit(d, t0 + 1, remove, insert()));
+        receive(c, t0, ...commit(b, t0 + 2, remove, insert()));
+        commit(c, t0 + 3, update({ v: "kept" }));
+        syncAll(a, b, c, d);
+        for (const store of [a, b, c, d]) expect(rows(store)).toEqual([[k, "kept", 0, null]]);
+      });
+
+      test("CR38: a late write that shows a life to be older makes another the main one", () => {
+        const [a, b, c, d] = [open(first), open(second), open(carol), open(dora)];
+        const inserted = commit(a, t0, insert({ hi: 1 }));
+        for (const store of [c, d]) receive(store, t0, ...inserted);
+        const late = commit(d, t0 + 1, update({ hi: 3 }));
+        receive(c, t0, ...commit(a, t0 + 3, update({ v: "all", n: 1, hi: 2 })));
+        receive(c, t0, ...commit(a, t0 + 4, update({ n: 0 })));
+        receive(c, t0, ...commit(b, t0 + 2, insert()));
+        const chosen = (v: string) => {
+          const [chunk] = commit(c, t0 + 5, update({ v })) as [Chunk];
+          return decodeChanges(chunk.payload, chunk).map(({ inserter }) => inserter);
+        };
+        expect(chosen("before")).toEqual([first]);
+        receive(c, t0, ...late);
+        expect(chosen("after")).toEqual([second]);
+      });
+    });
+
     test("CR38: a reset cancels the increments of each life in that life", () => {
       const [a, b, c] = [open(alice), open(bob), open(carol)];
       receive(c, t0, ...commit(a, t0, insert(), update({ n: 3 })));

@@ -6,11 +6,7 @@ import { runScenario } from "../../sim/run/run.ts";
 test.each([
   ["an update goes with the deleted life", 3, "sweep/9320"],
   ["the delete has seen an update, but not the other insert", 3, "sweep/4140"],
-  [
-    "an insert overtakes the delete before it, and an update goes with the old life",
-    4,
-    "sweep/5416",
-  ],
+  ["an insert overtakes the delete before it, and an update goes to the new life", 4, "sweep/5416"],
 ])("CR36, CR38: %s", (_title, nodes, seed) => {
   const scenario = buildScenario(findBuiltIn("replaced-nodes") as BuiltIn, nodes);
   expect(runScenario(scenario, { seed })).toMatchObject({ ok: true, violations: [] });

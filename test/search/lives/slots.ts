@@ -67,10 +67,16 @@ export function hasReached(slots: Slots, life: Slot): boolean {
   return (slots.get(slotName(life))?.length ?? 0) >= life.length;
 }
 
-/** The living slots of a key. The last is the main life. */
+/** The living slots of a key, the oldest first. The last is the main life. */
 export function livesOf(slots: Slots, key: string): Slot[] {
   const lives = [...slots.values()].filter((slot) => slot.key === key && isAlive(slot));
-  return lives.sort((a, b) => ((a.inserter ?? "") < (b.inserter ?? "") ? -1 : 1));
+  const oldestStamp = (life: Slot) => Math.min(...Object.values(life.cells).map((c) => c.stamp));
+  return lives.sort(
+    (a, b) =>
+      Number(isNamed(a)) - Number(isNamed(b)) ||
+      oldestStamp(a) - oldestStamp(b) ||
+      ((a.inserter ?? "") < (b.inserter ?? "") ? -1 : 1),
+  );
 }
 
 function wins(name: string, cell: Cell, held: Cell | undefined): boolean {

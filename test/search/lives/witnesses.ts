@@ -23,7 +23,10 @@ export const witnesses: Readonly<Record<Mutant, History>> = {
   "update-every-life": parse(plain, `${twoLives}; A upsert rich=3; join A`),
   "reset-main-life": parse(plain, `${twoLives}; A reset rich=7; join A`),
   "one-base": parse(plain, `${twoLives}; A reset rich=7; join A`),
-  "stamp-main-life": parse(plain, "A upsert a=1 @9; B upsert a=2; B pull A; B upsert a=3; join A"),
+  "stamp-main-life": parse(
+    plain,
+    "A upsert rich=1; A upsert rich=2 @9; B upsert rich=3 @5; B pull A; B upsert rich=4; join A",
+  ),
   "stamp-above-tombstones": parse(
     plain,
     `A upsert a @9; ${purged}; A upsert a=1; B upsert a=2 @5; join A`,

@@ -19,7 +19,7 @@ export const lifeMutants: readonly Mutant[] = [
     ...caught,
   },
   {
-    name: "lives-delete-ends-only-the-main-one",
+    name: "lives-delete-ends-only-the-last",
     file: "core/crdt/net-change.ts",
     find: "const ended = lives.filter(",
     replace: "const ended = lives.slice(-1).filter(",
@@ -27,7 +27,7 @@ export const lifeMutants: readonly Mutant[] = [
     ...caught,
   },
   {
-    name: "lives-show-only-the-main-one",
+    name: "lives-show-only-the-last",
     file: "core/crdt/slots.ts",
     find: "if (lives.length > 1) showLives(",
     replace: "if (lives.length < 0) showLives(",
@@ -37,10 +37,19 @@ export const lifeMutants: readonly Mutant[] = [
   {
     name: "lives-reset-skips-the-others",
     file: "core/crdt/net-change.ts",
-    find: "lives.slice(0, -1)",
-    replace: "lives.slice(0, 0)",
+    find: "life !== main",
+    replace: "false",
     fault: "a reset leaves the increments of the other lives",
     ...caught,
+  },
+  {
+    name: "lives-update-goes-by-inserter",
+    file: "core/crdt/main-life.ts",
+    find: "!isOlder(oldest, latest)",
+    replace: "true",
+    fault: "an update goes with a life whose delete the next insert has overtaken",
+    sim: [],
+    tests: caught.tests,
   },
   {
     name: "lives-stamp-is-above-tombstones",

@@ -11,6 +11,7 @@
  * by the values of its written cells. The slots are then preceded by runs over the columns that say whose writes the row shows,
  * and the main life comes first, so that an update need not read the others (`main-life.ts`).
  */
+import { assert } from "../../../../core/base/assert.ts";
 import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
 import { Reader } from "../../../../core/wire/reader.ts";
 import { readValue, writeValue } from "../../../../core/wire/values.ts";
@@ -63,13 +64,17 @@ export function countSlots(blob: Uint8Array): { readonly alive: number; readonly
   return { alive: first % 2, dead: 1 - (first % 2) };
 }
 
-/** @param shown see `MainLife`; unused unless several slots are alive */
-export function clockBlob(slots: readonly StoredSlot[], shown: number[]): Uint8Array {
+/** @param main null unless several slots are alive */
+export function clockBlob(
+  slots: readonly StoredSlot[],
+  main: Pick<MainLife, "shown" | "at"> | null,
+): Uint8Array {
   const alive = slots.filter(isAliveSlot).length;
   const dead = slots.length - alive;
   writer.reset();
-  if (alive > 1) {
-    const at = slots.findLastIndex(isAliveSlot);
+  assert(alive > 1 === (main !== null), "a row with several lives has a main one");
+  if (main !== null) {
+    const { shown, at } = main;
     writeHead({ alive, dead, shown, at, slot: slots[at] as StoredSlot });
     writeSlots(slots.toSpliced(at, 1), true);
   } else if (slots.length > 1 || slots[0]?.inserter !== 0) {

@@ -8,9 +8,10 @@
  */
 import { assert } from "../../../../core/base/assert.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
+import { mainLifeOf } from "../../../../core/crdt/main-life.ts";
 import { type Counter, counterValue } from "../../../../core/crdt/policies.ts";
 import { Row } from "../../../../core/crdt/row.ts";
-import { livesOf, setSlots } from "../../../../core/crdt/slots.ts";
+import { livesOf, setSlots, slotsOf } from "../../../../core/crdt/slots.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Life } from "../../../../core/wire/changes.ts";
@@ -212,9 +213,11 @@ export function takeValues(row: Row, values: Value[]): void {
 export function packCell(shape: ClockShape, row: Row, origins: Origins): ClockCell {
   assert(row.causalLength >= 1, "a row that was never inserted has no clock");
   if (row.slots !== null || row.counters?.some((counter) => counter !== null) === true) {
-    const hasValues = livesOf(row).length > 1;
-    const slots = (row.slots ?? [row]).map((slot) => storedOf(shape, slot, hasValues, origins));
-    return clockBlob(slots, hasValues ? idsByRank(shape, row) : []);
+    const [slots, lives] = [slotsOf(row), livesOf(row)];
+    const stored = slots.map((slot) => storedOf(shape, slot, lives.length > 1, origins));
+    if (lives.length < 2) return clockBlob(stored, null);
+    const at = slots.indexOf(mainLifeOf(lives) as Row);
+    return clockBlob(stored, { shown: idsByRank(shape, row), at });
   }
   const sentinel = row.sentinel as LogOrigin | null;
   const writer = row.alive ? onlyWriterOf(shape, row) : sentinel;

@@ -3,8 +3,9 @@
  * need not be decoded. The result is that of `mergeChange` on the whole row.
  */
 import { isSameLife } from "../../../../core/crdt/life.ts";
+import { isOlder, oldestWriteOf } from "../../../../core/crdt/main-life.ts";
 import { mergeChange, type PreparedChange } from "../../../../core/crdt/merge.ts";
-import { compareOrigins } from "../../../../core/crdt/origin.ts";
+import { compareOrigins, type Origin } from "../../../../core/crdt/origin.ts";
 import { counterValue, wins } from "../../../../core/crdt/policies.ts";
 import { Row, tallyOf } from "../../../../core/crdt/row.ts";
 import type { StateSum } from "../../../../core/crdt/state-hash.ts";
@@ -15,7 +16,9 @@ import {
   type ClockCell,
   type ClockShape,
   mainLifeIn,
+  packCell,
   storedOf,
+  unpackCell,
   unpackStored,
 } from "./clock-cell.ts";
 
@@ -26,6 +29,7 @@ export class MainLifeRow {
   readonly #origins: Origins;
   readonly #stored: MainLife;
   readonly #life: Row;
+  readonly #oldestWrite: Origin | null;
 
   /** Null if the row has only one life, or values that are not simply the winning write or a small sum. */
   static of(
@@ -56,6 +60,7 @@ export class MainLifeRow {
     this.#shape = shape;
     this.#stored = stored;
     this.#life = life;
+    this.#oldestWrite = oldestWriteOf(life);
     this.#origins = origins;
   }
 
@@ -109,9 +114,12 @@ export class MainLifeRow {
   }
 
   get cell(): ClockCell {
-    return blobOfMainLife({
-      ...this.#stored,
-      slot: storedOf(this.#shape, this.#life, true, this.#origins),
-    });
+    const [shape, life, origins] = [this.#shape, this.#life, this.#origins];
+    const blob = blobOfMainLife({ ...this.#stored, slot: storedOf(shape, life, true, origins) });
+    if (!isOlder(oldestWriteOf(life), this.#oldestWrite)) return blob;
+    // A late write has shown that the life is older than it seemed, so another may be the main one.
+    const row = new Row(shape.rules, life.keyText, life.key);
+    unpackCell(shape, blob, row, origins);
+    return packCell(shape, row, origins);
   }
 }

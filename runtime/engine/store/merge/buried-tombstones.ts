@@ -90,9 +90,12 @@ export class BuriedTombstones {
     mark("collection: slot dropped");
     for (const { sentinel } of dropped) live.add(sentinel, -1);
     const left = slots.filter((slot) => !dropped.has(slot));
-    if (left.length > 1) return clockBlob(left, readMainLife(blob)?.shown ?? []);
+    const main = readMainLife(blob);
+    if (main !== null)
+      return clockBlob(left, { ...main, at: left.indexOf(slots[main.at] as StoredSlot) });
+    if (left.length > 1) return clockBlob(left, null);
     const row = new Row(plan.rules, "", []);
-    unpackCell(plan, clockBlob(left, []), row, origins);
+    unpackCell(plan, clockBlob(left, null), row, origins);
     const cell = packCell(plan, row, origins);
     origins.trim();
     return cell;

@@ -103,7 +103,7 @@ export class Seats {
     ];
   }
 
-  /** Takes a write's author and stamp from its node's trace. */
+  /** Takes a write's author and stamp, and the life that it has chosen, from its node's trace. */
   committed({ actor, hlc, changes }: Commit): void {
     for (const [table, [key], , cells, inserter] of changes) {
       if (table === "seats" && inserter === undefined) this.#unnamed.add(key);
@@ -123,6 +123,7 @@ export class Seats {
         seen,
         found,
         actor,
+        inserter: changes.findLast(([name]) => name === "seats")?.[4],
         hlc: { ms: ms as number, counter: counter as number },
         hasSeen: (earlier) => seen.includes((earlier as Entry).id),
       });
