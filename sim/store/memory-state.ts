@@ -344,8 +344,21 @@ export class MemoryState {
         count++;
       }
     }
-    this.dropCensuses((origin, census) => census.isSpent(origin, this.purged.stable));
+    const isSpent = (origin: Origin, census: Census) => census.isSpent(origin, this.purged.stable);
+    for (const [census, origin] of this.#censuses)
+      if (isSpent(origin, census)) this.#rememberEnds(census);
+    this.dropCensuses(isSpent);
     return false;
+  }
+
+  /** A tombstone may outlast the census that made it. No version then says that its life is over, so a disk image must be told. */
+  #rememberEnds(census: Census): void {
+    for (const [id, table] of this.#byId)
+      for (const row of table.range("", ""))
+        for (const { inserter, causalLength } of slotsOf(row)) {
+          const life = { inserter, causalLength: causalLength - 1 };
+          if (census.ends(id, row.keyText, life)) this.forgotten.add(id, row.keyText, life);
+        }
   }
 
   tableDigests(): (readonly [table: string, hash: string])[] {

@@ -94,6 +94,16 @@ export const simulator: readonly Regression[] = [
     symptom: /is not ready after the faults/,
   },
   {
+    title: "CT25: a disk image does not bring back a life that a spent census has ended",
+    mutant: {
+      name: "image-forgets-spent-census",
+      file: "sim/store/memory-state.ts",
+      find: "this.#rememberEnds(census);",
+      replace: "void census;",
+    },
+    symptom: /the versions held make/,
+  },
+  {
     title: "SQ03: a minority of witnesses claims once a running host's former address is forgotten",
     mutant: {
       name: "operator-ignores-awaited-voters",
