@@ -278,6 +278,20 @@ export function livesContract(tested: StoreUnderTest): void {
       expect([rows(a), rows(b)]).toEqual([[[k, null, 4, null]], [[k, null, 4, null]]]);
     });
 
+    test("CT01: a purge drops a stable tombstone that arrived after a version which is not stable", () => {
+      const [a, b] = [open(alice), open(bob)];
+      receive(b, t0, ...commit(a, t0, insert(), insert({ k: "other" })));
+      const deleted = commit(a, t0 + 1, remove);
+      const stable = VersionSet.heldIn(a.holdings()).ranges();
+      commit(b, t0 + 2, insert({ k: "late" }));
+      receive(b, t0, ...deleted, ...commit(a, t0 + 3, ["delete", "kv", { k: "other" }]));
+      b.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
+      while (b.forgetDead(3));
+      b.checkpoint();
+      const { chunks } = b.serve([{ actor: alice, from: 2, to: 3 }], 1e9);
+      expect([chunks.map(({ version }) => version), slots(b)]).toEqual([[3], [1, 4]]);
+    });
+
     test("CT01: a purge drops the tombstones inside a living row, and the versions that only they kept", () => {
       const [a, b, c] = [open(alice), open(bob), open(carol)];
       commit(a, t0, insert());

@@ -1,6 +1,6 @@
 /**
  * Drops the tombstones of stable versions (`database/collected.ts`) from the clock tables, a few thousand clocks at a
- * time. The log id alone identifies them: all log rows up to `lastId` belong to stable versions.
+ * time. The log id alone identifies them (`stable-ids.ts`).
  */
 import { InvariantError } from "../../../../core/base/assert.ts";
 import type { Engine } from "../database/engine.ts";
@@ -20,6 +20,7 @@ import type { SqlValue } from "../../../base/sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { mark } from "../../../base/process/marks.ts";
 import { BuriedTombstones } from "./buried-tombstones.ts";
+import { StableIds } from "./stable-ids.ts";
 import { dropEmptySpans } from "../tables/rowid-clocks.ts";
 
 type Key = readonly SqlValue[];
@@ -28,12 +29,9 @@ export class DeadRows {
   readonly #engine: Engine;
   /** The era whose tombstones are being dropped; 0 if none. */
   #era = 0;
-  /** All log rows up to this id that write the table being scanned belong to stable versions. */
-  #lastId = 0;
-  /** `#lastId` for shared tables and for regional tables. A round may cover only the shared ones. */
-  #lastIds = { shared: 0, regional: 0 };
-  /** Log ids of stamps that came by repair. Their versions are unknown, so they may not be stable. */
-  #unknown = new Set<number>();
+  /** For shared tables and for regional tables, since a round may cover only the shared ones. Null before the first era. */
+  #stable: Record<"shared" | "regional", StableIds> | null = null;
+  #scanning: "shared" | "regional" = "shared";
   /** Numbers of the tables still to scan. */
   #tablesLeft: number[] = [];
   /** The last key scanned in the first of those tables; null before the first batch. */
@@ -81,9 +79,10 @@ export class DeadRows {
   #begin(era: number): void {
     const { db, plans } = this.#engine;
     this.#era = era;
-    this.#lastIds = { shared: this.#lastStable(false), regional: this.#lastStable(true) };
-    const stamps = db.prepare("SELECT id FROM patina_log WHERE version = 0").pluck().all();
-    this.#unknown = new Set(stamps as number[]);
+    this.#stable = {
+      shared: new StableIds(this.#engine, false),
+      regional: new StableIds(this.#engine, true),
+    };
     this.#listTables();
     [this.#stripped, this.#joined] = [0, 0];
     const { censuses, collected } = this.#engine;
@@ -100,25 +99,6 @@ export class DeadRows {
     this.#buried = null;
   }
 
-  /** The log id just before the first version of this kind that is not stable. */
-  #lastStable(isRegional: boolean): number {
-    const { actors, collected, lastId, db, region } = this.#engine;
-    const firstOf = db
-      .prepare(
-        "SELECT min(id + max(0, ? - version)) FROM patina_run WHERE actor = ? AND version <= ? AND version + count > ?",
-      )
-      .pluck();
-    let last = lastId;
-    for (const { n, actor, held } of actors.logs) {
-      if (region.has(actor) !== isRegional) continue;
-      for (const [from, to] of collected.purged.stable.lacking(actor, held)) {
-        const id = firstOf.get(from, n, to, from) as number | null;
-        if (id !== null) last = Math.min(last, id - 1);
-      }
-    }
-    return last;
-  }
-
   /** The log id of the version that wrote this tombstone, if it may be dropped. Otherwise 0. */
   #droppableId(cell: ClockCell): number {
     const id = tombstoneOf(cell);
@@ -126,7 +106,7 @@ export class DeadRows {
   }
 
   #isStable(id: number): boolean {
-    return id > 0 && id <= this.#lastId && !this.#unknown.has(id);
+    return this.#stable?.[this.#scanning].has(id) === true;
   }
 
   #scan(maxRows: number): void {
@@ -142,7 +122,7 @@ export class DeadRows {
       this.#listTables();
       return;
     }
-    this.#lastId = plan.schema.regional === true ? this.#lastIds.regional : this.#lastIds.shared;
+    this.#scanning = plan.schema.regional === true ? "regional" : "shared";
     if (this.#engine.origins.names.hasAny) {
       this.#buried ??= new BuriedTombstones(this.#engine, (id) => this.#isStable(id));
       if (this.#buried.dropSome(plan, maxRows)) return;
@@ -182,7 +162,7 @@ export class DeadRows {
       const most = Math.min(maxRows, this.#engine.thresholds.strippedVersions);
       this.#stripped =
         this.#engine.sealer === null
-          ? log.strip(this.#stripped, this.#lastIds.shared, most, kept)
+          ? log.strip(this.#stripped, this.#stable?.shared.unbrokenTo ?? 0, most, kept)
           : null;
     } else if (this.#joined !== null) {
       this.#joined = packs.join(this.#joined);
