@@ -4,8 +4,8 @@ import { buildScenario, type BuiltIn, findBuiltIn } from "../../sim/built-in/bui
 import { runScenario } from "../../sim/run/run.ts";
 
 test.each([
-  ["an update goes with the deleted life", 3, "sweep/9320"],
-  ["the delete has seen an update, but not the other insert", 3, "sweep/4140"],
+  ["an update goes with the deleted life", 3, "sweep/403"],
+  ["the delete has seen an update, but not the other insert", 3, "sweep/829"],
   ["an insert overtakes the delete before it, and an update goes to the new life", 4, "sweep/5416"],
 ])("CR36, CR38: %s", (_title, nodes, seed) => {
   const scenario = buildScenario(findBuiltIn("replaced-nodes") as BuiltIn, nodes);
