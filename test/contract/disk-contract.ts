@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { nodeId } from "../../core/base/ids.ts";
 import type { Store } from "../../core/node/store.ts";
+import { VersionSet } from "../../core/sync/version-set.ts";
 import type { Disk, StoreFactory } from "../../sim/store/store-factory.ts";
 import {
   alice,
@@ -125,6 +126,18 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       expect(fullState(after.store)).toEqual(state);
       expect(after.store.holdings()).toEqual(holdings);
       expect(put(after.store, "b", 9)[0]).toMatchObject({ actor: bob, version: 1 });
+    });
+
+    test("CT01: a torn disk keeps the versions that its node held when it agreed to a round", () => {
+      const disk = factory().disk(0);
+      const { store } = opened(disk);
+      put(store, "a", 1);
+      receive(store, t0, ...version(carol, 1, stamp(1), [kvChange("c", 1, { v: "", n: 1 })]));
+      const holdings = store.holdings();
+      const stable = VersionSet.heldIn(holdings).ranges();
+      store.keepCollection({ era: 1, stable, members: [], free: false, agreed: null });
+      disk.crash("torn");
+      expect(opened(disk, bob, second).store.holdings()).toEqual(holdings);
     });
 
     test("BK32: a torn disk without a checkpoint is empty, but keeps its node id", () => {

@@ -17,6 +17,8 @@ export interface Verdict {
     readonly where: string;
     readonly detail: string;
   } | null;
+  /** Why the mutant was not hunted: it no longer fits the source. */
+  readonly compileError?: string;
   /** Runs of the simulator, the one that caught it included. */
   readonly runs: number;
   readonly seconds: number;
@@ -48,7 +50,8 @@ export async function hunt(mutant: Mutant, options: HuntOptions): Promise<Verdic
   const undo = workspace.apply(mutant);
   try {
     options.progress(mutant, "compiling");
-    expectProgram(workspace, mutant);
+    const compileError = compileErrorOf(workspace, mutant);
+    if (compileError !== undefined) return { ...verdict(null, 0), compileError };
     const sim = await probe(workspace, mutant, options);
     if (sim.caught !== null) return verdict(sim.caught, sim.runs);
     return verdict(await runTests(workspace, mutant, options), sim.runs);
@@ -57,8 +60,8 @@ export async function hunt(mutant: Mutant, options: HuntOptions): Promise<Verdic
   }
 }
 
-/** @throws Error when the mutated file names things that are not there: any test would fail then. */
-function expectProgram({ folder, compiler }: Workspace, { name, file }: Mutant): void {
+/** If the mutated file uses an unknown name, any test would fail, and so seem to catch the mutant. */
+function compileErrorOf({ folder, compiler }: Workspace, { file }: Mutant): string | undefined {
   const config = join(folder, "tsconfig.json");
   using snapshot = compiler.updateSnapshot({
     openProjects: [config],
@@ -69,7 +72,7 @@ function expectProgram({ folder, compiler }: Workspace, { name, file }: Mutant):
   const wrong = program
     .getSemanticDiagnostics(join(folder, file))
     .find(({ code }) => noProgram.includes(code));
-  if (wrong !== undefined) throw new Error(`${name}: ${file}: ${wrong.text}`);
+  return wrong && `${file}: ${wrong.text}`;
 }
 
 async function probe(

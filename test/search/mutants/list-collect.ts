@@ -119,7 +119,7 @@ export const collectMutants: readonly Mutant[] = [
     replace: "    if (isNewEra) this.#beginEra();",
     fault: "a power loss takes versions that a member has said it holds",
     sim: rounds,
-    tests: [],
+    tests: storeTests,
   },
   {
     name: "collect-believes-a-single-member",
@@ -146,8 +146,8 @@ export const collectMutants: readonly Mutant[] = [
     find: "if (receipts.length > 0)",
     replace: "if (receipts.length < 0)",
     fault: "the next node to return writes a row again that was deleted since",
-    sim: branches,
-    tests: [],
+    sim: [],
+    tests: ["test/unit/core/rejoin"],
   },
   {
     name: "collect-writes-dead-rows-again",

@@ -111,7 +111,7 @@ export const revokeMutants: readonly Mutant[] = [
   {
     name: "revoke-purged-delete-repeated",
     file: "core/rejoin/write-unseen.ts",
-    find: "revoked.size === 0",
+    find: "unseen.revoked.size === 0",
     replace: "true",
     fault: "a rebuilt node repeats the host's purged deletes",
     ...caught,

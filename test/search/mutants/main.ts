@@ -145,11 +145,12 @@ async function huntAll(chosen: readonly Mutant[], jobs: number, limitMs: number)
 
 const nameWidth = Math.max(...mutants.map(({ name }) => name.length));
 
-function row({ mutant, caught, runs, seconds }: Verdict): string {
+function row({ mutant, caught, compileError, runs, seconds }: Verdict): string {
+  const name = mutant.name.padEnd(nameWidth);
+  if (compileError !== undefined) return `${name}  DOES NOT COMPILE\n    ${compileError}`;
   const isControl = mutant.name === controlName;
   const by = caught === null ? (isControl ? "nothing found" : "SURVIVED") : caught.by;
   const found = caught === null ? "" : `  ${caught.where}`;
-  const name = mutant.name.padEnd(nameWidth);
   const line = `${name}  ${String(runs).padStart(4)} runs  ${seconds.toFixed(0).padStart(4)} s  ${by}${found}`;
   if (isControl && caught !== null) return `${line}\n    ${caught.detail}`;
   return caught === null && !isControl ? `${line}\n    ${mutant.fault}` : line;
@@ -178,7 +179,7 @@ function conclude(verdicts: readonly Verdict[], all: boolean): number {
   const say = (line: string) => process.stdout.write(`${line}\n`);
   say(
     `${hunted.length} mutants: ${hunted.length - byTests - survived} caught by the simulator, ` +
-      `${byTests} by tests, ${survived} survived`,
+      `${byTests} by tests, ${survived} not caught`,
   );
   const falseAlarm = verdicts.some(
     ({ mutant, caught }) => mutant.name === controlName && caught !== null,
