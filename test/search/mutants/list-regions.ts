@@ -79,7 +79,7 @@ export const regionMutants: readonly Mutant[] = [
     find: "    if (own !== null && !holds(own.ledger, agree.region?.all ?? [])) return;\n",
     replace: "",
     fault: "a region forgets tombstones while older changes of their rows are on their way",
-    sim: forgets,
+    sim: [],
     tests: roundTests,
   },
   {

@@ -80,6 +80,31 @@ test("RG08: a region that is away holds up no other, and keeps its rows", () => 
   end();
 });
 
+test("RG08: a member agrees only once it holds the versions of its region", () => {
+  // The two members of ams reach all other nodes, but not each other.
+  const cut = { kind: "link", atMs: 2000, untilMs: 10_000, cut: true };
+  const { until, keysOf, eraOf, end } = started(2, {
+    workload: [
+      ops(1000, 4, insert("gone")),
+      ops(2500, 4, remove("gone")),
+      ops(2500, 5, ["update", "near", { k: "gone" }, { v: "late" }]),
+    ],
+    faults: [
+      { ...cut, from: 4, to: 5 },
+      { ...cut, from: 5, to: 4 },
+    ],
+  });
+  until(2499);
+  const before = eraOf(4);
+  until(9900);
+  expect([keysOf(4), keysOf(5)]).toEqual([[], ["gone"]]);
+  expect([eraOf(4), eraOf(5)]).toEqual([before, before]);
+  until(39_000);
+  expect([keysOf(4), keysOf(5)]).toEqual([[], []]);
+  expect(eraOf(4)).toBeGreaterThan(before);
+  end();
+});
+
 test("RG09: a newcomer does not forget for a region whose members are away", () => {
   const { until, keysOf, eraOf, end } = started(1, {
     workload: [ops(1000, 4, insert("old")), ops(12_000, 3, insert("new"))],
