@@ -146,8 +146,8 @@ export const collectMutants: readonly Mutant[] = [
     find: "if (receipts.length > 0)",
     replace: "if (receipts.length < 0)",
     fault: "the next node to return writes a row again that was deleted since",
-    sim: [],
-    tests: ["test/unit/core/rejoin"],
+    sim: [{ scenario: "unnamed-branches", seeds: 200 }],
+    tests: [],
   },
   {
     name: "collect-writes-dead-rows-again",

@@ -37,7 +37,7 @@ export const sequenceMutants: readonly Mutant[] = [
     find: "this.#asked.filter((one) => one !== request)",
     replace: "[...this.#asked]",
     fault: "a repeated answer brings back numbers that were lent on",
-    ...byNemesis,
+    ...byScript,
   },
   {
     name: "sequence-no-majority",

@@ -40,6 +40,18 @@ const links = {
   mix: { insert: 3, update: 0, delete: 2 },
 };
 
+/** Two nodes are left behind together, and return one after the other. */
+const branches = {
+  nodes: 5,
+  durationMs: 45_000,
+  workload: [
+    { kind: "random", ratePerSec: 10, keys: 30, mix: { insert: 4, update: 1, delete: 4 } },
+  ],
+  faults: [{ kind: "random", fromMs: 2000, everyMs: 16_000, kinds: ["branch"] }],
+  expect: { convergeWithinMs: 60_000 },
+  collect: { everyMs: 1000, forgetAfterMs: 5000 },
+};
+
 const json: Readonly<Record<string, object>> = {
   /** Few rows, written, deleted and inserted again everywhere at once, over partitions. */
   "hot-rows": {
@@ -184,17 +196,9 @@ const json: Readonly<Record<string, object>> = {
     expect: { convergeWithinMs: 60_000 },
     collect: { everyMs: 400, forgetAfterMs: 2000 },
   },
-  /** Two nodes are left behind together, and return one after the other. */
-  branches: {
-    nodes: 5,
-    durationMs: 45_000,
-    workload: [
-      { kind: "random", ratePerSec: 10, keys: 30, mix: { insert: 4, update: 1, delete: 4 } },
-    ],
-    faults: [{ kind: "random", fromMs: 2000, everyMs: 16_000, kinds: ["branch"] }],
-    expect: { convergeWithinMs: 60_000 },
-    collect: { everyMs: 1000, forgetAfterMs: 5000 },
-  },
+  branches,
+  /** The same on rows without named lives, which a rebuilt node must write again. */
+  "unnamed-branches": { ...branches, allowDowngrade: true },
   /** Nodes move between two regions that have rows of their own, and some are left behind meanwhile. */
   regions: {
     nodes: ["a", "b", "a", "b", "a", "b"].map((region) => ({ region })),

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { actorId, address, nodeId } from "../../../../core/base/ids.ts";
+import { type Address, actorId, address, nodeId } from "../../../../core/base/ids.ts";
 import type { Interval } from "../../../../core/base/interval-set.ts";
 import { Allocator } from "../../../../core/sequence/allocator.ts";
 import type { MemberView } from "../../../../core/sequence/peers.ts";
@@ -151,6 +151,21 @@ test("SQ09: a majority that has resigned blocks nothing, and cannot claim if it 
   }
   expect(cluster.claims("bc")).toBe(false);
   expect(cluster.claims("ad")).toBe(true);
+});
+
+test("SQ04: a repeated answer does not bring back numbers that were lent on", () => {
+  const [lender, borrower] = list("ab") as [Address, Address];
+  const view = (new Cluster("ab").nodes.get(borrower) as Allocator).peers.view;
+  const ranges = new Ranges(author);
+  const node = new Allocator(ranges, createRng("b"), view);
+  const { sends } = node.step(0, { view, heard: [] }, [[1, max]]);
+  const [id = 0] = sends.flatMap(([, sent]) => (sent.kind === "borrow" ? sent.id : []));
+  const loan = { kind: "lent", id, ranges: [[1, 200_000]], granted: [[1, 200_000]] } as const;
+  node.step(1, { view, heard: [[lender, loan]] }, []);
+  expect(ranges.lend({ from: 1, max, count: 1000 })).not.toEqual([]);
+  const kept = ranges.owned(1, max);
+  node.step(2, { view, heard: [[lender, loan]] }, []);
+  expect(ranges.owned(1, max)).toEqual(kept);
 });
 
 test("SQ04: a newcomer borrows while a member is down, also in a small window", () => {
