@@ -23,6 +23,7 @@ export class PatinaCommand extends Command {
   readonly #done: Done;
   /** The options, or keys of options, that take one value and were given different ones. */
   readonly #overridden = new Set<string>();
+  #warningPrefix = "warning:";
 
   constructor(name?: string, done: Done = () => {}) {
     super(name);
@@ -35,7 +36,7 @@ export class PatinaCommand extends Command {
 
   /** No value is dropped in silence. Repeating an option that takes one is no error, since scripts override options so. */
   override addOption(option: Option): this {
-    const takesPairs = option.flags.endsWith("<KEY=VALUE>");
+    const takesPairs = /<(KEY=VALUE|COLUMN=TYPE|NAME=TEXT)>$/.test(option.flags);
     if (takesPairs || (option.required && !addsUp(option))) {
       const values = new Map<string, string>();
       this.on(`option:${option.name()}`, (value: string) => {
@@ -45,6 +46,12 @@ export class PatinaCommand extends Command {
       });
     }
     return super.addOption(option);
+  }
+
+  /** For a command whose standard error is appended to a configuration file. */
+  warnsInComments(): this {
+    this.#warningPrefix = "# warning:";
+    return this;
   }
 
   /** Puts examples, complete command lines, first in `--help`. */
@@ -107,7 +114,7 @@ export class PatinaCommand extends Command {
       const flags = this.opts<CommonFlags>();
       const terminal = await terminalFor(flags);
       for (const name of this.#overridden)
-        terminal.talk(`warning: ${name} takes one value, so only the last is used`);
+        terminal.talk(`${this.#warningPrefix} ${name} takes one value, so only the last is used`);
       const args = [...this.processedArgs, flags, terminal];
       this.#done(await run(...(args as never[])));
     });

@@ -71,7 +71,7 @@ export function commandLinePage(): string {
     `| code | meaning |\n| ---: | --- |\n${codes.join("\n")}`,
     "## Repeating an option",
     "An option that takes a list adds up: `--read a --read b` means `--read a,b`. Of several `--api-addr`, the last is tried first.",
-    "An option that takes one value uses the last, and the command prints a warning if the values differ. The same holds for each key of `--set` and `--meta`: give a setting its whole list at once, with commas.",
+    "An option that takes one value uses the last, and the command prints a warning if the values differ. The same holds for each key of `--set`, `--meta`, `--type` and `--label`: give a setting its whole list at once, with commas.",
     "## Options that many commands have",
     ...groups.flatMap(({ title, command }) => [`### ${title}`, optionsTable(command, [])]),
     valuesAndRows,

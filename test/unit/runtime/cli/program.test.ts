@@ -1,5 +1,6 @@
 /** What every command has: options that scripts count on, and a help that begins with an example. */
 import type { Command } from "commander";
+import { parse } from "smol-toml";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { buildProgram, runCommandLine } from "../../../../runtime/cli/program.ts";
 import { formatToken } from "../../../../runtime/engine/joining/token.ts";
@@ -66,9 +67,10 @@ test("an option that takes one value uses the last, with a warning if they diffe
   const repeats = "--max-write 1MB --max-write 2MB --write-rate 3kB --write-rate 3kB";
   const { status, stderr } = await patina(["token", "create", "app", ...repeats.split(" ")]);
   expect(status).toBe(0);
-  expect(stderr).toContain('"2MB"');
-  expect(stderr.match(/^warning: .*/gm)).toEqual([
-    "warning: --max-write takes one value, so only the last is used",
+  // The manual appends this output to the configuration.
+  expect(parse(stderr)).toMatchObject({ api: { tokens: [{ max_write: "2MB" }] } });
+  expect(stderr.match(/^# warning: .*/gm)).toEqual([
+    "# warning: --max-write takes one value, so only the last is used",
   ]);
 });
 
@@ -79,6 +81,14 @@ test("a key that is set to two values uses the last, with a warning", async () =
   expect(stderr.match(/^warning: .*/gm)).toEqual([
     "warning: --set log.level takes one value, so only the last is used",
   ]);
+});
+
+test.each([
+  "import none.csv --type zip=TEXT --type zip=INTEGER",
+  "sim none.json --label zip=a --label zip=b",
+])("a repeated name is not dropped in silence: %s", async (line) => {
+  const { stderr } = await patina(line.split(" "));
+  expect(stderr).toMatch(/^warning: --\w+ zip takes one value/);
 });
 
 describe.each(all)("%s", (_path, command) => {
