@@ -27,6 +27,7 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "property/store/thresholds": "long",
   "property/store/verified-snapshots": "long",
   "releases/exports": "long",
+  "releases/stored-folders": "long",
   "releases/taken-names": "long",
   "unit/core/agreement/limits": "long",
   "unit/core/gossip/settling": "long",

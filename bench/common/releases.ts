@@ -12,6 +12,7 @@ export const releases = [
   "fa794c8d",
   "4683c439",
   "316f28c5",
+  "7c2d22fa",
 ] as const;
 export type Release = (typeof releases)[number];
 

@@ -25,6 +25,7 @@ import * as fifth from "./programs/4683c439.ts";
 import * as fourth from "./programs/fa794c8d.ts";
 import * as unreleased from "./programs/unreleased.ts";
 import * as sixth from "./programs/316f28c5.ts";
+import * as seventh from "./programs/7c2d22fa.ts";
 import { recorded, recordedSurface, root, type Surface, surfaceOf } from "./surface.ts";
 import { type Exports, typeBreaks } from "./type-breaks.ts";
 
@@ -35,6 +36,7 @@ const programs = {
   fa794c8d: fourth,
   "4683c439": fifth,
   "316f28c5": sixth,
+  "7c2d22fa": seventh,
 };
 const releases = Object.keys(programs);
 
