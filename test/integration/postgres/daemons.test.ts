@@ -67,6 +67,8 @@ async function expectReplicated(
   expect(await known()).toEqual([true, true, false]);
   network.heal();
   await expect.poll(known, patience).toEqual([true, true, true]);
+  // The daemon shows only that node 1 has caught up. Node 0 may still lack "near".
+  await cluster.agree(patience.timeout);
 }
 
 describe("before, during and after a partition", needsDaemons, () => {
