@@ -64,11 +64,11 @@ test("CR31, CR33: a joined cell survives a wrong module, a purge, a snapshot and
       "WITH RECURSIVE s(i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM s WHERE i < 3000) INSERT INTO photo SELECT i, '{}' FROM s",
     ]);
   await cluster.node(0).commit(["DELETE FROM photo WHERE id > 1"]);
-  const rounds = async () =>
-    Math.max(
-      ...(await Promise.all(cluster.nodes.map((node) => node.metric("patina_collections_total")))),
-    );
-  await expect.poll(rounds, patience).toBeGreaterThan(0);
+  const highest = async (metric: string) =>
+    Math.max(...(await Promise.all(cluster.nodes.map((node) => node.metric(metric)))));
+  await expect.poll(() => highest("patina_collections_total"), patience).toBeGreaterThan(0);
+  // The first round may precede the delete's arrival. A second one after the backup would leave the restored node behind.
+  await expect.poll(() => highest("patina_db_tombstones"), patience).toBe(0);
   await cluster.start(2, seed);
   await shows(2, "a", "b", "c");
   expect(cluster.log(2)).toMatch(/was rebuilt from/);

@@ -32,11 +32,12 @@ async function expectEverywhere(sql: string, expected: string[]): Promise<void> 
 
 test("a comment that would declare a merge policy in a schema file gets a warning", async () => {
   const client = await connect(0);
-  const notices: unknown[] = [];
-  client.on("notice", ({ message }) => notices.push(message));
+  const warnings: unknown[] = [];
+  // If the other node answers slowly, there is also a notice about the wait.
+  client.on("notice", ({ severity, message }) => severity === "WARNING" && warnings.push(message));
   await client.query("BEGIN; CREATE TABLE hits (id int PRIMARY KEY, n int /* patina: counter */)");
   await client.query("ALTER TABLE hits ADD note text /* for people */; ROLLBACK");
-  expect(notices).toEqual([expect.stringContaining('"patina: counter" has no effect')]);
+  expect(warnings).toEqual([expect.stringContaining('"patina: counter" has no effect')]);
 });
 
 test("a transaction uses the tables that it changes, and others see nothing before its commit", async () => {
