@@ -66,9 +66,10 @@ export class CommonVerdicts {
     const isSameLife = ours?.causalLength === change.causalLength;
     const isSeen = isSameLife && stampsOf(ours).some((one) => !this.#stamps.has(stampName(one)));
     if (birth === "known" || isSeen) return "deleted";
+    // An insert on record does not end the doubt: it may be that of an earlier row, which has been purged.
+    if (this.#births.arrivalOf(change) === "doubtful") return "maybe deleted";
     // Only now: the other side may have had the row from an update that overtook the insert.
     if (birth === "inserted") return "new";
-    if (birth === "doubtful") return "maybe deleted";
     // Without the version number, it is unknown whether the other side had it.
     if (
       writes.some(({ version }) => version.version === 0 && this.#knownAuthors.has(version.actor))

@@ -69,9 +69,19 @@ export class RowBirths {
   }
 
   /** Where the row that this change affects was inserted. */
-  of({ table, key, causalLength }: RowChange): Birth {
+  of(change: RowChange): Birth {
+    const { table, key, causalLength } = change;
+    return this.#inserts.has(table, key, lifeOf(causalLength))
+      ? "inserted"
+      : this.arrivalOf(change);
+  }
+
+  /**
+   * How a row of this key and causal length last arrived. If the store has also inserted one, a purge lies between the
+   * two, and the records do not tell which came first.
+   */
+  arrivalOf({ table, key, causalLength }: RowChange): Exclude<Birth, "inserted"> {
     const life = lifeOf(causalLength);
-    if (this.#inserts.has(table, key, life)) return "inserted";
     const { lo } = hashText(table);
     const [born, lost] = [fingerprintOf(lo, key, life), fingerprintOf(lo, key, life + 1)];
     const at = this.#unseenAt.get(born);

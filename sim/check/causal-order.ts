@@ -39,18 +39,30 @@ export class CausalOrder implements Check {
     if (again) return;
     for (let i = 0; i < version.rows.length; i++) {
       const row = version.rows[i] as RowChange;
-      for (const [inserter, slot] of (version.written[i] as WrittenRow).slots) {
-        if (inserter === row.inserter) this.#checkOwnSlot(node, version, row, slot);
+      const { slots, purgedIn } = version.written[i] as WrittenRow;
+      const mayRestart =
+        row.inserter === undefined && row.causalLength === 1 && purgedIn.length > 0;
+      for (const [inserter, slot] of slots) {
+        if (inserter === row.inserter) this.#checkOwnSlot(node, version, row, slot, mayRestart);
         else if (row.cells.length > 0) this.#checkOtherSlot(node, version, row, slot);
       }
     }
   }
 
-  #checkOwnSlot(node: SimNode, version: VersionRecord, row: RowChange, { writes }: Slot): void {
+  /** @param mayRestart whether a purge may have started the slot's causal lengths again for this write */
+  #checkOwnSlot(
+    node: SimNode,
+    version: VersionRecord,
+    row: RowChange,
+    { writes }: Slot,
+    mayRestart: boolean,
+  ): void {
     // The usual case: this write wins over every earlier write of the slot.
     if (writes.at(-1)?.onTop === true) return;
     for (const before of writes.slice(-writesCompared)) {
       if (before.version === version || winsOver(version, row, before)) continue;
+      // The delete that ended this life may have left the history with another side's purge.
+      if (mayRestart && before.row.causalLength > 1) continue;
       const isWholeRow = row.cells.length === 0 || row.causalLength !== before.row.causalLength;
       if (!isWholeRow && !shareStampedColumn(node, row, before.row)) continue;
       // Few writes get this far, so whether the node held them is checked last.

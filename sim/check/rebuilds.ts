@@ -25,6 +25,8 @@ interface Write {
   readonly change: RowChange;
   /** The inserts that created the row that this write changed: several, if they were concurrent. */
   readonly inserts: readonly Insert[];
+  /** Earlier writes with a higher causal length that the writer lacked. They end the row wherever they meet it. */
+  readonly rivals: readonly VersionRecord[];
 }
 
 type CommonSlot = SlotState & { readonly key: Uint8Array };
@@ -62,6 +64,7 @@ export class Rebuilds implements Check {
         version,
         change,
         inserts: inserts.length > 0 || isDelete ? inserts : [[version]],
+        rivals: rivalsOf(writes, change, isHeld),
       });
     }
   }
@@ -69,15 +72,14 @@ export class Rebuilds implements Check {
   rebuilding(node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void {
     const [ours, theirs] = [statesOf(former), statesOf(snapshot)];
     const [weHeld, theyHeld] = [heldBy(former), heldBy(snapshot)];
-    // A delete that the node has purged has lost to whatever it inserted afterwards.
+    // A delete that the node has purged ends no later or concurrent insert any more.
     const stable = VersionSet.of(former.collection.stable);
+    for (const write of [...this.#writes.values()].flat()) {
+      const { change, version } = write;
+      if (change.causalLength % 2 === 0 && stable.has(version.actor, version.version))
+        this.#purged.add(write);
+    }
     for (const [name, { causalLength }] of ours) {
-      for (const write of this.#writesOf(name))
-        if (
-          write.change.causalLength % 2 === 0 &&
-          stable.has(write.version.actor, write.version.version)
-        )
-          this.#purged.add(write);
       for (const write of this.#writesOf(name))
         if (write.change.causalLength < causalLength && weHeld(write.version))
           this.#superseded.add(write);
@@ -106,7 +108,8 @@ export class Rebuilds implements Check {
           if (isClear && returns && inserts.some((one) => one.some(weHeld)))
             this.#report(node, change, "was deleted, and is written again");
           for (const insert of inserts) insert.push(version);
-          this.#writesOf(name).push({ version, change, inserts });
+          const rivals = rivalsOf(this.#writesOf(name), change, theyHeld);
+          this.#writesOf(name).push({ version, change, inserts, rivals });
         }
       }
       if (isClear) this.#findLost(node, ours, snapshot);
@@ -127,14 +130,17 @@ export class Rebuilds implements Check {
     }
   }
 
-  /** Whether the row is alive, unlisted, and made only of the inserts that this delete has ended. */
+  /**
+   * Whether the row is alive, unlisted, and stems only from the inserts that this delete has ended. A row that updates
+   * have overwritten whole does not count, since a node cannot tell it from a new one.
+   */
   #isUndone({ change, inserts }: Write, state: CommonSlot | undefined): boolean {
     if (state === undefined || state.causalLength % 2 === 0 || this.#listed.has(keyText(state.key)))
       return false;
     const sources = this.#sourcesOf(nameOf(change), state);
     return (
-      sources.length > 0 &&
-      sources.every(({ version }) => inserts.some(([first]) => first === version))
+      sources.some(({ version }) => inserts.some(([first]) => first === version)) &&
+      sources.every((source) => source.inserts.every((insert) => inserts.includes(insert)))
     );
   }
 
@@ -147,9 +153,9 @@ export class Rebuilds implements Check {
       const { causalLength, key } = state;
       const length = now.get(name)?.causalLength ?? 0;
       for (const write of this.#sourcesOf(name, state)) {
-        // The delete that a write has lost to may have been purged since.
-        const hasLost = (length === 0 || length > causalLength) && this.#superseded.has(write);
-        if (hasLost || (this.#purged.has(write) && !this.#isUndone(write, now.get(name)))) continue;
+        // The write that it has lost to was checked when that node was rebuilt.
+        if (this.#superseded.has(write)) continue;
+        if (this.#purged.has(write) && !this.#isUndone(write, now.get(name))) continue;
         const { version, change, inserts } = write;
         // A delete needs no tombstone if the insert can no longer arrive, or was left out.
         const isOver =
@@ -222,18 +228,24 @@ export class Rebuilds implements Check {
 
 /**
  * The inserts of this causal length among the writes that a node holds, unless it also holds a
- * later delete of the row.
+ * later or concurrent delete of the row.
  */
 function liveInserts(writes: readonly Write[], life: number, isHeld: IsHeld): Insert[] {
   const inserts = new Set<Insert>();
   const ended = new Set<Insert>();
   let isEnded = false;
-  for (const { version, change, inserts: own } of writes.toReversed()) {
+  for (const { version, change, inserts: own, rivals } of writes.toReversed()) {
     if (change.causalLength < life || !isHeld(version)) continue;
     if (change.causalLength > life) isEnded = true;
-    for (const insert of own) (isEnded ? ended : inserts).add(insert);
+    for (const insert of own) (isEnded || rivals.some(isHeld) ? ended : inserts).add(insert);
   }
   return [...inserts].filter((insert) => !ended.has(insert));
+}
+
+function rivalsOf(writes: readonly Write[], own: RowChange, isHeld: IsHeld): VersionRecord[] {
+  return writes
+    .filter(({ version, change }) => change.causalLength > own.causalLength && !isHeld(version))
+    .map(({ version }) => version);
 }
 
 function commonChanges({ rows }: VersionRecord): RowChange[] {

@@ -55,6 +55,16 @@ export const purging: readonly Regression[] = [
     symptom: /^rebuilds: .* has lost its delete/,
   },
   {
+    title: "CT06: the insert of a purged row does not vouch for a later row of its key",
+    mutant: {
+      name: "legacy-purged-insert-ends-doubt",
+      file: "core/legacy/common-verdicts.ts",
+      find: 'this.#births.arrivalOf(change) === "doubtful"',
+      replace: 'birth === "doubtful"',
+    },
+    symptom: /^rebuilds: .* was deleted, and is written again/,
+  },
+  {
     title: "CT16: a delete holds after both sides have purged",
     mutant: {
       name: "legacy-purged-deletes-are-dropped",

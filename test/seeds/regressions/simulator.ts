@@ -44,6 +44,47 @@ export const simulator: readonly Regression[] = [
     symptom: /^rebuilds: .* has lost its write/,
   },
   {
+    title: "CT12: an update that lost to a delete is not listed if its key was inserted again",
+    mutant: {
+      name: "check-confuses-rows-of-a-key",
+      file: "sim/check/rebuilds.ts",
+      find: "this.#superseded.has(write)",
+      replace: "this.#superseded.has(write) && (length === 0 || length > causalLength)",
+    },
+    symptom: /^rebuilds: .* has lost its write/,
+  },
+  {
+    title: "CT06: an insert is new if a concurrent delete has ended the earlier row of its key",
+    mutant: {
+      name: "check-ignores-concurrent-deletes",
+      file: "sim/check/rebuilds.ts",
+      find: "isEnded || rivals.some(isHeld)",
+      replace: "isEnded",
+    },
+    symptom: /^rebuilds: .* was deleted, and is written again/,
+  },
+  {
+    title: "CT16: a purged delete need not end the other side's insert of its key",
+    mutant: {
+      name: "check-forgets-purged-deletes",
+      file: "sim/check/rebuilds.ts",
+      find: "this.#purged.has(write)",
+      replace: "false",
+    },
+    symptom: /^rebuilds: .* has lost its delete/,
+  },
+  {
+    title:
+      "CT06: a causal length starts again after a purge, also if another side has purged first",
+    mutant: {
+      name: "check-forbids-restarted-lengths",
+      file: "sim/check/causal-order.ts",
+      find: "mayRestart && before.row.causalLength > 1",
+      replace: "false",
+    },
+    symptom: /^causal-order: .* writes causal length 1 over/,
+  },
+  {
     title: "CT18: a simulated restore drops the agreement to a round",
     mutant: {
       name: "host-backup-keeps-agreement",
