@@ -37,6 +37,8 @@ const { network, only, seed, sick } = values;
 if (![undefined, "features", "faults", "hosts", "careless"].includes(only))
   wrongUse("--only takes features, faults, hosts or careless", usage);
 if (sick && (only ?? "faults") !== "faults") wrongUse("--sick applies only to faults", usage);
+if (values.from !== undefined && (only ?? "hosts") !== "hosts")
+  wrongUse("--from applies only to hosts", usage);
 // The first three have no locks or sequences.
 const upgradable = releases.slice(3);
 const from = upgradable.find((release) => release === values.from);
