@@ -15,6 +15,12 @@ export async function runCommands(groups: CommandGroups, args: readonly string[]
   const program = programOf(groups, (result) => {
     code = result;
   });
+  let running = program;
+  program.hook("preAction", (_, command) => {
+    running = command;
+  });
+  const complain = (text: string): void =>
+    running.configureOutput().writeErr?.(`patina: ${escapeForTerminal(text)}\n`);
   try {
     await program.parseAsync(args, { from: "user" });
     return code;
@@ -23,16 +29,15 @@ export async function runCommands(groups: CommandGroups, args: readonly string[]
     if (error instanceof CommanderError)
       return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     if (error instanceof CliError) {
-      process.stderr.write(`patina: ${escapeForTerminal(withoutTokens(error.message))}\n`);
+      complain(withoutTokens(error.message));
       return error.exitCode;
     }
     const broken = error instanceof Error && error.name === "InvariantError";
     const story = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    process.stderr.write(
-      "patina: " +
-        `${broken ? "internal error (broken invariant), please report it" : "unexpected error"}: ` +
-        `${escapeForTerminal(story)}\n`,
-    );
+    const kind = broken
+      ? "internal error (broken invariant), please report it"
+      : "unexpected error";
+    complain(`${kind}: ${story}`);
     return broken ? exitCodes.invariant : exitCodes.failure;
   }
 }

@@ -1,5 +1,6 @@
 /** Commander's `Command`, with what all of Patina's commands share. */
 import { Command, type Option } from "commander";
+import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 import type { ExitCode } from "./exit-codes.ts";
 import { addsUp, preferenceList, repeated, wholeNumber } from "./options.ts";
 import type { Terminal } from "./terminal.ts";
@@ -48,10 +49,10 @@ export class PatinaCommand extends Command {
     return super.addOption(option);
   }
 
-  /** For a command whose standard error is appended to a configuration file. */
-  warnsInComments(): this {
+  /** For a command whose standard error is appended to a configuration file, which no message may break. */
+  complainsInComments(): this {
     this.#warningPrefix = "# warning:";
-    return this;
+    return this.configureOutput({ writeErr: writeErrorAsComment });
   }
 
   /** Puts examples, complete command lines, first in `--help`. */
@@ -124,6 +125,13 @@ export class PatinaCommand extends Command {
   runs(run: Run): this {
     return this.loads(() => Promise.resolve(run));
   }
+}
+
+function writeErrorAsComment(text: string): void {
+  const shown = escapeForTerminal(text);
+  process.stderr.write(shown.replace(/^(?=.)/gm, "# "));
+  // Otherwise the user would see neither a result nor an error.
+  if (process.stdout.isTTY && !process.stderr.isTTY) process.stdout.write(shown);
 }
 
 export async function terminalFor(flags: CommonFlags): Promise<Terminal> {

@@ -47,7 +47,7 @@ export const add: AddCommand = (program) => {
     .option("--dir <DIR>", dirHelp)
     .nodeOptions()
     .outputOptions("print one JSON object with token and hash")
-    .warnsInComments()
+    .complainsInComments()
     .examples(
       "patina token create app --cluster --read '*' --write kv",
       "patina token create deployer --read '*' --write services,checks 2>> patina.toml",

@@ -74,6 +74,17 @@ test("an option that takes one value uses the last, with a warning if they diffe
   ]);
 });
 
+test.each([
+  [["app", "--raed", "kv"], "unknown option '--raed'"],
+  [["app", "--x\r\u0007\n[api]"], "unknown option"],
+  [[], "missing required argument"],
+  [["app", "--max-write", "much"], "much"],
+])("an error of token create %j does not break the configuration", async (args, message) => {
+  const { status, stdout, stderr } = await patina(["token", "create", ...args]);
+  expect([status, stdout, parse(stderr)]).toEqual([2, "", {}]);
+  expect(stderr).toContain(message);
+});
+
 test("a key that is set to two values uses the last, with a warning", async () => {
   const sets = ["log.level=debug", "log.level=warn", "name=a", "name=a"];
   const { stdout, stderr } = await patina(["config", "show", ...sets.map((set) => `--set=${set}`)]);
