@@ -3,9 +3,10 @@
  * lengths restart once a tombstone is purged. So the verdict rests on the records of where rows came from, and may be in doubt.
  */
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
+import { VersionSet } from "../sync/version-set.ts";
 import { type SlotState, stampsOf } from "../wire/row-state.ts";
 import { Reinserts } from "./reinserts.ts";
-import { RowBirths } from "./row-births.ts";
+import { isUnseen, RowBirths } from "./row-births.ts";
 import type { Store } from "../node/store.ts";
 import type { Sides, Verdict, Write } from "../rejoin/unseen-rows.ts";
 import { stampName, tableOf, type UnseenVersion } from "../rejoin/unseen-versions.ts";
@@ -13,6 +14,8 @@ import { stampName, tableOf, type UnseenVersion } from "../rejoin/unseen-version
 export class CommonVerdicts {
   readonly #from: Store;
   readonly #births: RowBirths;
+  /** The snapshot's records may be many, and most rebuilds need none of them. */
+  readonly #theirBirths: () => RowBirths;
   /** The two sides have no version in common, so the snapshot's side has deleted none of these rows. */
   readonly #isUnrelated: boolean;
   readonly #hasPurgedApart: boolean;
@@ -23,15 +26,21 @@ export class CommonVerdicts {
   readonly #knownAuthors: ReadonlySet<string>;
   readonly #stamps: ReadonlySet<string>;
 
+  /** Call before anything is written into the snapshot. */
   constructor(from: Store, into: Store, unseen: readonly UnseenVersion[], sides: Sides) {
     const { held, known, hasPurgedApart, mayHaveRestarted } = sides;
     this.#from = from;
     this.#births = new RowBirths(from, held, known);
+    const theirs = VersionSet.heldIn(into.holdings());
+    let theirBirths: RowBirths | undefined;
+    this.#theirBirths = () => (theirBirths ??= new RowBirths(into, theirs, held));
     this.#isUnrelated = held.common(known).ranges().length === 0;
     this.#hasPurgedApart = hasPurgedApart;
     this.#mayHaveRestarted = mayHaveRestarted;
     this.#reinserts =
-      hasPurgedApart && mayHaveRestarted ? new Reinserts(from, into, held, known) : null;
+      hasPurgedApart && mayHaveRestarted
+        ? new Reinserts(from, held, known, this.#theirBirths())
+        : null;
     this.#wasInCompany = held
       .without(known)
       .ranges()
@@ -53,6 +62,9 @@ export class CommonVerdicts {
     if (mayBeNewer && isAllLater(theirs, version.hlc)) return "newer row";
     if (!isAlive && length === theirLength + 1) return "merge";
     const birth = this.#birthOf(writes, ours);
+    // The other side may have had this very row under another author: a receipt can lag behind what was written again.
+    if (isAlive && birth === "new" && isUnseen(this.#theirBirths().of(change)))
+      return "maybe deleted";
     if (isAlive || birth === "new") return birth;
     if (isTheirsAlive) return "newer row";
     // The tombstone blocks the insert if another node that was also away returns with it at the same time.
@@ -66,10 +78,9 @@ export class CommonVerdicts {
     const isSameLife = ours?.causalLength === change.causalLength;
     const isSeen = isSameLife && stampsOf(ours).some((one) => !this.#stamps.has(stampName(one)));
     if (birth === "known" || isSeen) return "deleted";
-    // An insert on record does not end the doubt: it may be that of an earlier row, which has been purged.
-    if (this.#births.arrivalOf(change) === "doubtful") return "maybe deleted";
     // Only now: the other side may have had the row from an update that overtook the insert.
     if (birth === "inserted") return "new";
+    if (birth === "doubtful") return "maybe deleted";
     // Without the version number, it is unknown whether the other side had it.
     if (
       writes.some(({ version }) => version.version === 0 && this.#knownAuthors.has(version.actor))

@@ -6,7 +6,7 @@
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { allStable } from "../node/collection.ts";
-import { type Birth, RowBirths } from "./row-births.ts";
+import { isUnseen, RowBirths } from "./row-births.ts";
 import type { Store } from "../node/store.ts";
 
 export class Reinserts {
@@ -15,23 +15,19 @@ export class Reinserts {
   readonly #theirs: RowBirths;
 
   /**
-   * Call before anything is written into the snapshot.
    * @param from a store that has had a round without the snapshot's side
    * @param held its shared versions, or those of its region
    * @param known the versions that the snapshot knows
+   * @param theirs where the snapshot's rows came from
    */
-  constructor(from: Store, into: Store, held: VersionSet, known: VersionSet) {
+  constructor(from: Store, held: VersionSet, known: VersionSet, theirs: RowBirths) {
     const settled = VersionSet.of([...known.ranges(), ...allStable(from.collection)]);
     this.#sinceRound = new RowBirths(from, held, settled);
-    this.#theirs = new RowBirths(into, VersionSet.heldIn(into.holdings()), held);
+    this.#theirs = theirs;
   }
 
   /** Whether another returning node may delete this row by mistake. @param change of a row that both sides have */
   isAtRisk(change: RowChange): boolean {
-    return isNew(this.#sinceRound.of(change)) && !isNew(this.#theirs.of(change));
+    return isUnseen(this.#sinceRound.of(change)) && !isUnseen(this.#theirs.of(change));
   }
-}
-
-function isNew(birth: Birth): boolean {
-  return birth !== "known" && birth !== "unrecorded";
 }

@@ -18,6 +18,11 @@ import type { Arrival, OwnInserts, Store } from "../node/store.ts";
  */
 export type Birth = "inserted" | "received" | "doubtful" | "known" | "unrecorded";
 
+/** Whether the row came with a version that the other side lacks. */
+export function isUnseen(birth: Birth): boolean {
+  return birth !== "known" && birth !== "unrecorded";
+}
+
 export class RowBirths {
   readonly #inserts: OwnInserts;
   /** What the other side knows. An earlier rebuild may have written some of it again, under another author. */
@@ -69,19 +74,9 @@ export class RowBirths {
   }
 
   /** Where the row that this change affects was inserted. */
-  of(change: RowChange): Birth {
-    const { table, key, causalLength } = change;
-    return this.#inserts.has(table, key, lifeOf(causalLength))
-      ? "inserted"
-      : this.arrivalOf(change);
-  }
-
-  /**
-   * How a row of this key and causal length last arrived. If the store has also inserted one, a purge lies between the
-   * two, and the records do not tell which came first.
-   */
-  arrivalOf({ table, key, causalLength }: RowChange): Exclude<Birth, "inserted"> {
+  of({ table, key, causalLength }: RowChange): Birth {
     const life = lifeOf(causalLength);
+    if (this.#inserts.has(table, key, life)) return "inserted";
     const { lo } = hashText(table);
     const [born, lost] = [fingerprintOf(lo, key, life), fingerprintOf(lo, key, life + 1)];
     const at = this.#unseenAt.get(born);

@@ -40,8 +40,7 @@ export class CausalOrder implements Check {
     for (let i = 0; i < version.rows.length; i++) {
       const row = version.rows[i] as RowChange;
       const { slots, purgedIn } = version.written[i] as WrittenRow;
-      const mayRestart =
-        row.inserter === undefined && row.causalLength === 1 && purgedIn.length > 0;
+      const mayRestart = row.inserter === undefined && purgedIn.length > 0;
       for (const [inserter, slot] of slots) {
         if (inserter === row.inserter) this.#checkOwnSlot(node, version, row, slot, mayRestart);
         else if (row.cells.length > 0) this.#checkOtherSlot(node, version, row, slot);
@@ -49,7 +48,7 @@ export class CausalOrder implements Check {
     }
   }
 
-  /** @param mayRestart whether a purge may have started the slot's causal lengths again for this write */
+  /** @param mayRestart whether a purge may have started the slot's causal lengths again */
   #checkOwnSlot(
     node: SimNode,
     version: VersionRecord,
@@ -62,7 +61,7 @@ export class CausalOrder implements Check {
     for (const before of writes.slice(-writesCompared)) {
       if (before.version === version || winsOver(version, row, before)) continue;
       // The delete that ended this life may have left the history with another side's purge.
-      if (mayRestart && before.row.causalLength > 1) continue;
+      if (mayRestart && before.row.causalLength > row.causalLength) continue;
       const isWholeRow = row.cells.length === 0 || row.causalLength !== before.row.causalLength;
       if (!isWholeRow && !shareStampedColumn(node, row, before.row)) continue;
       // Few writes get this far, so whether the node held them is checked last.

@@ -1,17 +1,25 @@
 /**
  * Checks what a rebuild does to common slots, whose lives have no names, so that `final-rows.ts` cannot judge them. The
  * node must not resurrect a row that the snapshot's side has deleted, and each value that it held must be in the cluster,
- * overwritten by a later write, or listed as left out.
+ * overwritten by another write, or listed as left out.
  */
 import { compareHlc, formatHlc } from "../../core/clock/hlc.ts";
 import { encodeKeyText, keyText } from "../../core/crdt/key.ts";
+import { extremeOrder } from "../../core/crdt/policies.ts";
 import { idOf } from "../../core/crdt/schema.ts";
 import { knownTo } from "../../core/rejoin/receipts.ts";
 import type { CarriedOver } from "../../core/rejoin/unseen.ts";
+import { stampName, tableOf } from "../../core/rejoin/unseen-versions.ts";
 import type { Chunk, Store } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { RowChange } from "../../core/wire/changes.ts";
-import { decodeSlots, type SlotState, stampsOf } from "../../core/wire/row-state.ts";
+import {
+  type CellState,
+  decodeSlots,
+  type SlotState,
+  type Stamp,
+  stampsOf,
+} from "../../core/wire/row-state.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "../host/check.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
@@ -190,7 +198,9 @@ export class Rebuilds implements Check {
           later.some(
             (one) => one.version !== version && compareHlc(one.version.hlc, version.hlc) === 0,
           );
-        if (!isSettled && !isOutlived)
+        const isBeaten =
+          length === causalLength && losesByValue(write, state, now.get(name), rebuilt);
+        if (!isSettled && !isOutlived && !isBeaten)
           this.#report(
             node,
             change,
@@ -240,6 +250,27 @@ function liveInserts(writes: readonly Write[], life: number, isHeld: IsHeld): In
     for (const insert of own) (isEnded || rivals.some(isHeld) ? ended : inserts).add(insert);
   }
   return [...inserts].filter((insert) => !ended.has(insert));
+}
+
+/** Whether all that was left of the write lies in `max` and `min` columns, and the row now has values that beat it. */
+function losesByValue(
+  { version, change }: Write,
+  before: SlotState,
+  now: SlotState | undefined,
+  store: Store,
+): boolean {
+  const columns = tableOf(store, change.table)?.columns ?? [];
+  const isOwn = (stamp: Stamp): boolean => stampName(stamp) === stampName(version);
+  const left = before.cells.filter((cell) =>
+    stampsOf({ sentinel: null, cells: [cell] }).some(isOwn),
+  );
+  const loses = ({ column, base }: CellState): boolean => {
+    const policy = columns.find((one) => idOf(one) === column)?.policy;
+    const held = now?.cells.find((cell) => cell.column === column)?.base ?? null;
+    if (base === null || held === null || (policy !== "max" && policy !== "min")) return false;
+    return extremeOrder(policy, base.value, held.value) <= 0;
+  };
+  return left.length > 0 && left.every(loses);
 }
 
 function rivalsOf(writes: readonly Write[], own: RowChange, isHeld: IsHeld): VersionRecord[] {

@@ -55,12 +55,12 @@ export const purging: readonly Regression[] = [
     symptom: /^rebuilds: .* has lost its delete/,
   },
   {
-    title: "CT06: the insert of a purged row does not vouch for a later row of its key",
+    title: "CT06: a deleted row does not return if its receipt has not spread",
     mutant: {
-      name: "legacy-purged-insert-ends-doubt",
+      name: "legacy-ignores-their-purged-rows",
       file: "core/legacy/common-verdicts.ts",
-      find: 'this.#births.arrivalOf(change) === "doubtful"',
-      replace: 'birth === "doubtful"',
+      find: "isUnseen(this.#theirBirths().of(change))",
+      replace: "false",
     },
     symptom: /^rebuilds: .* was deleted, and is written again/,
   },

@@ -54,6 +54,16 @@ export const simulator: readonly Regression[] = [
     symptom: /^rebuilds: .* has lost its write/,
   },
   {
+    title: "CT12: a write that lost to an earlier maximum or minimum is not listed",
+    mutant: {
+      name: "check-ignores-extremes",
+      file: "sim/check/rebuilds.ts",
+      find: " && !isBeaten",
+      replace: "",
+    },
+    symptom: /^rebuilds: .* has lost its write/,
+  },
+  {
     title: "CT06: an insert is new if a concurrent delete has ended the earlier row of its key",
     mutant: {
       name: "check-ignores-concurrent-deletes",
@@ -79,7 +89,7 @@ export const simulator: readonly Regression[] = [
     mutant: {
       name: "check-forbids-restarted-lengths",
       file: "sim/check/causal-order.ts",
-      find: "mayRestart && before.row.causalLength > 1",
+      find: "mayRestart && before.row.causalLength > row.causalLength",
       replace: "false",
     },
     symptom: /^causal-order: .* writes causal length 1 over/,
