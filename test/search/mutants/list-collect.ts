@@ -146,8 +146,8 @@ export const collectMutants: readonly Mutant[] = [
     find: "if (receipts.length > 0)",
     replace: "if (receipts.length < 0)",
     fault: "the next node to return writes a row again that was deleted since",
-    sim: [{ scenario: "unnamed-branches", seeds: 200 }],
-    tests: [],
+    sim: [],
+    tests: ["test/unit/runtime/engine/writer/rebuild/returning-nodes"],
   },
   {
     name: "collect-writes-dead-rows-again",
@@ -155,7 +155,7 @@ export const collectMutants: readonly Mutant[] = [
     find: 'if (isAlive || birth === "new") return birth;',
     replace: 'if (isAlive || birth === "new") return "new";',
     fault: "who was left behind brings a row back by a change of it",
-    sim: [],
+    sim: [{ scenario: "unnamed-branches", seeds: 200 }],
     tests: ["test/unit/core/rejoin/write-unseen"],
   },
   {
