@@ -54,6 +54,7 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "unit/runtime/engine/store/schema/many-tables": "long",
   "unit/runtime/engine/store/schema/schema-changes": "long",
   "unit/runtime/engine/transport/connection-migration": "long",
+  "unit/runtime/engine/transport/interrupted-handshakes": "long",
   "unit/runtime/engine/transport/quic/path": "long",
   "unit/runtime/engine/transport/quic/round-trip": "long",
   "unit/runtime/engine/writer/process/schema-plan": "long",

@@ -3,6 +3,7 @@ import type { Address } from "../../core/base/ids.ts";
 import { createTransport, openTransport } from "../../runtime/engine/transport/create-transport.ts";
 import { Credentials } from "../../runtime/engine/transport/credentials.ts";
 import type {
+  Cause,
   Channel,
   Transport,
   TransportOptions,
@@ -25,8 +26,15 @@ export interface TestNode {
   readonly transport: Transport;
   readonly address: Address;
   readonly heard: Heard[];
-  readonly unreachable: { readonly to: string; readonly channel: Channel; readonly why: string }[];
+  readonly unreachable: {
+    readonly to: string;
+    readonly channel: Channel;
+    readonly why: string;
+    readonly cause: Cause;
+  }[];
   readonly rejected: { readonly from: string; readonly why: string }[];
+  /** Its dials that either side refused. */
+  readonly refused: { readonly to: string; readonly why: string }[];
   readonly rtts: { readonly peer: string; readonly ms: number }[];
   readonly datagramBytes: number[];
   /** Called with each message, besides its being kept. */
@@ -96,6 +104,7 @@ export class TestNodes {
       heard,
       unreachable: [],
       rejected: [],
+      refused: [],
       rtts: [],
       datagramBytes: [],
       onMessage: null,
@@ -112,10 +121,12 @@ export class TestNodes {
           heard.push(message);
           whole.onMessage?.(message);
         },
-        unreachable: (to, channel, why) => node.unreachable.push({ to, channel, why }),
+        unreachable: (to, channel, why, cause) =>
+          node.unreachable.push({ to, channel, why, cause }),
         rtt: (peer, ms) => node.rtts.push({ peer, ms }),
         datagramBytes: (bytes) => node.datagramBytes.push(bytes),
         rejected: (from, why) => node.rejected.push({ from, why }),
+        refused: (to, why) => node.refused.push({ to, why }),
       },
       ...more,
     });

@@ -251,8 +251,6 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   // Calls from carriers
 
   accepted(pipe: Pipe): PipeEvents | null {
-    // Not the peer's fault, so it is not counted as a refusal.
-    if (this.#closing) return null;
     const why = connectionLimitRefusal(this.#sessions, pipe.remote);
     if (why !== null) {
       this.handshakeRefused(pipe.remote, why);

@@ -100,15 +100,15 @@ export interface Traffic {
 
 /** A carrier's callbacks to its owner. */
 export interface CarrierOwner {
-  /** An incoming connection has completed the handshake. Returns the handler for its events, or null to close it. */
+  /** An incoming connection has completed the handshake. Returns the handler for its events, or null if there are too many. */
   accepted(pipe: Pipe): PipeEvents | null;
   /** See `TransportEvents.visited`. */
   visited?(visit: Visit): Promise<string> | undefined;
   /** Reports input that is not a connection, or that failed to become one. */
   rejected(from: string, why: string): void;
   /**
-   * A packet for an unknown connection. Peers send these whenever a node restarts or a connection ends. It is counted
-   * but not reported, because its sender cannot be identified.
+   * A packet that belongs to no known connection, and begins none. Peers send these whenever a node restarts or a
+   * connection ends, also during a handshake. It is counted but not reported, because its sender cannot be identified.
    */
   stray(): void;
   /**

@@ -1,6 +1,7 @@
 /** Release 0.5.0 cannot read named lives, so nodes of this release begin to write them only when it is gone. */
 import { expect, test } from "vitest";
 import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
+import { complaintsIn, complaintsOfRelease } from "../../releases/complaints.ts";
 import { releasedProgram } from "../../releases/sources.ts";
 import { childrenOf, commandOf } from "../../support/child-processes.ts";
 import { skipFor } from "../../support/needs.ts";
@@ -135,7 +136,9 @@ test(
       expect(await tableOf(cluster, i, "kv")).toEqual(Object.fromEntries(clients.kv));
       const { db, counters } = await cluster.node(i).status();
       expect([db.left_out, counters["rebuilds_total"]]).toEqual([0, 0]);
-      expect(cluster.log(i)).not.toMatch(/rejected|malformed|violation|could not be merged/);
+      const log = cluster.log(i);
+      const sinceUpgrade = log.slice(log.lastIndexOf(" listening "));
+      expect([...complaintsOfRelease(log), ...complaintsIn(sinceUpgrade)]).toEqual([]);
     }
   },
 );

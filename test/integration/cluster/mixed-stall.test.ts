@@ -6,6 +6,7 @@ import { withConsulApi } from "../../support/agreement-cluster.ts";
 import { holdWriteLock } from "../../support/chaos/write-lock.ts";
 import { skipFor } from "../../support/needs.ts";
 import { plannedCluster } from "../../support/node-process.ts";
+import { complaintsOfRelease } from "../../releases/complaints.ts";
 import { releasedProgram } from "../../releases/sources.ts";
 
 const released = await releasedProgram("316f28c5");
@@ -88,7 +89,7 @@ test(
     await cluster.agree();
 
     expect(cluster.unexpectedExit).toBeNull();
-    expect(cluster.log(old)).not.toMatch(/rejected|malformed|violation|could not be merged/);
+    expect(complaintsOfRelease(cluster.log(old))).toEqual([]);
     const { counters } = await cluster.node(old).status();
     expect(counters).toMatchObject({ rejected_messages_total: 0, swim_rejected_total: 0 });
   },

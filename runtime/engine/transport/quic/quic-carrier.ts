@@ -14,6 +14,7 @@ import type { Credentials } from "../credentials.ts";
 import { HandshakeLimits } from "../handshake-limits.ts";
 import { Contention } from "../contention.ts";
 import { helloTimeoutMs, maxHandshakes, retryFromHandshakes } from "../limits.ts";
+import { closeCodes } from "../pipe.ts";
 import type { CarrierOwner, PipeEvents } from "../pipe.ts";
 import type { RotatingCarrier } from "../node-transport.ts";
 import { dialledId, hintedBytes, keyOf, randomId } from "./connection-id.ts";
@@ -165,7 +166,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     this.#endHandshake(pipe);
     if (pipe.dialled) return;
     const events = this.#owner.accepted(pipe);
-    if (events === null) pipe.close(1, "too many connections");
+    if (events === null) pipe.close(closeCodes.refused, "too many connections");
     else pipe.events = events;
   }
 
@@ -176,6 +177,10 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
 
   handshakeFailed(pipe: QuicPipe, why: string): void {
     this.#owner.handshakeRefused(pipe.remote, why);
+  }
+
+  stray(): void {
+    this.#owner.stray();
   }
 
   ended(pipe: QuicPipe): void {
@@ -290,17 +295,13 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
       return;
     }
     if (this.#ended.has(key)) return;
-    const ours = quiche.versionIsSupported(header.version);
-    if (ours && header.ty === quiche.Type.Handshake) {
-      this.#owner.stray();
-      return;
-    }
-    const initial = ours && header.ty === quiche.Type.Initial;
-    if (!initial || packet.length < minInitialBytes || header.dcid.length < connectionIdBytes) {
+    if (!quiche.versionIsSupported(header.version) || header.dcid.length < connectionIdBytes) {
       this.#rejectGarbage(from);
-      return;
+    } else if (header.ty === quiche.Type.Initial && packet.length >= minInitialBytes) {
+      this.#onInitial(header, packet, from);
+    } else {
+      this.stray();
     }
-    this.#onInitial(header, packet, from);
   }
 
   #rejectGarbage(from: RemoteInfo): void {
@@ -325,9 +326,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     const now = performance.now();
     const reset = this.#resets.answer(packet, now);
     if (reset !== null) this.#send(reset, from.address, from.port);
-    if (!this.#ended.has(packet.toString("latin1", 1, 1 + connectionIdBytes))) {
-      this.#owner.stray();
-    }
+    if (!this.#ended.has(packet.toString("latin1", 1, 1 + connectionIdBytes))) this.stray();
   }
 
   /** Handles the Initial packet of a new connection. */
@@ -339,7 +338,8 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
     if (hasToken) {
       firstId = this.#tokens.check(source, header.token as Uint8Array, now);
       if (firstId === null || header.dcid.length !== connectionIdBytes) {
-        this.#owner.handshakeRefused(source, "invalid retry token");
+        // The token may be from this node's last run.
+        this.stray();
         return;
       }
     } else if (this.#handshakes.size >= retryFromHandshakes) {

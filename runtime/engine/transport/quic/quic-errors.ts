@@ -24,6 +24,17 @@ const alerts: Readonly<Partial<Record<number, string>>> = {
   120: "unsupported application protocol",
 };
 
+/** APPLICATION_ERROR, the code of any close by a session before the handshake is complete (RFC 9000, section 10.2.3). */
+const abandoned = 0x0c;
+
+/**
+ * Whether quiche could not decrypt an accepted connection's first packet. It throws for no later one. Initial packets
+ * have keys that derive from the first one's id, so only a node that saw the handshake begin can read the others.
+ */
+export function isUndecryptable(thrown: unknown): boolean {
+  return thrown instanceof Error && thrown.message === "CryptoFail";
+}
+
 /** @param whose the side that raised the error. A certificate in the message is the other side's. */
 export function describeError(error: ConnectionError, whose: "ours" | "theirs"): string {
   const subject = whose === "ours" ? "refused by this node" : "refused by the peer";
@@ -41,6 +52,7 @@ export function endOf(
 ): [code: number | null, why: string, cause?: Cause] {
   const theirs = connection.peerError();
   if (theirs?.isApp) return [theirs.errorCode, Buffer.from(theirs.reason).toString()];
+  if (theirs?.errorCode === abandoned) return [null, "the peer gave up the handshake"];
   if (theirs !== null) return [null, describeError(theirs, "theirs"), "refusedByPeer"];
   const ours = connection.localError();
   if (ours !== null) return [null, describeError(ours, "ours"), "refusedHere"];

@@ -19,7 +19,7 @@ import { LaneReader, type LaneSink } from "./lane-reader.ts";
 import { UnaccountedBytes } from "./unaccounted-bytes.ts";
 import { PathLength, suspiciousBytes } from "./path-length.ts";
 import type { QuicheConnection } from "./quic-config.ts";
-import { describeError, endOf } from "./quic-errors.ts";
+import { describeError, endOf, isUndecryptable } from "./quic-errors.ts";
 import { ownLanes } from "./streams.ts";
 import type { Cause } from "../transport.ts";
 
@@ -32,6 +32,8 @@ export interface QuicPipeOwner {
   established(pipe: QuicPipe): void;
   /** The handshake failed on this side, or the peer that dialled has refused it. */
   handshakeFailed(pipe: QuicPipe, why: string): void;
+  /** The packet for which the pipe was accepted does not begin a connection. See `CarrierOwner.stray`. */
+  stray(): void;
   /** The pipe has ended, and its connection ids can be released. */
   ended(pipe: QuicPipe): void;
   /** A buffer for the next packet. Fill it, then call `sendPacket` with the length. */
@@ -245,7 +247,7 @@ export class QuicPipe implements Pipe {
       this.#path.heard();
     } catch (error) {
       // A damaged or forged packet changes nothing; a failed handshake does.
-      if (!this.opened) this.#handshakeError(connection, String(error));
+      if (!this.opened) this.#handshakeError(connection, error);
     }
     this.#owner.dirty(this);
   }
@@ -460,17 +462,12 @@ export class QuicPipe implements Pipe {
     this.deadlineMs = Math.min(timeoutMs, this.#ack.dueMs);
   }
 
-  #handshakeError(connection: QuicheConnection, thrown: string): void {
-    const local = connection.localError();
-    if (local === null && connection.peerError() === null) {
-      // None of the peer's packets was valid.
-      if (!this.dialled) this.#failed = true;
-      if (!this.dialled) this.#finish(null, thrown);
-      return;
-    }
-    if (local === null || this.#failed) return;
+  #handshakeError(connection: QuicheConnection, thrown: unknown): void {
+    const error = connection.localError();
+    if (error === null || this.#failed) return;
     this.#failed = true;
-    this.#owner.handshakeFailed(this, describeError(local, "ours"));
+    if (isUndecryptable(thrown)) this.#owner.stray();
+    else this.#owner.handshakeFailed(this, describeError(error, "ours"));
   }
 
   #finish(code: number | null, reason: string, cause?: Cause): void {

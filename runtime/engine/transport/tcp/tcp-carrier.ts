@@ -248,7 +248,6 @@ function serverOptions(credentials: Credentials): TlsOptions {
     rejectUnauthorized: false,
     minVersion: "TLSv1.3",
     ALPNProtocols: [protocolName, visitProtocol],
-    handshakeTimeout: helloTimeoutMs,
   };
 }
 

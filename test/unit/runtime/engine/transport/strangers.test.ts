@@ -4,7 +4,6 @@
  * throws, and those who behave are served.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
-import { connect, createServer, type Socket as TcpSocket } from "node:net";
 import fc from "fast-check";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import type { Address } from "../../../../../core/base/ids.ts";
@@ -24,6 +23,7 @@ import {
   until,
   type TransportKind,
 } from "../../../../contract/transport-nodes.ts";
+import { badLine, type Course } from "./bad-line.ts";
 import { firstPacket, rawMember } from "./quic/raw-member.ts";
 import { type Damage, damage, mutated } from "../../../../property/hostile-bytes.ts";
 
@@ -166,12 +166,6 @@ test("a packet of any bytes, from any address and port, throws nowhere and stops
 
 // Connections
 
-interface Course {
-  /** After so many bytes towards the node the connection ends so; null: it goes on. */
-  readonly end: { readonly afterBytes: number; readonly how: "reset" | "close" | "silence" };
-  readonly damage: { readonly atByte: number; readonly mask: number } | null;
-}
-
 const course: fc.Arbitrary<Course> = fc.record({
   end: fc.record({
     afterBytes: fc.oneof(fc.constantFrom(0, 1, 5), fc.integer({ min: 0, max: 6000 })),
@@ -179,53 +173,6 @@ const course: fc.Arbitrary<Course> = fc.record({
   }),
   damage: fc.option(fc.record({ atByte: fc.nat(3000), mask: fc.integer({ min: 1, max: 255 }) })),
 });
-
-/** Between two nodes: what the one sends is damaged, or its connection ends, as the test says. */
-async function badLine(to: number, course: () => Course): Promise<{ port: number; close(): void }> {
-  const sockets = new Set<TcpSocket>();
-  const server = createServer((front) => {
-    const { end, damage: harm } = course();
-    const back = connect(to, "127.0.0.1");
-    let bytes = 0;
-    const over = (how: Course["end"]["how"]): void => {
-      if (how === "silence") {
-        front.pause();
-        return;
-      }
-      if (how === "reset") back.resetAndDestroy();
-      else back.end();
-      front.destroy();
-    };
-    for (const socket of [front, back]) {
-      sockets.add(socket);
-      socket.on("error", () => {});
-      socket.on("close", () => {
-        front.destroy();
-        back.destroy();
-      });
-    }
-    back.on("data", (data) => front.write(data));
-    if (end.afterBytes === 0) back.once("connect", () => over(end.how));
-    front.on("data", (data: Buffer) => {
-      const sent = Buffer.from(data.subarray(0, Math.max(0, end.afterBytes - bytes)));
-      const at = harm === null ? -1 : harm.atByte - bytes;
-      if (harm !== null && at >= 0 && at < sent.length) sent[at] = (sent[at] as number) ^ harm.mask;
-      bytes += data.length;
-      if (sent.length > 0) back.write(sent);
-      if (bytes >= end.afterBytes) setImmediate(() => over(end.how));
-    });
-  });
-  await new Promise<void>((resolve) => {
-    server.listen(0, "127.0.0.1", resolve);
-  });
-  return {
-    port: (server.address() as { port: number }).port,
-    close() {
-      server.close();
-      for (const socket of sockets) socket.destroy();
-    },
-  };
-}
 
 test.each<TransportKind>(["plaintext", "tcp"])(
   "%s: a connection that breaks or is damaged at any byte throws nowhere and stops nobody",

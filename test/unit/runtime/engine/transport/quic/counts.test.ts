@@ -107,6 +107,7 @@ class Link implements QuicPipeOwner {
 
   established(): void {}
   handshakeFailed(): void {}
+  stray(): void {}
   ended(): void {}
   probe(): void {}
 }
