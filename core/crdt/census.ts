@@ -10,7 +10,7 @@ import { encodeKeyText } from "./key.ts";
 import { birthOf, endOf, lifeText } from "./life.ts";
 import type { PreparedChange } from "./merge.ts";
 import type { Origin } from "./origin.ts";
-import type { Row } from "./row.ts";
+import { originsOf, type Row } from "./row.ts";
 import { livesOf } from "./slots.ts";
 import type { TableRules } from "./table-rules.ts";
 
@@ -45,8 +45,8 @@ export class Census {
     row: Row,
     stable: VersionSet,
   ): [PreparedChange, Origin | undefined][] {
-    const mayBeLacked = (origin: Origin | null): origin is Origin =>
-      origin !== null && origin.version > 0 && !stable.has(origin.actor, origin.version);
+    const mayBeLacked = (origin: Origin): boolean =>
+      origin.version > 0 && !stable.has(origin.actor, origin.version);
     return livesOf(row)
       .filter((life) => this.ends(rules.id, row.keyText, life))
       .map((life) => [deleteOf(rules, row, life), originsOf(life).find(mayBeLacked)]);
@@ -56,11 +56,6 @@ export class Census {
   isSpent({ actor, version }: VersionName, stable: VersionSet): boolean {
     return stable.has(actor, version) && this.versions.without(stable).count === 0;
   }
-}
-
-function originsOf({ sentinel, origins, counters }: Row): (Origin | null)[] {
-  const tallies = (counters ?? []).flatMap((counter) => counter?.tallies ?? []);
-  return [sentinel, ...origins, ...tallies.map(({ origin }) => origin)];
 }
 
 /** The change that ends one life of a row. */
