@@ -325,9 +325,9 @@ export class QuicPipe implements Pipe {
     this.#owner.dirty(this);
   }
 
-  /** Called when the peer has restarted and no longer knows this connection. */
+  /** Called when the peer answers with a reset: it has restarted, or has dropped this connection. */
   reset(): void {
-    this.#finish(null, "the peer has restarted");
+    this.#finish(null, "the peer no longer knows the connection");
   }
 
   /** Ends the connection without notifying the peer, for example when its handshake takes too long. */
