@@ -5,6 +5,7 @@ import type { Socket } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import type { Address } from "../../core/base/ids.ts";
 import { makeAuthority } from "../../runtime/engine/security/certificates.ts";
+import { isOtherAuthorityReason } from "../../runtime/engine/transport/control.ts";
 import {
   authority,
   certificates,
@@ -63,6 +64,20 @@ export function transportSecurityContract(kind: "quic" | "tcp"): void {
       await until("it is told", () => strict.rejected.length > 0);
       expect(strict.rejected[0]?.from).toMatch(/^127\.0\.0\.1:\d+$/);
       expect(strict.rejected[0]?.why).toMatch(/^refused by this node: .* authority/);
+    });
+
+    test("if neither trusts the other's authority, one dial makes both report it", async () => {
+      const one = await nodes.node();
+      const tls = await certificates({ authority: foreign, trust: foreign.cert });
+      const other = await nodes.node({ tls });
+      one.transport.send(other.address, "gossip", true, numbered(1));
+      await until("the dial fails", () => one.unreachable.length > 0);
+      expect(one.unreachable[0]?.cause).toBe("refusedHere");
+      for (const node of [one, other]) {
+        await until("it is reported", () => node.rejected.length > 0);
+        expect(isOtherAuthorityReason(node.rejected[0]?.why ?? "")).toBe(true);
+      }
+      expect(other.heard).toEqual([]);
     });
 
     test("a certificate that names another cluster", async () => {

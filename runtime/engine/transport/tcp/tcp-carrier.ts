@@ -6,8 +6,9 @@ import {
   connect as connectTls,
   createSecureContext,
   createServer as createTlsServer,
+  TLSSocket,
 } from "node:tls";
-import type { SecureContext, TLSSocket, TlsOptions } from "node:tls";
+import type { SecureContext, TlsOptions } from "node:tls";
 import type { Credentials } from "../credentials.ts";
 import { formatHostPort, unmapped } from "../address.ts";
 import { HandshakeLimits } from "../handshake-limits.ts";
@@ -15,7 +16,7 @@ import { dialTimeoutMs, helloTimeoutMs, maxConnections, maxHandshakes } from "..
 import type { RotatingCarrier } from "../node-transport.ts";
 import type { CarrierOwner, PipeEvents } from "../pipe.ts";
 import { Reading } from "./reading.ts";
-import { causeOf, reasonOf, wentAway } from "./tcp-errors.ts";
+import { causeOf, reasonOf, refusalOf, wentAway } from "./tcp-errors.ts";
 import { TcpPipe } from "./tcp-pipe.ts";
 import { serveVisit, visitProtocol } from "./visits.ts";
 
@@ -112,6 +113,8 @@ export class TcpCarrier implements RotatingCarrier {
               minVersion: "TLSv1.3",
             })),
             ALPNProtocols: [protocolName],
+            // Rejected below. Node.js would close before it sends our certificate, and the peer could not tell why.
+            rejectUnauthorized: false,
             // The session checks the certificate against the peer's advertised address, not the dialled one.
             checkServerIdentity: () => undefined,
           });
@@ -127,7 +130,11 @@ export class TcpCarrier implements RotatingCarrier {
     socket.once("close", () => clearTimeout(late));
     socket.once(credentials === null ? "connect" : "secureConnect", () => {
       clearTimeout(late);
-      pipe.open();
+      if (socket instanceof TLSSocket && !socket.authorized) {
+        const why = refusalOf(socket);
+        this.#owner.handshakeRefused(pipe.remote, why);
+        pipe.refuse(why);
+      } else pipe.open();
     });
     return pipe;
   }
@@ -204,7 +211,7 @@ export class TcpCarrier implements RotatingCarrier {
       );
     } else if (socket.authorized) this.#accept(socket);
     else {
-      this.#owner.handshakeRefused(remoteOf(socket), reasonOf(refusalOf(socket)));
+      this.#owner.handshakeRefused(remoteOf(socket), refusalOf(socket));
       socket.destroy();
     }
   }
@@ -249,16 +256,6 @@ function serverOptions(credentials: Credentials): TlsOptions {
     minVersion: "TLSv1.3",
     ALPNProtocols: [protocolName, visitProtocol],
   };
-}
-
-/** Why the client's certificate was rejected. */
-function refusalOf(socket: TLSSocket): Error {
-  // `authorizationError` is typed as an Error, but is an error code.
-  const code =
-    socket.getPeerX509Certificate() === undefined
-      ? "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE"
-      : String(socket.authorizationError);
-  return Object.assign(new Error(code), { code });
 }
 
 /** The TCP socket under TLS, which still knows its remote address after closing. Undocumented, so it may be missing. */

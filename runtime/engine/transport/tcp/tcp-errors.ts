@@ -1,4 +1,5 @@
 /** Readable messages for socket and TLS errors. */
+import type { TLSSocket } from "node:tls";
 import type { Cause } from "../transport.ts";
 
 const ours = "refused by this node: ";
@@ -43,6 +44,16 @@ export function reasonOf(error: Error): string {
   }
   if (cause === "refusedHere") return ours + (verification[code] ?? code);
   return system[code] ?? `${code}: ${error.message}`;
+}
+
+/** Why the peer's certificate failed verification. */
+export function refusalOf(socket: TLSSocket): string {
+  // `authorizationError` is typed as an Error, but is an error code.
+  const code =
+    socket.getPeerX509Certificate() === undefined
+      ? "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE"
+      : String(socket.authorizationError);
+  return ours + (verification[code] ?? code);
 }
 
 export function causeOf({ code = "" }: NodeJS.ErrnoException): Cause {

@@ -8,7 +8,7 @@ import { assert } from "../../../../core/base/assert.ts";
 import { peerChainOf } from "../../security/certificate-info.ts";
 import { formatHostPort, unmapped } from "../address.ts";
 import { writeBytes } from "../limits.ts";
-import { controlLane } from "../pipe.ts";
+import { closeCodes, controlLane } from "../pipe.ts";
 import type { CloseCode, Pipe, PipeEvents, Traffic } from "../pipe.ts";
 import { Backlog } from "./backlog.ts";
 import type { Reading, ReadingPipe } from "./reading.ts";
@@ -170,6 +170,13 @@ export class TcpPipe implements Pipe, ReadingPipe {
     const cut = setTimeout(() => this.#socket.destroy(), 1000);
     cut.unref();
     this.#socket.once("close", () => clearTimeout(cut));
+  }
+
+  /** Ends a dial whose peer is not trusted. The handshake's last message is still sent, but nothing is read. */
+  refuse(reason: string): void {
+    const { events } = this;
+    this.close(closeCodes.refused, reason);
+    this.#guard(() => events?.closed(null, reason, "refusedHere"));
   }
 
   finish(reason: string, cause?: Cause): void {
