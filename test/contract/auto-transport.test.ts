@@ -289,7 +289,9 @@ describe.each(["quic", "tcp"] as const)("a peer that is killed (%s)", (kind) => 
     });
     expect(a.unreachable[0]).toMatchObject({ to: first.address, channel: "gossip" });
     // It is told so, and not found out by its silence.
-    expect(a.unreachable[0]?.why).toMatch(kind === "quic" ? /restarted/ : /broke|closed|listens/);
+    expect(a.unreachable[0]?.why).toMatch(
+      kind === "quic" ? /no longer knows/ : /reset by peer|closed|refused/,
+    );
     await again.worker.terminate();
   });
 });
