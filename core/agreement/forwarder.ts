@@ -33,6 +33,8 @@ export class Forwarder {
   #lastId: number;
   #leader = { address: "" as Address, group: 0, term: 0, heardAtMs: -Infinity };
   #askedAtMs = -Infinity;
+  /** Of the requests that ended unanswered since the leader's last answer: the first deadline, and the last end. */
+  #silence: { readonly dueMs: number; readonly atMs: number } | null = null;
 
   constructor(context: Context) {
     this.#context = context;
@@ -49,10 +51,9 @@ export class Forwarder {
   }
 
   request(id: number, command: Command, to: Address): void {
-    const { nowMs, config, out } = this.#context;
     const result = this.#places.take(command);
-    if (result !== null) return void out.push({ type: "answer", id, result });
-    const request = { id, command, deadlineMs: nowMs + config.requestMs, sent: null };
+    if (result !== null) return void this.#context.out.push({ type: "answer", id, result });
+    const request = { id, command, deadlineMs: this.#deadlineOf(command), sent: null };
     this.#requests.set(id, request);
     if (isForNode(command)) this.#send(request, to);
     else this.#unsent.add(request);
@@ -61,10 +62,8 @@ export class Forwarder {
   cancel(id: number): void {
     const request = this.#requests.get(id);
     if (request === undefined) return;
-    this.#requests.delete(id);
-    this.#unsent.delete(request);
-    if (request.sent !== null) this.#sent.delete(request.sent.id);
-    this.#places.free(request.command);
+    this.#noteUnanswered(request);
+    this.#remove(request);
   }
 
   heard(address: Address, group: number, term: number): void {
@@ -82,6 +81,8 @@ export class Forwarder {
   }
 
   replied(from: Address, id: number, result: Result): void {
+    // An answer that comes too late counts too, or the reads of a slow leader would fail forever.
+    if (result.is !== "failure" && result.is !== "status") this.#silence = null;
     const request = this.#sent.get(id);
     if (request?.sent?.to !== from) return;
     const { nowMs, config } = this.#context;
@@ -98,8 +99,10 @@ export class Forwarder {
     const { nowMs, config } = this.#context;
     for (const request of this.#requests.values()) {
       const { command, sent, deadlineMs } = request;
-      if (nowMs >= deadlineMs) this.#answer(request, timeout(request));
-      else if (sent !== null && group !== null && !isForNode(command)) {
+      if (nowMs >= deadlineMs) {
+        this.#noteUnanswered(request);
+        this.#answer(request, timeout(request));
+      } else if (sent !== null && group !== null && !isForNode(command)) {
         const lateMs = nowMs - sent.atMs - (isBlocking(command) ? config.confirmMs : 0);
         if (lateMs > 2 * config.heartbeatMs) this.#seekLeader(group);
         // A connection that breaks loses its messages.
@@ -114,6 +117,29 @@ export class Forwarder {
     if (!this.#knowsLeader(group)) return this.#seekLeader(group);
     for (const request of this.#unsent) this.#send(request, this.#leader.address);
     this.#unsent.clear();
+  }
+
+  /**
+   * A read of keys continues the wait of the requests before it. A holder that is cut off reads several times before it
+   * stops, and its session could end first if each read took the full time (AG13).
+   */
+  #deadlineOf(command: Command): number {
+    const { nowMs, config } = this.#context;
+    const fullMs = nowMs + config.requestMs;
+    if ((command.op !== "get" && command.op !== "list") || isBlocking(command)) return fullMs;
+    return Math.min(fullMs, Math.max(this.#answerDueMs, nowMs + config.requestMs / 3));
+  }
+
+  /** An old silence says nothing, because a node without requests does not listen for the leader. */
+  get #answerDueMs(): number {
+    const { nowMs, config } = this.#context;
+    const silence = this.#silence;
+    return silence !== null && nowMs - silence.atMs < config.requestMs ? silence.dueMs : Infinity;
+  }
+
+  #noteUnanswered({ command, deadlineMs }: Request): void {
+    if (isForNode(command)) return;
+    this.#silence = { dueMs: Math.min(this.#answerDueMs, deadlineMs), atMs: this.#context.nowMs };
   }
 
   #knowsLeader(group: Group): boolean {
@@ -142,9 +168,16 @@ export class Forwarder {
     this.#unsent.add(request);
   }
 
-  #answer({ id }: Request, result: Result): void {
-    this.cancel(id);
-    this.#context.out.push({ type: "answer", id, result });
+  #answer(request: Request, result: Result): void {
+    this.#remove(request);
+    this.#context.out.push({ type: "answer", id: request.id, result });
+  }
+
+  #remove(request: Request): void {
+    this.#requests.delete(request.id);
+    this.#unsent.delete(request);
+    if (request.sent !== null) this.#sent.delete(request.sent.id);
+    this.#places.free(request.command);
   }
 }
 

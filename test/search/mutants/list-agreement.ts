@@ -168,6 +168,15 @@ this.#endsAtMs[table].set(name, kept.get(name));
     tests: ["test/unit/core/agreement/agreement.test.ts"],
   },
   {
+    name: "agreement-every-retry-waits-anew",
+    find: "Math.min(fullMs, Math.max(this.#answerDueMs, nowMs + config.requestMs / 3))",
+    replace: "fullMs",
+    fault: "a holder that is cut off is still retrying when its session ends",
+    ...within("forwarder"),
+    sim: [],
+    tests: ["test/unit/core/agreement/agreement.test.ts"],
+  },
+  {
     name: "agreement-no-lock-delay",
     find: "tables.delay.has(key)",
     replace: "false",

@@ -1,3 +1,4 @@
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { AgreementEffect, VoterBody } from "../../../../core/agreement/messages.ts";
 import type { Change, Position } from "../../../../core/agreement/state.ts";
@@ -190,6 +191,71 @@ test.each([[[0]], [[1]], [[3]], [[3, 0]]])(
     expect(outcome(cluster.answers.get(id))).toBe("unavailable");
   },
 );
+
+test.each([[[0]], [[1]], [[3]], [[3, 0]]])(
+  "AG13: `consul lock` can stop its command before its session ends when nodes %j are cut off",
+  (nodes) => {
+    // Its defaults. A semaphore has no lock delay to add to the session's life.
+    const [ttlMs, retries, pauseMs, graceMs] = [15_000, 3, 1000, 5000];
+    const trial = fc.property(fc.nat(1000), fc.nat(7000), (phaseMs, waitMs) => {
+      const cluster = new Cluster();
+      const read = () => cluster.begin({ op: "list", key: "k" }, nodes[0]);
+      let watch = cluster.begin({ op: "list", key: "k", after: cluster.list().index }, nodes[0]);
+      cluster.pass(3000 + phaseMs);
+      for (const n of nodes) cluster.cutOff.add(n);
+      const lastRenewalMs = cluster.nowMs - ttlMs / 2;
+      if (cluster.answerTo(watch, waitMs) === undefined) {
+        // When the client's wait is over, Consul's API ends the blocking read with a plain one.
+        cluster.post(nodes[0] as number, { type: "cancel", id: watch });
+        watch = read();
+      }
+      expect(outcome(cluster.answerTo(watch))).toBe("unavailable");
+      for (let retry = 0; retry < retries; retry++) {
+        cluster.pass(pauseMs);
+        // Monitoring asks the node for its status meanwhile, which is no sign of a majority.
+        cluster.ask({ op: "inspect" }, nodes[0]);
+        expect(outcome(cluster.answerTo(read()))).toBe("unavailable");
+      }
+      expect(cluster.nowMs + graceMs).toBeLessThan(lastRenewalMs + 2 * ttlMs);
+    });
+    fc.assert(trial, {
+      numRuns: 30,
+      examples: [
+        [0, 5900],
+        [0, 7000],
+      ],
+    });
+  },
+);
+
+test.each([
+  ["a write", 0, set("k")],
+  ["a renewal", 0, { op: "renew", id: "a" }],
+  ["a read five seconds later", 5000, { op: "list", key: "k" }],
+] as const)("AG13: after a request has timed out, %s still waits for a majority", (_, ms, next) => {
+  const cluster = new Cluster();
+  cluster.ask(create("a"));
+  cluster.cutOff.add(3);
+  expect(outcome(cluster.answerTo(cluster.begin({ op: "list", key: "k" }, 3)))).toBe("unavailable");
+  cluster.pass(ms);
+  const id = cluster.begin(next, 3);
+  cluster.pass(4000);
+  cluster.cutOff.clear();
+  expect(outcome(cluster.answerTo(id))).toBe("ok");
+});
+
+test("AG13: reads wait their full time again once the leader answers one, even too late", () => {
+  const cluster = new Cluster();
+  const read = () => cluster.begin({ op: "list", key: "k" }, 3);
+  cluster.cutOff.add(3);
+  cluster.answerTo(read());
+  const message = { kind: "reply", id: 1, result: cluster.list() } as const;
+  cluster.post(3, { type: "message", from: "0" as Address, message });
+  const id = read();
+  cluster.pass(4000);
+  cluster.cutOff.clear();
+  expect(outcome(cluster.answerTo(id))).toBe("ok");
+});
 
 test("AG13: a blocking list ends at once with a write or a deletion under its prefix, and with no other", () => {
   const cluster = new Cluster();

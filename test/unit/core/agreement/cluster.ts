@@ -117,6 +117,13 @@ export class Cluster {
     return this.answers.get(id);
   }
 
+  /** Lets time pass until the request is answered. */
+  answerTo(id: number, withinMs = 60_000): Result | undefined {
+    const endMs = this.nowMs + withinMs;
+    while (!this.answers.has(id) && this.nowMs < endMs) this.pass(agreementConfig.tickMs);
+    return this.answers.get(id);
+  }
+
   list(key = "k"): Result & { is: "keys" } {
     return this.ask({ op: "list", key }) as Result & { is: "keys" };
   }
