@@ -7,7 +7,7 @@ import type { Cause } from "../../../transport/transport.ts";
 export const strangerRemedy =
   "check gossip.bootstrap. On the nodes that were given the wrong addresses, have founded a second cluster, or were away when the others went back to a backup, and on no other: correct that setting, or export the rows to keep, stop all of those nodes, and only then move their databases and voter-* files away, so that they join empty; to merge the rows of both clusters, of which those with equal keys become one, set gossip.merge_with";
 export const otherAuthorityRemedy =
-  "if a host has lost its disk and founded a second cluster with --init, export the rows to keep, stop it, move its folder away, and start it with --join and a token of the first cluster; if a host has missed the replacement of the authority, have it join again (docs/operate/joining.md); otherwise check gossip.tls on both nodes";
+  "if a host has lost its disk and founded a second cluster with --init, export the rows to keep, stop it, move its folder away, and start it with --join and a token of the first cluster; if a host has missed the replacement of the authority, have it join again (docs/operate/joining.md); otherwise check gossip.bootstrap and gossip.tls on both nodes";
 
 export function unreachedOf(why: string, cause: Cause): Unreached {
   if (cause === "closed") return { kind: "closed" };
