@@ -6,6 +6,7 @@ import { Worker } from "node:worker_threads";
 import { native } from "@matrixai/quic";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import type { Address } from "../../core/base/ids.ts";
+import { makeAuthority } from "../../runtime/engine/security/certificates.ts";
 import { Credentials } from "../../runtime/engine/transport/credentials.ts";
 import { maxHandshakes, retryFromHandshakes } from "../../runtime/engine/transport/limits.ts";
 import { makeConfig } from "../../runtime/engine/transport/quic/quic-config.ts";
@@ -15,7 +16,15 @@ import type {
   TransportEvents,
   TransportOptions,
 } from "../../runtime/engine/transport/transport.ts";
-import { certificates, numbered, numberOf, pause, TestNodes, until } from "./transport-nodes.ts";
+import {
+  authority,
+  certificates,
+  numbered,
+  numberOf,
+  pause,
+  TestNodes,
+  until,
+} from "./transport-nodes.ts";
 
 const { quiche } = native;
 const silentEvents: TransportEvents = {
@@ -25,6 +34,7 @@ const silentEvents: TransportEvents = {
   datagramBytes() {},
   rejected() {},
 };
+const foreign = await makeAuthority({ cluster: "test", nowMs: Date.now() });
 const nodes = new TestNodes("auto");
 afterEach(() => nodes.close());
 
@@ -59,6 +69,21 @@ describe("both carriers", () => {
     });
     expect(knocks).toBe(before);
     silent.close();
+  });
+
+  describe.each(["quic", "tcp"] as const)("a peer that answers only by %s", (kind) => {
+    const both = authority.cert + foreign.cert;
+    test.each([
+      { by: "this node", cause: "refusedHere", ours: authority.cert, theirs: both },
+      { by: "the peer", cause: "refusedByPeer", ours: both, theirs: foreign.cert },
+    ])("a refusal by $by outlasts the other carrier's failure", async ({ cause, ours, theirs }) => {
+      const a = await nodes.node({ tls: await certificates({ trust: ours }) });
+      const tls = await certificates({ authority: foreign, trust: theirs });
+      const b = await nodes.node({ kind, tls });
+      a.transport.send(b.address, "gossip", true, numbered(1));
+      await until("the dial fails", () => a.unreachable.length > 0);
+      expect(a.unreachable[0]).toMatchObject({ cause, why: expect.stringMatching(/authority/) });
+    });
   });
 
   test("a node that has TCP only reaches one that has both", async () => {

@@ -39,6 +39,8 @@ async function expectTurnedAway(strict: TestNode, other: TestNode, why: RegExp):
     return refusals() > before;
   });
   await until("the other one is told", () => other.unreachable.length > 0);
+  // A node that takes a refusal for an outage becomes ready alone.
+  expect(other.unreachable[0]?.cause).toMatch(/^refused/);
   expect([strict.heard, other.heard]).toEqual([[], []]);
   expect(strict.transport.stats().connections).toBe(0);
 }

@@ -2,12 +2,14 @@
  * The messages that sessions exchange on the control lane. Each is one frame: a kind, then fields in the encoding of
  * `core/wire`. Newer releases may append fields, which older ones ignore.
  */
+import { Buffer } from "node:buffer";
 import type { Address } from "../../../core/base/ids.ts";
 import { maxAddressBytes } from "../../../core/wire/limits.ts";
 import { Reader } from "../../../core/wire/reader.ts";
 import { WireError } from "../../../core/wire/wire-error.ts";
 import { Writer } from "../../../core/wire/writer.ts";
 import { type Greeting, readGreeting, writeGreeting } from "../../../core/lineage/greeting.ts";
+import { FrameQueue } from "./frames.ts";
 
 /** Incremented when frames or lanes change in a way that older releases would misread. */
 export const protocolVersion = 1;
@@ -107,6 +109,18 @@ export function encodeControl(control: Control): Uint8Array {
   }
   if ("who" in control && control.who.greeting) writeGreeting(writer, control.who.greeting);
   return writer.finish();
+}
+
+/** A refusal with its frame header, for a connection on which no session has written. */
+export function refusalFrame(reason: string): Uint8Array {
+  const frames = new FrameQueue();
+  // Only the refusal of a duplicate needs the address.
+  frames.push(
+    encodeControl({ type: "refused", code: "turnedAway", address: "" as Address, reason }),
+  );
+  const bytes = Buffer.alloc(frames.bytes);
+  frames.fill(bytes);
+  return bytes;
 }
 
 /** @returns null if the bytes cannot be decoded; such a frame ends the connection. */

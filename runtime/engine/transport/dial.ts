@@ -92,6 +92,7 @@ export class Dial {
   /** A session of this dial ended before it was welcomed. */
   lost(session: Session, why: string, cause: Cause = "other"): void {
     this.#sessions.delete(session);
+    if (cause === "refusedHere" || cause === "refusedByPeer") this.refused(why, cause);
     this.#why = why;
     this.#cause = cause;
     this.#failIfExhausted();

@@ -229,7 +229,7 @@ export class Session implements PipeEvents {
     }
     const met = this.state === "ready" || this.state === "ending";
     if (!met && !this.dialled && nowMs - this.startedMs > helloTimeoutMs * pace + slackMs) {
-      this.abort(closeCodes.refused, "the peer did not identify itself in time");
+      this.abort(closeCodes.broken, "the peer did not identify itself in time");
       return;
     }
     if (this.state === "opening") return;

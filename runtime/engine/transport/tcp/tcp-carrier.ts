@@ -14,9 +14,10 @@ import { formatHostPort, unmapped } from "../address.ts";
 import { HandshakeLimits } from "../handshake-limits.ts";
 import { dialTimeoutMs, helloTimeoutMs, maxConnections, maxHandshakes } from "../limits.ts";
 import type { RotatingCarrier } from "../node-transport.ts";
+import { closeCodes } from "../pipe.ts";
 import type { CarrierOwner, PipeEvents } from "../pipe.ts";
 import { Reading } from "./reading.ts";
-import { causeOf, reasonOf, refusalOf, wentAway } from "./tcp-errors.ts";
+import { causeOf, certificateFault, reasonOf, refusedHere, wentAway } from "./tcp-errors.ts";
 import { TcpPipe } from "./tcp-pipe.ts";
 import { serveVisit, visitProtocol } from "./visits.ts";
 
@@ -131,7 +132,7 @@ export class TcpCarrier implements RotatingCarrier {
     socket.once(credentials === null ? "connect" : "secureConnect", () => {
       clearTimeout(late);
       if (socket instanceof TLSSocket && !socket.authorized) {
-        const why = refusalOf(socket);
+        const why = refusedHere + certificateFault(socket);
         this.#owner.handshakeRefused(pipe.remote, why);
         pipe.refuse(why);
       } else pipe.open();
@@ -211,16 +212,17 @@ export class TcpCarrier implements RotatingCarrier {
       );
     } else if (socket.authorized) this.#accept(socket);
     else {
-      this.#owner.handshakeRefused(remoteOf(socket), refusalOf(socket));
-      socket.destroy();
+      const fault = certificateFault(socket);
+      const pipe = this.#acceptedPipe(socket);
+      this.#owner.handshakeRefused(pipe.remote, refusedHere + fault);
+      pipe.close(closeCodes.refused, fault);
     }
   }
 
   #accept(socket: Socket): void {
     if (this.#credentials === null && !this.#admit(socket)) return;
     this.#endHandshake(remoteOf(socket), socket.remoteAddress ?? "");
-    const { remoteAddress = "", remotePort = 0 } = socket;
-    const pipe = this.#pipe(socket, { ip: remoteAddress, port: remotePort }, null);
+    const pipe = this.#acceptedPipe(socket);
     const events = this.#owner.accepted(pipe);
     if (events === null) {
       pipe.finish("too many connections");
@@ -228,6 +230,11 @@ export class TcpCarrier implements RotatingCarrier {
     }
     pipe.events = events;
     pipe.open();
+  }
+
+  #acceptedPipe(socket: Socket): TcpPipe {
+    const { remoteAddress = "", remotePort = 0 } = socket;
+    return this.#pipe(socket, { ip: remoteAddress, port: remotePort }, null);
   }
 
   #pipe(

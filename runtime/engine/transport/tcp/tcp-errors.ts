@@ -2,8 +2,8 @@
 import type { TLSSocket } from "node:tls";
 import type { Cause } from "../transport.ts";
 
-const ours = "refused by this node: ";
-const theirs = "refused by the peer: ";
+export const refusedHere = "refused by this node: ";
+const refusedByPeer = "refused by the peer: ";
 
 /** The peer disconnected; neither side rejected the other. */
 const broke = "connection reset by peer";
@@ -37,23 +37,25 @@ export function reasonOf(error: Error): string {
   const cause = causeOf(error);
   if (cause === "refusedByPeer") {
     if (code.endsWith("UNKNOWN_CA"))
-      return `${theirs}the certificate was not issued by its authority`;
-    if (code.endsWith("EXPIRED")) return `${theirs}the certificate has expired or is not valid yet`;
-    if (code.endsWith("CERTIFICATE_REQUIRED")) return `${theirs}no certificate was presented`;
-    return theirs + code;
+      return `${refusedByPeer}the certificate was not issued by its authority`;
+    if (code.endsWith("EXPIRED"))
+      return `${refusedByPeer}the certificate has expired or is not valid yet`;
+    if (code.endsWith("CERTIFICATE_REQUIRED"))
+      return `${refusedByPeer}no certificate was presented`;
+    return refusedByPeer + code;
   }
-  if (cause === "refusedHere") return ours + (verification[code] ?? code);
+  if (cause === "refusedHere") return refusedHere + (verification[code] ?? code);
   return system[code] ?? `${code}: ${error.message}`;
 }
 
 /** Why the peer's certificate failed verification. */
-export function refusalOf(socket: TLSSocket): string {
+export function certificateFault(socket: TLSSocket): string {
   // `authorizationError` is typed as an Error, but is an error code.
   const code =
     socket.getPeerX509Certificate() === undefined
       ? "ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE"
       : String(socket.authorizationError);
-  return ours + (verification[code] ?? code);
+  return verification[code] ?? code;
 }
 
 export function causeOf({ code = "" }: NodeJS.ErrnoException): Cause {

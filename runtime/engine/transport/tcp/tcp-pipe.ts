@@ -7,6 +7,7 @@ import { TLSSocket } from "node:tls";
 import { assert } from "../../../../core/base/assert.ts";
 import { peerChainOf } from "../../security/certificate-info.ts";
 import { formatHostPort, unmapped } from "../address.ts";
+import { refusalFrame } from "../control.ts";
 import { writeBytes } from "../limits.ts";
 import { closeCodes, controlLane } from "../pipe.ts";
 import type { CloseCode, Pipe, PipeEvents, Traffic } from "../pipe.ts";
@@ -58,6 +59,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
   readonly #owner: TcpPipeOwner;
   #waking = false;
   #writing = false;
+  #hasWritten = false;
 
   constructor(
     socket: Socket,
@@ -130,6 +132,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
   }
 
   write(lane: number, bytes: Uint8Array): void {
+    this.#hasWritten = true;
     this.#cork();
     this.#socket.write(recordHeader(lane, bytes.length));
     this.#socket.write(Uint8Array.from(bytes));
@@ -159,8 +162,11 @@ export class TcpPipe implements Pipe, ReadingPipe {
     // TCP needs no reset token: it reports a peer's restart itself.
   }
 
-  close(_code: CloseCode, _reason: string): void {
+  close(code: CloseCode, reason: string): void {
     if (this.over) return;
+    // Unlike QUIC, TCP closes without a reason. The peer must learn that it is refused, or it takes this node for down.
+    if (code === closeCodes.refused && !this.dialled && !this.#hasWritten)
+      this.write(controlLane, refusalFrame(reason));
     this.events = null;
     this.#end();
     // Flush what was written, but cut off a peer that never reads it.
