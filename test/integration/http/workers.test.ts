@@ -136,23 +136,24 @@ describe("two workers", () => {
     const { workers } = served.api;
     if (workers === null) throw new Error("it was started with workers");
     const clients = Array.from({ length: 6 }, () => new Agent({ keepAlive: true, maxSockets: 1 }));
-    const lost = new Set<Agent>();
+    const kept = new Map<Agent, IncomingMessage["socket"]>();
     for (const agent of clients) {
       const socket = await held(served, agent);
-      socket.on("close", () => lost.add(agent));
+      kept.set(agent, socket);
+      socket.on("close", () => kept.delete(agent));
     }
     const name = 'patina_http_requests_total{endpoint="/readyz",status="200"}';
     const metrics = async () => metric((await overHttp1(served, { path: "/metrics" })).text, name);
     expect(await metrics()).toBe(6);
     const [victim = 0, other] = workers.pids;
     process.kill(victim, "SIGKILL");
-    await expect.poll(() => lost.size).toBe(3);
-    for (const agent of clients) if (!lost.has(agent)) await held(served, agent);
-    expect(lost.size).toBe(3);
-    expect(await metrics()).toBe(9);
+    await expect.poll(() => workers.pids).not.toContain(victim);
     await expect.poll(() => workers.up).toBe(2);
     expect(workers.pids).toContain(other);
-    expect(workers.pids).not.toContain(victim);
+    await expect.poll(() => kept.size).toBe(3);
+    // To give the new worker its share, the other may close a connection, but only after an answer.
+    for (const [agent, socket] of Array.from(kept)) expect(await held(served, agent)).toBe(socket);
+    expect(await metrics()).toBe(9);
     for (const { status } of await twice(() => overHttp1(served, insert(`${Math.random()}`)))) {
       expect(status).toBe(200);
     }
