@@ -264,17 +264,21 @@ async function deleteAndUpdate(
 }
 
 /**
- * Writes again what a rebuilt node could not bring in, but for changes of deleted rows. Then no write may be missing.
+ * Writes again what a returning node has left out, except changes of deleted rows and of tables that are now local.
+ * Then no write may be missing.
  * @returns whether there was any
  */
-async function writeLeftOut({ fleet, tell }: Stage, node: number): Promise<boolean> {
-  const entries = await fleet.process(node).rows("SELECT id, reason FROM patina_left_out");
+async function writeLeftOut({ fleet, app, tell }: Stage, node: number): Promise<boolean> {
+  const entries = await fleet.process(node).rows('SELECT id, reason, "table" FROM patina_left_out');
   if (entries.length === 0) return false;
-  const deleted = entries.flatMap(([id, reason]) =>
-    reason === "deleted" ? `${id as number}` : [],
+  // A table that was made local keeps its name, so its entries would be applied to the new table.
+  const isLocal = (table: unknown): boolean =>
+    app.tables.some(({ name, scope }) => name === table && scope === "local");
+  const unwanted = entries.flatMap(([id, reason, table]) =>
+    reason === "deleted" || isLocal(table) ? `${id as number}` : [],
   );
-  if (deleted.length > 0) await fleet.command(node, "left-out", "discard", ...deleted);
-  tell(`  n${node} left out ${entries.length} changes, ${deleted.length} of deleted rows`);
+  if (unwanted.length > 0) await fleet.command(node, "left-out", "discard", ...unwanted);
+  tell(`  n${node} left out ${entries.length} changes, ${unwanted.length} of them unwanted`);
   // Those of dropped tables and columns are refused.
   await fleet
     .command(node, "left-out", "apply", "--all")
