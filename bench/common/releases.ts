@@ -32,8 +32,8 @@ const unpacked = [
 ];
 
 /**
- * A new folder with the release's sources and this clone's packages, which include Fastify only for releases up to
- * 0.4.0. Null if the clone lacks the commit.
+ * A new folder with the release's sources and this clone's packages. Those lack some that nodes of 0.4.0 and earlier
+ * need. Null if the clone lacks the commit.
  */
 export function unpackRelease(release: string): string | null {
   const dir = mkdtempSync(join(tmpdir(), "patina-release-"));

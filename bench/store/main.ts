@@ -13,6 +13,7 @@ import { type LocalCase, measureLocal, type Measures } from "./local.ts";
 import { measureExtensionMerge, measurePatinaMerge } from "./merge.ts";
 import { measureGroups } from "./group.ts";
 import { measureOpening } from "./opening.ts";
+import { measurePurgedSizes } from "./purged-size.ts";
 import {
   extensionSubject,
   giveEvenSettings,
@@ -29,6 +30,7 @@ const usage = `usage: npm run bench store -- [PART…] [--rows N] [--reps N] [--
   merge            merging another node's changes, exporting one's own
   group            transactions of one row, committed alone or many together
   open             opening a database of --rows × 10 rows
+  purged           the size after a purge, for several histories of --rows / 5 rows
   --rows N         rows of a table (default 100000)
   --reps N         repetitions of which the median is printed (default 5)
   --transaction N  only local workloads with N rows per transaction: 1, 100 or 10000
@@ -39,7 +41,7 @@ const usage = `usage: npm run bench store -- [PART…] [--rows N] [--reps N] [--
   --dir DIR        folder for the databases (default: a new one under ${tmpdir()})
 `;
 
-const parts = ["local", "merge", "group", "open"] as const;
+const parts = ["local", "merge", "group", "open", "purged"] as const;
 type Part = (typeof parts)[number];
 
 interface Plan {
@@ -124,6 +126,7 @@ async function measureAll(plan: Plan): Promise<void> {
   }
   if (samples.size > 0) print(samples);
   if (plan.parts.includes("group")) measureGroups(plan.directory, Math.floor(plan.rows / 25));
+  if (plan.parts.includes("purged")) measurePurgedSizes(plan.directory, plan.rows / 5);
   if (plan.parts.includes("open")) await measureOpening(plan.directory, plan.rows * 10, plan.reps);
 }
 

@@ -137,7 +137,14 @@ class Month {
     this.rounds++;
     for (const { sqlite } of this.#nodes) {
       const stable = sqlite.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
-      sqlite.keepCollection({ era: this.rounds, stable, members: [], free: true, agreed: null });
+      sqlite.keepCollection({
+        era: this.rounds,
+        stable,
+        members: [],
+        free: true,
+        erases: true,
+        agreed: null,
+      });
     }
   }
 

@@ -57,7 +57,6 @@ function measure({ Store, comment }: Subject, rows: number, rounds: number): Mea
   const [writer, peer] = ["a", "b"].map((letter) => {
     const [path, actor] = [join(directory, `${letter}.db`), actorId(letter.repeat(32))];
     const store = new Store({ path, actor, schema: [table(comment)], synchronous: "normal" });
-    store.nameLives(true);
     return store;
   }) as [SqliteStore, SqliteStore];
   const write = (workload: Workload, round: number): readonly Chunk[] => {

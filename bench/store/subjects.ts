@@ -124,7 +124,6 @@ export function openPatina(path: string, schema: string, letter: string): Sqlite
   removeDatabase(path);
   const actor = actorId(letter.repeat(32));
   const store = new SqliteStore({ path, actor, schema: [schema], synchronous: "normal" });
-  store.nameLives(true);
   return store;
 }
 

@@ -35,7 +35,7 @@ export function checkpointRow({ group, term, index, digest }: Checkpoint): Mirro
   return { value: Uint8Array.from(text, (letter) => letter.charCodeAt(0)), flags: "0" };
 }
 
-/** Null if the row is missing or malformed: nodes of older releases let clients write it. */
+/** Null if the row is missing or malformed: it may be stored from a release that did not reserve its key. */
 export function parseCheckpoint(row: MirrorRow | undefined): Checkpoint | null {
   if (row === undefined) return null;
   try {

@@ -52,7 +52,7 @@ export interface Announcement {
 
 export type AgreementMessage =
   | VoterMessage
-  /** Only a leader answers `who`. An announcement travels with it, where older releases ignore it. */
+  /** Only a leader answers `who`. An announcement travels with it. */
   | { readonly kind: "who"; readonly voter?: Announcement | undefined }
   | { readonly kind: "leader"; readonly group: number; readonly term: number }
   | { readonly kind: "request"; readonly id: number; readonly command: Command }

@@ -37,7 +37,7 @@ export interface MirrorBatch {
   readonly repaired: readonly string[];
 }
 
-/** The reserved key's JSON. Prefixes that are being added are among `prefixes` too, so that older releases guard them. */
+/** The reserved key's JSON. Prefixes that are being added are stored among `prefixes` too. */
 type Published = Group & { readonly claimed?: readonly string[] };
 
 export const claimsOf = (text: string): readonly string[] =>
@@ -53,7 +53,7 @@ export function withClaim(text: string, prefix: string): string {
   });
 }
 
-/** Nodes of older releases let clients write anything to the reserved key, which gives null. */
+/** Null if it is malformed: the key may be stored from a release that did not reserve it. */
 export function parseGroup(text: string): Group | null {
   try {
     const { claimed = [], ...group } = JSON.parse(text) as Published;

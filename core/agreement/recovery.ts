@@ -84,7 +84,7 @@ export function chooseSource(
 
 /** More than a group uses on average, so its indexes stay below the clock's. */
 const indexesPerMs = 20;
-/** Covers the rounds that only lost voters knew, when the clock cannot. Older releases add it at every recovery. */
+/** Covers the rounds that only lost voters knew, when the clock cannot. Older releases added it at every recovery. */
 const lostIndexes = 1e10;
 /** An index that is further ahead of the clock is not waited for. */
 const maxSkewMs = 10_000;

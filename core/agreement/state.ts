@@ -1,4 +1,5 @@
 /** What the voters agree on: keys, sessions, lock delays and the group itself, as rows. */
+import { countBefore } from "../base/bisect.ts";
 import type { Address } from "../base/ids.ts";
 import { utf8Length } from "../base/utf8.ts";
 import { compareText } from "../crdt/value-order.ts";
@@ -13,7 +14,7 @@ export interface VoterName {
 export interface Group {
   /** Its first index. A related group with a higher id supersedes it. */
   readonly id: number;
-  /** The id of the group that `init` started, from which this one descends. Older releases do not keep it. */
+  /** The id of the group that `init` started, from which this one descends. Absent if the group was stored by a release that kept none. */
   readonly origin?: number;
   /** The index of its last change. */
   readonly version: number;
@@ -201,13 +202,7 @@ export class State {
 
 /** The position of the first key that is not below `key`. */
 function place(sorted: readonly string[], key: string): number {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (compareText(sorted[middle] as string, key) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countBefore(sorted, (other) => compareText(other, key) < 0);
 }
 
 export function isSameSet(a: readonly VoterName[], b: readonly VoterName[]): boolean {

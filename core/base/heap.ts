@@ -168,8 +168,4 @@ export class Heap<T> {
     items[at] = last;
     return top;
   }
-
-  clear(): void {
-    this.#items.length = 0;
-  }
 }

@@ -21,6 +21,16 @@ export function awaitedAbsences(
     .filter((one) => wouldBeLeftBehind(one, present, collection));
 }
 
+/** Whether an absent member may still return, even one that no purge waits for any more. */
+export function hasAbsentees(records: MemberRecords, nowMs: number): boolean {
+  return records.toHandOn(nowMs).length > 0;
+}
+
+/** Whether a member is retired, and has not shown itself since (CT15). */
+export function hasRetired(records: MemberRecords): boolean {
+  return records.ends.size > 0;
+}
+
 /** When a purge stops waiting for any member (CT26). Otherwise a fleet that loses a host every week would never purge. */
 export function overdueMs(
   records: MemberRecords,
@@ -42,14 +52,13 @@ export function unmetMember(
   records: MemberRecords,
   nowMs: number,
   members: readonly Member[],
-  matters: (member: Address) => boolean = () => true,
 ): Address | undefined {
   if (nowMs - records.startedMs >= records.patience.purgeMs) return undefined;
-  const known = records.absences().find((one) => one.state === "unmet" && matters(one.address));
+  const known = records.absences().find((one) => one.state === "unmet");
   if (known !== undefined) return known.address;
   const listed = new Set(members.map(({ address }) => address));
   const seeds = records.seeds.filter(
-    (address) => !listed.has(address) && !records.accountsFor(address) && matters(address),
+    (address) => !listed.has(address) && !records.accountsFor(address),
   );
   // Members that are not seeds may be these seeds under other names.
   const others = [...listed].filter((address) => !records.seeds.includes(address));

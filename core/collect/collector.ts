@@ -81,7 +81,6 @@ export class Collector {
       answer: (now, to, answer, out) => this.#answer(now, to, answer, out),
       leads: () => this.#leader.round,
       whyWait: (now, present) => this.#leader.whyWait(now, present),
-      hasAbsentees: () => this.#leader.hasAbsentees,
       joined: (members, round) => this.#joined(members, round),
       changed: () => this.#gate(),
       elsewhere: (_now, from, era, out) => {
@@ -211,8 +210,7 @@ export class Collector {
     if (asked > 0) this.#tellStanding(from, true, out);
     if (asked > 0) this.#askWhetherOver(now, out);
     if (asked === unansweredToTell) {
-      const why =
-        "it does not report which tombstones it has collected; if it runs an older release, upgrade it";
+      const why = "it does not report which tombstones it has collected";
       notify({ type: "rejected", from, plane: "sync", why }, out);
     }
     return false;
@@ -312,6 +310,11 @@ export class Collector {
       case "cancel":
         this.#leader.heardOf(message.round);
         if (!this.outdated) this.#follower.obey(now, from, message, out);
+        // The members take no data from newcomers while they wait for an answer.
+        else if (message.type === "close") {
+          const why = "it has missed a purge, and is not rebuilt yet";
+          sendCollect(from, { type: "refused", round: message.round, why }, out);
+        }
         return;
       case "held":
       case "agreed":
@@ -521,7 +524,7 @@ export class Collector {
     const { agreed } = this.#kept;
     const closing = this.#follower.round;
     const about = told?.agreed ?? 0;
-    const own = { asks, fresh: this.#fresh, era, agreed, closing, about, explains: true } as const;
+    const own = { asks, fresh: this.#fresh, era, agreed, closing, about } as const;
     const isBehind = told !== undefined && (told.era < era || latestOf(told) < agreed);
     const { stable } = this.collection.agreed ?? this.collection;
     const history = { beganMs: historyBeganMs(this.#options, this.#kept), stable };

@@ -31,12 +31,6 @@ export class Electorate {
     this.#witnesses = witnesses;
   }
 
-  /** Whether some member is absent, even one that no longer counts. */
-  get hasAbsentees(): boolean {
-    const records = this.#records;
-    return records.ends.size > 0 || records.absences().some(({ state }) => state !== "unmet");
-  }
-
   /** Call when the records have started. */
   started(): void {
     const { known } = this.#records;
@@ -61,7 +55,7 @@ export class Electorate {
     const why = this.whyWait(now, present, collection);
     if (why !== null) return { ok: false, why };
     // A node that was left behind needs this many members to confirm it.
-    if (present.length < this.#witnesses && this.#met.size >= this.#witnesses) {
+    if (present.length < this.#witnesses && this.#mayManyReturn()) {
       return { ok: false, why: "too few members are present" };
     }
     const unmet = unmetMember(this.#records, now.monoMs, members);
@@ -143,6 +137,14 @@ export class Electorate {
   #isAwaited(now: Now, address: Address): boolean {
     const absence = this.#records.absenceAt(address);
     return absence === undefined || now.monoMs < this.#records.patience.purgeEndMs(absence);
+  }
+
+  /** Whether so many members may return together that each would wait for another to confirm the round. */
+  #mayManyReturn(): boolean {
+    const records = this.#records;
+    const known = new Set([...this.#met, ...records.absences().map(({ address }) => address)]);
+    const { length } = [...known].filter((address) => !records.hasEnded(address));
+    return Math.min(this.#met.size, length) >= this.#witnesses;
   }
 
   #meet(other: Address): void {

@@ -17,12 +17,14 @@ import type {
   HeldPart,
 } from "../wire/collect-messages.ts";
 import { maxRangesPerEntry } from "../wire/sync-messages.ts";
+import { hasAbsentees, hasRetired } from "./awaited.ts";
 import {
   type CollectorOptions,
   historyBeganMs,
   type KeptCollection,
   type OwnRegion,
 } from "./context.ts";
+import { olderMembers } from "./older-members.ts";
 
 /** A member leaves a round that has not ended after this long. */
 export const partMs = 30_000;
@@ -50,7 +52,6 @@ export interface FollowerOptions {
   readonly leads: () => number;
   /** Names an absent member that this node still waits for; null if there is none. */
   readonly whyWait: (now: Now, present: readonly Participant[]) => string | null;
-  readonly hasAbsentees: () => boolean;
   /** Called when this node joins a round. From then on, data is accepted only from these members. */
   readonly joined: (members: readonly Participant[], round: number) => void;
   /** Called when this node's part in the round is over. */
@@ -170,7 +171,9 @@ export class Follower {
       return;
     }
     let agreed: AgreedRound = { round, stable, members: part.members, beganMs };
-    if (this.#told.hasAbsentees()) agreed = { ...agreed, hasAbsentees: true };
+    if (hasAbsentees(this.#options.records, now.monoMs)) agreed = { ...agreed, hasAbsentees: true };
+    if (hasRetired(this.#options.records)) agreed = { ...agreed, hasRetired: true };
+    if (this.#erases(now, part)) agreed = { ...agreed, erases: true };
     if (regions.length > 0) agreed = { ...agreed, regions };
     if (own !== null && agree.region !== null) {
       agreed = { ...agreed, region: { mark: own.mark, era: round, stable: agree.region.stable } };
@@ -182,6 +185,14 @@ export class Follower {
       if (!ok || this.#part !== part) refuse(later, "it could not store the agreement", effects);
       else this.#told.answer(later, part.leader, { type: "agreed", round }, effects);
     });
+  }
+
+  /** CT32. A member of the round that membership does not list yet may run any release. */
+  #erases(now: Now, part: Part): boolean {
+    if (this.#kept.value.erases === true) return true;
+    const { members, records } = this.#options;
+    const areKnown = part.members.every(({ address }) => members.identityOf(address) !== undefined);
+    return areKnown && olderMembers(members, records, now.monoMs).length === 0;
   }
 
   /**

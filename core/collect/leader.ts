@@ -45,10 +45,6 @@ export class Leader {
     return this.#round?.id ?? 0;
   }
 
-  get hasAbsentees(): boolean {
-    return this.#electorate.hasAbsentees;
-  }
-
   start(): void {
     this.#electorate.started();
   }

@@ -13,6 +13,7 @@
  * The same steps cover each region's versions, among the members of that region.
  */
 import { assert } from "../base/assert.ts";
+import { getOrAdd } from "../base/get-or-add.ts";
 import type { Address } from "../base/ids.ts";
 import type { Participant } from "../node/collection.ts";
 import type { RegionMark } from "../node/region.ts";
@@ -65,11 +66,11 @@ export class Round {
     this.tally.add(actors, parts);
     this.beganMs = Math.min(this.beganMs, beganMs);
     if (region === null) return;
-    let told = this.regions.get(region.mark);
-    if (told === undefined) {
-      told = { members: [], eras: new Set(), tally: new Tally() };
-      this.regions.set(region.mark, told);
-    }
+    const told = getOrAdd(this.regions, region.mark, () => ({
+      members: [],
+      eras: new Set<number>(),
+      tally: new Tally(),
+    }));
     told.members.push(member);
     told.eras.add(region.era);
     told.tally.add(region.actors, parts);

@@ -4,7 +4,7 @@
  * node's data, so this node overrules them, and they are rebuilt instead.
  */
 import type { Address } from "../base/ids.ts";
-import { sharesHistory } from "../rejoin/receipts.ts";
+import { sharesHistory } from "../sync/receipts.ts";
 import type { Ledger } from "../sync/ledger.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RoundHistory, Standing } from "../wire/collect-messages.ts";
@@ -59,9 +59,8 @@ export class Seniority {
     return verdict;
   }
 
-  #verdictOn(member: Address, { explains, history }: Standing, beganMs: number): Verdict {
-    // An earlier release sends no history, and cannot be overruled.
-    if (explains !== true || this.#ledger.heldVersions === 0) return "believed";
+  #verdictOn(member: Address, { history }: Standing, beganMs: number): Verdict {
+    if (this.#ledger.heldVersions === 0) return "believed";
     if (history === undefined) return this.#disputed.get(member)?.verdict ?? "unexplained";
     return this.#isSeniorTo(history, beganMs) ? "overruled" : "believed";
   }

@@ -3,6 +3,7 @@
  * keys its author has purged. A node that applies it ends all other lives of those versions, whether it has them already
  * or gets them later.
  */
+import { KnownVersions } from "../sync/receipts.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { decodeCensus } from "../wire/census.ts";
 import type { Life, VersionName } from "../wire/changes.ts";
@@ -52,9 +53,14 @@ export class Census {
       .map((life) => [deleteOf(rules, row, life), originsOf(life).find(mayBeLacked)]);
   }
 
-  /** Whether a store may forget the census, since CT23 now drops what it would. @param origin its own version */
+  /**
+   * Whether a store may forget the census, since CT23 now drops what it would, or returning nodes skip its versions.
+   * @param origin its own version
+   */
   isSpent({ actor, version }: VersionName, stable: VersionSet): boolean {
-    return stable.has(actor, version) && this.versions.without(stable).count === 0;
+    const known = new KnownVersions(stable);
+    const rest = this.versions.without(stable).ranges();
+    return stable.has(actor, version) && rest.every((range) => known.hasReceiptFor(range));
   }
 }
 

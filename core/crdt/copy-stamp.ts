@@ -32,7 +32,11 @@ export function yieldingStamp(replaced: Hlc | null): Hlc {
   return { ms: Math.max(replaced?.ms ?? 0, earliestMs) + 1, counter: 0 };
 }
 
+/** The counter of the stamps that replace hidden cells (`hidden-cells.ts`). A clock does not reach it. */
+export const overwriteCounter = 0xffff;
+
 /** Whether the stamp is about the time of a write. */
 export function tellsTime(stamp: Hlc, wallMs: number): boolean {
+  if (stamp.counter === overwriteCounter) return false;
   return !isCopyStamp(stamp, wallMs) && Math.abs(stamp.ms - earliestMs) > dayMs;
 }

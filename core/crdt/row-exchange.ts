@@ -24,6 +24,7 @@ import {
 import { compareOrigins, type Origin } from "./origin.ts";
 import { countOf, isCount } from "./policies.ts";
 import { maxCausalLength } from "./prepare.ts";
+import type { Purged } from "./purged.ts";
 import { beginLife, counterBase, type Row, setCell, setTally, tallyOf, siblingsOf } from "./row.ts";
 import { idOf, type ColumnSchema } from "./schema.ts";
 import { changeSlot, slotsOf } from "./slots.ts";
@@ -49,27 +50,45 @@ export function exportRow(rules: TableRules, row: Row, slots = slotsOf(row)): Ro
   };
 }
 
-function exportSlot(rules: TableRules, row: Row): SlotState {
+/**
+ * The row's slots with only the pieces of some versions, and without the tombstones that no longer count. Each stamp is the
+ * piece's origin.
+ */
+export function slotsWrittenBy(
+  rules: TableRules,
+  row: Row,
+  isTaken: (origin: Origin) => boolean,
+  purged: Purged,
+): SlotState[] {
+  return slotsOf(row)
+    .filter((slot) => !purged.isForgettable(slot))
+    .map((slot) => exportSlot(rules, slot, isTaken))
+    .filter(({ sentinel, cells }) => sentinel !== null || cells.length > 0);
+}
+
+function exportSlot(
+  rules: TableRules,
+  row: Row,
+  isTaken: (origin: Origin) => boolean = () => true,
+): SlotState {
+  const taken = (origin: Origin | null) => (origin !== null && isTaken(origin) ? origin : null);
   const cells: CellState[] = [];
   for (let i = 0; i < row.origins.length; i++) {
-    const origin = row.origins[i] ?? null;
+    const origin = taken(row.origins[i] ?? null);
     // Even a single sibling is listed, so that a node whose column has another policy skips the row.
-    const tallies = rules.joined.includes(i)
+    const all = rules.joined.includes(i)
       ? siblingsOf(row, i).toSorted((a, b) => compareIds(a.origin.actor, b.origin.actor))
       : (row.counters?.[i]?.tallies ?? []);
+    const tallies = all.filter((tally) => isTaken(tally.origin));
     if (origin === null && tallies.length === 0) continue;
     cells.push({
       column: idOf(rules.dataColumns[i] as TableRules["dataColumns"][number]),
-      base: origin === null ? null : { value: counterBase(row, i), stamp: stampOf(origin) },
-      totals: tallies.map((tally) => ({ stamp: stampOf(tally.origin), total: tally.total })),
+      base: origin === null ? null : { value: counterBase(row, i), stamp: origin },
+      totals: tallies.map((tally) => ({ stamp: tally.origin, total: tally.total })),
     });
   }
-  const sentinel = row.sentinel === null ? null : stampOf(row.sentinel);
+  const sentinel = taken(row.sentinel);
   return { inserter: row.inserter, causalLength: row.causalLength, sentinel, cells };
-}
-
-function stampOf(origin: Origin): Stamp {
-  return { hlc: origin.hlc, actor: origin.actor };
 }
 
 interface KnownCell {
@@ -90,14 +109,26 @@ export function mergeRowState(
   find: (keyText: string, key: readonly Value[]) => Row,
   originOf: OriginOf,
   sum: StateSum,
-  admits: (row: Row, slot: SlotState) => boolean = () => true,
+  admits?: (row: Row, slot: SlotState) => boolean,
 ): boolean {
-  const text = keyText(state.key);
-  const key = decodeKey(state.key, rules.keyAffinities);
+  return mergeSlots(rules, state.key, decodeSlots(state), find, originOf, sum, admits) === true;
+}
+
+/** Like `mergeRowState`, for decoded slots. @returns null if the row was skipped */
+export function mergeSlots(
+  rules: TableRules,
+  encodedKey: Uint8Array,
+  slots: readonly SlotState[],
+  find: (keyText: string, key: readonly Value[]) => Row,
+  originOf: OriginOf,
+  sum: StateSum,
+  admits: (row: Row, slot: SlotState) => boolean = () => true,
+): boolean | null {
+  const text = keyText(encodedKey);
+  const key = decodeKey(encodedKey, rules.keyAffinities);
   if (key === null || encodeKeyText(key) !== text) throw new WireError("invalid key for the table");
-  const slots = decodeSlots(state);
   const resolved = slots.map((slot) => resolveSlot(rules, slot));
-  if (resolved.includes(null)) return false;
+  if (resolved.includes(null)) return null;
   const row = find(text, key);
   let changed = false;
   slots.forEach((slot, at) => {

@@ -134,12 +134,6 @@ export class StateSum {
   b = 0;
   rows = 0;
 
-  clear(): void {
-    this.a = 0;
-    this.b = 0;
-    this.rows = 0;
-  }
-
   add(hasher: Hasher): void {
     this.a = (this.a + hasher.a) | 0;
     this.b = (this.b + hasher.b) | 0;

@@ -15,7 +15,7 @@ import {
 } from "../wire/decree-messages.ts";
 
 const firstPauseMs = 500;
-/** Members of older releases never answer, so the pause doubles up to this. */
+/** A member may stay out of reach for long, so the pause doubles up to this. */
 const maxPauseMs = 60_000;
 /** The node that publishes a decree asks all members. The others only fill gaps, and need not hurry. */
 const asksPerTick = 4;

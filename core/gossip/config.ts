@@ -18,8 +18,6 @@ export interface GossipConfig {
   readonly rings: number;
   /** Tree: rings over the members of one's own region, when there are several regions. */
   readonly regionRings: number;
-  /** @deprecated Has no effect. */
-  readonly nearLinks: number;
   /**
    * Tree: announcements to neighbours are batched for this long, ±50 %, so that only one end of a link announces.
    */
@@ -28,10 +26,6 @@ export interface GossipConfig {
   readonly graftDelayMs: number;
   /** Tree: the wait before asking the next node that announced it. */
   readonly graftRetryMs: number;
-  /** @deprecated Has no effect. */
-  readonly shortcutMs: number;
-  /** @deprecated Has no effect. */
-  readonly shortcutIntervalMs: number;
   /** Tree: 0 turns off the spare copy that each other region gets. */
   readonly expressPerRegion: number;
   /**
@@ -52,13 +46,10 @@ export const lanGossip: GossipConfig = {
   repeatFanout: 2,
   rings: 3,
   regionRings: 2,
-  nearLinks: 0,
   // An announcement costs a packet and its acknowledgement, and unbatched they would outnumber the pushes.
   ihaveDelayMs: 500,
   graftDelayMs: 50,
   graftRetryMs: 100,
-  shortcutMs: 5,
-  shortcutIntervalMs: 500,
   expressPerRegion: 2,
   // A retransmission reaches nearer regions soon enough.
   expressRttMs: 20,

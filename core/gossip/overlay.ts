@@ -31,8 +31,6 @@ export interface Neighbour {
   chosen: boolean;
   /** Whether the link is in the set that is enough to reach every member. */
   backbone: boolean;
-  /** @deprecated Not used. */
-  gainMs: number;
 }
 
 /** The most neighbours, since each needs one bit of a mask. Overflow policy: a further peer is not added. */
@@ -262,7 +260,7 @@ export class Overlay {
     const bit = this.#freeBits & -this.#freeBits;
     this.#freeBits &= ~bit;
     this.#recent.forgetTold(bit);
-    const neighbour = { address, bit, eager, chosen, backbone: false, gainMs: 0 };
+    const neighbour = { address, bit, eager, chosen, backbone: false };
     this.#byAddress.set(address, neighbour);
     this.#list = [...this.#list, neighbour];
     assert(this.#list.length === this.#byAddress.size, "a neighbour is listed once");

@@ -40,7 +40,7 @@ export function isIn(group: Group, { region }: { readonly region?: string | unde
   return group.region === null || (region ?? group.region) === group.region;
 }
 
-export function isUp({ state }: Member): boolean {
+export function isUp({ state }: Pick<Member, "state">): boolean {
   return state === "alive" || state === "suspect";
 }
 

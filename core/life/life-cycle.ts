@@ -99,7 +99,6 @@ export class LifeCycle {
   readonly #sharedBefore: VersionSet;
   #arrival: Arrival | null;
   /** What the replica was last told of `isComplete`. */
-  #wasComplete: boolean;
   #departure: Departure | null = null;
   /** The peer to whose cluster the node has yielded, until it is listed. */
   #yieldedTo: Address[] = [];
@@ -123,10 +122,8 @@ export class LifeCycle {
     this.#progressMs = this.#steppedMs = nowMs;
     this.join = new JoinWatch(nowMs, options);
     this.#arrival = options.isComplete ? null : new Arrival(nowMs, replica, options.isRestored);
-    this.#wasComplete = options.isComplete;
     this.#isFilling = !options.isComplete;
     this.state = { ...starting, unreadable: this.#whyUnreadable(starting) };
-    replica.naming?.setComplete(options.isComplete);
     if (this.hasOnlyBackup) replica.markRestored();
     const held = replica.peerHoldings.held();
     for (const range of replica.regional?.peerHoldings.held().ranges() ?? []) held.add(range);
@@ -218,12 +215,7 @@ export class LifeCycle {
     const peers = this.#inquiry.round(nowMs, pauses, () => this.#peersToAsk());
     this.dueMs = nowMs + (isCalm ? stepMs.calm : stepMs.changing);
     if (this.#inquiry.dueMs > nowMs) this.dueMs = Math.min(this.dueMs, this.#inquiry.dueMs);
-    const events = peers.map((peer): Event => ({ type: "askHoldings", peer }));
-    const { isComplete } = this;
-    if (isComplete !== this.#wasComplete && this.#replica.naming !== null)
-      events.push({ type: "complete", isComplete });
-    this.#wasComplete = isComplete;
-    return events;
+    return peers.map((peer): Event => ({ type: "askHoldings", peer }));
   }
 
   /** RD15. An old copy is still one of the cluster's data, but not after a reseed. */

@@ -32,7 +32,7 @@ export interface Greeting {
   readonly history: History;
   readonly role: (typeof roles)[number];
   readonly expects: Expectation;
-  /** The founders of the sender's cluster. Empty if unknown, and missing from release 0.4.0, like what follows. */
+  /** The founders of the sender's cluster. Empty if unknown. Absent, like what follows, while the sender is in no cluster. */
   readonly origins?: readonly string[];
   /** Ids that the sender shares with the sides that were meant to be one cluster with its own. */
   readonly kin?: readonly string[];
@@ -86,14 +86,14 @@ export function writeGreeting(w: Writer, greeting: Greeting): void {
 
 /** A value of a later release is read as the one that admits least. @throws WireError */
 export function readGreeting(r: Reader): Greeting {
-  const ids = (): string[] => Array.from({ length: r.count(16, 255) }, () => r.id());
+  const ids = (): string[] => r.list(16, 255, () => r.id());
   return {
     history: histories[r.u8()] ?? "exclusive",
     role: roles[r.u8()] ?? "moved",
     expects: expectations[r.u8()] ?? "nothing",
     marks: ids(),
     ...(r.remaining > 0 && { origins: ids(), kin: ids() }),
-    ...(r.remaining > 0 && { claims: Array.from({ length: r.count(3, 255) }, () => readClaim(r)) }),
+    ...(r.remaining > 0 && { claims: r.list(3, 255, () => readClaim(r)) }),
   };
 }
 

@@ -72,7 +72,7 @@ export class Lineage {
   readonly #settled = new Set<Address>();
   #isYielding = false;
 
-  /** @param saved null if the database is empty, or comes from an earlier release */
+  /** @param saved null if the database is empty, or a release before 0.4.0 wrote it */
   constructor(host: LineageHost, saved: SavedLineage | null) {
     this.#host = host;
     const { hi, lo } = hashText([...new Set(host.bootstrap)].sort().join(" "));
@@ -82,7 +82,7 @@ export class Lineage {
     if (this.#saved !== saved) host.save(this.#saved);
   }
 
-  /** Members of an earlier release may share no author yet, but they know each other's ids (LN06). */
+  /** Members whose databases have no lineage may share no author yet, but they know each other's ids (LN06). */
   #inferred(): SavedLineage {
     const { self, nodeId, bootstrap, former } = this.#host;
     if (this.#host.authors().length === 0 && this.#host.history() === "none") return newLineage;
@@ -164,22 +164,17 @@ export class Lineage {
   /**
    * Whether the peer is admitted; if so, the two are one cluster from now on. The side that was dialled calls this
    * before it makes its own greeting.
-   * @param peer null for an earlier release, which is always admitted
    */
-  admit(from: Address, peer: Greeting | null): boolean {
+  admit(from: Address, peer: Greeting): boolean {
     // The handshake is repeated when the node has yielded.
     if (this.#isYielding) return true;
     this.#settled.add(from);
     const { stage, unmetSeeds } = this.#saved;
     if (stage === "new") {
-      if (peer !== null && peer.marks.length > 0) this.#update(this.#following(peer, false));
+      if (peer.marks.length > 0) this.#update(this.#following(peer, false));
       return true;
     }
     const others = unmetSeeds.filter((seed) => seed !== from);
-    if (peer === null) {
-      this.#update({ stage: "member", unmetSeeds: others });
-      return true;
-    }
     const own = this.greeting(from);
     if (peer.marks.length === 0) {
       this.#update({ stage: stageOf(own, peer), unmetSeeds: others });
@@ -194,7 +189,8 @@ export class Lineage {
         this.#settled.delete(from);
         return false;
       case "prevail":
-        this.#prevail(from, own, peer);
+        // The peer greets again when it has yielded.
+        this.#settled.delete(from);
         return true;
       case "unite":
         this.#update({ ...this.#united(own, peer, isRelated), unmetSeeds: others });
@@ -241,12 +237,6 @@ export class Lineage {
       unmetSeeds: keepsPast ? unmetSeeds : [],
       isExclusive: peer.history === "exclusive",
     };
-  }
-
-  #prevail(from: Address, own: Greeting, peer: Greeting): void {
-    // The peer greets again when it has yielded, unless it runs release 0.4.0.
-    if (peer.origins !== undefined) this.#settled.delete(from);
-    else this.#update({ stage: stageOf(own, peer) });
   }
 
   /** LN07. */

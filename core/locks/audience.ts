@@ -6,8 +6,6 @@ import type { TurnMember, TurnView } from "../turn/port.ts";
 
 /** A node that asks is running. Within this time the member list says so too. */
 const listedWithinMs = 15_000;
-/** A release without these locks answers with its whole schema, so it is seldom asked whether it has been upgraded. */
-const olderAgainMs = 10_000;
 
 export class Audience {
   /** As of the last `look`. */
@@ -19,8 +17,6 @@ export class Audience {
   readonly #unlisted = new Map<Address, { untilMs: number; state?: TurnMember["state"] }>();
   /** The members that were waited for in vain, and have sent nothing since. */
   readonly #givenUp = new Set<Address>();
-  /** The members whose release has no such locks, and when each was last asked. */
-  readonly #older = new Map<Address, number>();
 
   constructor(view: TurnView, nowMs: number) {
     this.#view = view;
@@ -51,10 +47,7 @@ export class Audience {
       if (isCurrent) this.addresses.add(address);
       else this.#unlisted.delete(address);
     }
-    for (const gone of before.difference(this.addresses)) {
-      this.#givenUp.delete(gone);
-      this.#older.delete(gone);
-    }
+    for (const gone of before.difference(this.addresses)) this.#givenUp.delete(gone);
     return [...this.addresses.difference(before)];
   }
 
@@ -71,25 +64,6 @@ export class Audience {
 
   heard(from: Address): void {
     this.#givenUp.delete(from);
-    this.#older.delete(from);
-  }
-
-  metOlder(nowMs: number, member: Address): void {
-    this.#givenUp.delete(member);
-    if (this.addresses.has(member)) this.#older.set(member, nowMs);
-  }
-
-  isOlder(member: Address): boolean {
-    return this.#older.has(member);
-  }
-
-  /** Call before a question is sent. @returns false if the member should be spared it */
-  admitsQuestion(nowMs: number, member: Address): boolean {
-    const askedMs = this.#older.get(member);
-    if (askedMs === undefined) return true;
-    if (nowMs - askedMs < olderAgainMs) return false;
-    this.#older.set(member, nowMs);
-    return true;
   }
 
   /** Whether to go on without a member that has not answered since then. Null: it has answered. */

@@ -145,13 +145,8 @@ export class Locks {
     if (request !== undefined) request.heldUp = owners;
   }
 
-  /** @param message null for the answer of a release that has no such locks */
-  message(now: Now, from: Address, message: LockMessage | null): LockEffect[] {
+  message(now: Now, from: Address, message: LockMessage): LockEffect[] {
     const { audience } = this.#host;
-    if (message === null) {
-      audience.metOlder(now.monoMs, from);
-      return this.moved(now);
-    }
     const out = this.resume(now);
     audience.heard(from);
     if (message.kind === "ask") this.#asked(now, from, message, out);

@@ -168,7 +168,6 @@ export class LockRequest {
       const hasAgreed = question.lacking !== null && audience.addresses.has(member);
       if (!hasAgreed) this.#askIfDue(nowMs, member, question, out);
       if (hasAgreed) present.add(member);
-      else if (audience.isOlder(member)) continue;
       else if (audience.givesUpOn(nowMs, member, question.unansweredMs)) absent.push(member);
       else isAwaited = true;
     }
@@ -182,7 +181,7 @@ export class LockRequest {
     const named = this.#questions.values().flatMap(({ heads }) => heads);
     const generation = this.#host.carried.add(named, absent.length > 0);
     this.isCutOff = !this.#host.majority.hasMajority(nowMs, present);
-    const leftOut = audience.listed.filter((one) => !present.has(one) && !audience.isOlder(one));
+    const leftOut = audience.listed.filter((one) => !present.has(one));
     this.#host.takeovers.add(this.wish.locks, leftOut);
     this.decide({ type: "granted", generation }, out);
     this.#questions.clear();
@@ -223,8 +222,7 @@ export class LockRequest {
     const { audience } = this.#host;
     for (const [member, question] of this.#questions) {
       this.#askIfDue(nowMs, member, question, out);
-      if (audience.isOlder(member) || audience.givesUpOn(nowMs, member, question.unansweredMs))
-        this.#questions.delete(member);
+      if (audience.givesUpOn(nowMs, member, question.unansweredMs)) this.#questions.delete(member);
     }
     if (this.#questions.size === 0) this.#askAgain(now, out);
   }
@@ -233,8 +231,7 @@ export class LockRequest {
   #announce(nowMs: number, out: LockEffect[]): void {
     const { audience } = this.#host;
     for (const [member, question] of this.#questions) {
-      if (!audience.addresses.has(member) || audience.isOlder(member))
-        this.#questions.delete(member);
+      if (!audience.addresses.has(member)) this.#questions.delete(member);
       else this.#askIfDue(nowMs, member, question, out);
     }
     this.isUnconfirmed = [...this.#questions].some(
@@ -267,7 +264,7 @@ export class LockRequest {
   #askIfDue(nowMs: number, to: Address, question: Question, out: LockEffect[]): void {
     const { audience } = this.#host;
     if (nowMs - question.askedMs < renewMs) return;
-    if (!audience.addresses.has(to) || !audience.admitsQuestion(nowMs, to)) return;
+    if (!audience.addresses.has(to)) return;
     // After a pause of this node, the answer may be waiting to be read.
     if (question.unansweredMs === null || nowMs - question.askedMs > 2 * renewMs)
       question.unansweredMs = nowMs;

@@ -55,7 +55,7 @@ export class Ends {
     let end: End = name === undefined ? heard : { ...heard, name };
     const held = this.#all.get(slotOf(end));
     if (held !== undefined && !isLater(end, held)) return null;
-    // Releases up to 0.5.0 send an end twice: without a name, and at its placeholder.
+    // The files of releases up to 0.5.0 can have an end twice: without a name, and at its placeholder.
     const twin = this.#byAddress.get(lastAddressOf(end.address));
     if (twin !== undefined && name === undefined && !isLater(end, twin)) return null;
     if (twin !== undefined && twin.name === undefined && hashOf(twin) === hashOf(end)) {

@@ -5,7 +5,7 @@
 import type { NodeId } from "../base/ids.ts";
 import type { Membership } from "../swim/membership.ts";
 import type { MemberRecords } from "./member-records.ts";
-import type { Absence, FormerMember } from "./record.ts";
+import { type Absence, type FormerMember, releaseOf } from "./record.ts";
 
 export class LastRun {
   readonly #membership: Membership;
@@ -43,12 +43,13 @@ export class LastRun {
     const listed = this.#membership
       .members()
       .filter(({ address, state }) => address !== self && state !== "left");
-    return [...unmet, ...listed].map(({ address, name, region, nodeId, epoch }) => ({
+    return [...unmet, ...listed].map(({ address, name, region, nodeId, epoch, ...rest }) => ({
       address,
       name,
       region,
       nodeId,
       epoch: unmet.length > 0 ? 0 : epoch,
+      ...releaseOf(rest),
     }));
   }
 

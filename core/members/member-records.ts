@@ -4,6 +4,7 @@
  */
 import type { Address } from "../base/ids.ts";
 import type { AbsentMember, Event, MemberNotice, Now } from "../node/event.ts";
+import { protocolOf } from "../swim/identity.ts";
 import type { Membership } from "../swim/membership.ts";
 import type { Member } from "../swim/roster.ts";
 import { isDisplaced, lastAddressOf, placeholderOf, Whereabouts } from "../swim/whereabouts.ts";
@@ -11,7 +12,14 @@ import type { KnownMember } from "../wire/known-members.ts";
 import type { HandedAbsence } from "../wire/record-messages.ts";
 import { type End, Ends, isExpired } from "./ends.ts";
 import type { Patience } from "./patience.ts";
-import { type Absence, identityKeyOf, isLater, type Known, type Life } from "./record.ts";
+import {
+  type Absence,
+  identityKeyOf,
+  isLater,
+  type Known,
+  type Life,
+  releaseOf,
+} from "./record.ts";
 
 export type Start = Extract<Event, { type: "start" }>;
 
@@ -54,9 +62,9 @@ export class MemberRecords {
       this.#absences.set(one.address, { ...one, state, sinceMs: now.monoMs - awayMs });
     }
     const unmet = { state: "unmet", sinceMs: now.monoMs, era: this.#era() } as const;
-    for (const { address, nodeId, name, region = "", epoch = 0 } of former) {
+    for (const { address, nodeId, name, region = "", epoch = 0, ...rest } of former) {
       const absence = this.#absences.get(address) ?? { ...unmet, address, region, nodeId: null };
-      const who = absence.nodeId === null ? { nodeId, name } : {};
+      const who = absence.nodeId === null ? { nodeId, name, ...releaseOf(rest) } : {};
       const when = epoch > 0 ? { life: { epoch, incarnation: 0 } } : {};
       this.#absences.set(address, { ...absence, ...who, ...when, isFormer: true });
     }
@@ -132,12 +140,17 @@ export class MemberRecords {
       const isListed = listed.holders.has(listed.of(address, one)) || listed.holders.has(address);
       if (isListed || this.accountsFor(address) || this.ends.of(one).length > 0) continue;
       const heard = { address, nodeId, name, region, state, era, sinceMs: nowMs - awayMs };
-      this.#absences.set(address, { ...this.#absences.get(address), ...heard });
+      // A peer of an older release takes every member for one of its own release.
+      const own = this.#absences.get(address);
+      const isLaterHere = own?.nodeId === nodeId && protocolOf(own) > protocolOf(one);
+      const { protocol: _, ...kept } = own ?? {};
+      this.#absences.set(address, { ...kept, ...heard, ...releaseOf(isLaterHere ? own : one) });
     }
   }
 
   memberChanged(now: Now, { about, state, nodeId, epoch, incarnation }: MemberNotice): void {
-    const { name, region = "", namedLives } = this.#membership.identityOf(about) ?? {};
+    const identity = this.#membership.identityOf(about);
+    const { name, region = "" } = identity ?? {};
     const member = { address: about, name, nodeId, state, epoch, incarnation };
     const hasEnded = this.#checkEnds(member, member);
     if (about === this.#membership.identity.address) return;
@@ -148,7 +161,6 @@ export class MemberRecords {
     if (!lasts || !isAbsent) this.#absences.delete(about);
     if (!isAbsent) return;
     const { sinceMs, era } = lasts ? before : { sinceMs: now.monoMs, era: this.#era() };
-    const facts = { life: { epoch, incarnation }, readsNamedLives: namedLives === "reads" };
     this.#absences.set(about, {
       address: about,
       name,
@@ -157,7 +169,8 @@ export class MemberRecords {
       state,
       sinceMs,
       era,
-      ...facts,
+      life: { epoch, incarnation },
+      ...releaseOf(identity ?? {}),
     });
     // Bounds the records if nodes keep joining and leaving under new addresses.
     for (const oldest of this.#absences.values()) {
@@ -268,6 +281,7 @@ function toAbsentMember(nowMs: number, absence: Absence): AbsentMember {
     name,
     region,
     era,
+    ...releaseOf(absence),
     state: state === "down" || state === "unmet" ? "down" : "left",
     ...(state === "moved" && { hasMoved: true }),
     awayMs: nowMs - sinceMs,

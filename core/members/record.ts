@@ -12,7 +12,7 @@ export interface Known {
   readonly nodeId: NodeId | null;
 }
 
-export interface Absence extends Known, Pick<AbsentMember, "region" | "era"> {
+export interface Absence extends Known, Pick<AbsentMember, "region" | "era" | "protocol"> {
   /**
    * `unmet`: it was a member in the node's last run, and there is no news of it in this one. `moved`: it has been seen at
    * another address since, and the record only accounts for this one.
@@ -21,20 +21,23 @@ export interface Absence extends Known, Pick<AbsentMember, "region" | "era"> {
   readonly sinceMs: number;
   /** The life in which it was last listed; absent if that is not known. */
   readonly life?: Life;
-  /** Whether it is known to read named lives (CR39). */
-  readonly readsNamedLives?: boolean;
   /** Whether it was listed as running or down when the node stopped, and has not been listed since. */
   readonly isFormer?: boolean;
 }
 
 /** A member that was listed as running or down when the node stopped. */
-export interface FormerMember {
+export interface FormerMember extends Pick<AbsentMember, "protocol"> {
   readonly address: Address;
   readonly nodeId: NodeId;
   readonly name?: string | undefined;
   readonly region?: string | undefined;
   /** The member's epoch; 0 if the node's member list may have been incomplete. */
   readonly epoch: number;
+}
+
+/** What a record keeps of a member's release. */
+export function releaseOf({ protocol }: Pick<Absence, "protocol">): Pick<Absence, "protocol"> {
+  return protocol === undefined ? {} : { protocol };
 }
 
 /** Equal for all runs and addresses of a member (SW39); undefined if a part of its identity is not known. */

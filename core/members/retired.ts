@@ -5,7 +5,6 @@
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import { sendCollect } from "../collect/context.ts";
-import { endsForOlder } from "../legacy/older-ends.ts";
 import type { Effect, MemberNotice, Now } from "../node/event.ts";
 import type { IdSource } from "../node/ids.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
@@ -85,7 +84,7 @@ export class RetiredMembers {
   }
 
   message(now: Now, from: Address, message: RecordMessage, out: Effect[]): void {
-    const { members, step = "round", digests = [], absent = [], hasAbsent = false } = message;
+    const { members, step, digests = [], absent = [], hasAbsent = false } = message;
     this.learn(now, members, out, step === "round");
     if (step === "ask") return this.#answer(now, from, message, out);
     const isYoung = now.monoMs - this.#records.startedMs < youngMs;
@@ -130,7 +129,7 @@ export class RetiredMembers {
     if (!this.#timer.armed) this.#timer.arm(now.monoMs, pauseMs.most, out);
   }
 
-  /** Marks the members that are down and have ended as left, which older releases understand too. */
+  /** Marks the members that are down and have ended as left. */
   settle(now: Now, out: Effect[]): void {
     this.isUnsettled = false;
     for (const { address, state } of this.#membership.members())
@@ -161,8 +160,7 @@ export class RetiredMembers {
 
   #tell(now: Now, to: Address, news: readonly End[], out: Effect[]): void {
     const { ends } = this.#records;
-    const isOlder = this.#membership.identityOf(to)?.namedLives === undefined;
-    const members = isOlder ? endsForOlder(ends.list()) : news.slice(0, maxRecordsPerMessage);
+    const members = news.slice(0, maxRecordsPerMessage);
     const summary = { digests: ends.digests(1), hasAbsent: this.#hasAbsent(now) };
     sendCollect(to, { type: "retired", members, step: "round", ...summary }, out);
   }

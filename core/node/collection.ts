@@ -33,6 +33,8 @@ export interface AgreedRound {
   readonly members: readonly Participant[];
   readonly beganMs?: number | undefined;
   readonly hasAbsentees?: boolean;
+  readonly hasRetired?: boolean;
+  readonly erases?: true;
   readonly regions?: readonly RegionRound[] | undefined;
   /** Set if the round covers this node's regional rows too. */
   readonly region?: RegionEra | undefined;
@@ -53,11 +55,12 @@ export interface Collection {
   readonly agreed: AgreedRound | null;
   /** When the oldest of the members' databases was last empty, by the wall clock; 0 if that was not recorded. */
   readonly beganMs?: number | undefined;
-  /**
-   * Whether the round went ahead without some member. That one may be purging on another side, so the store keeps
-   * its records of where rows came from (`Store.ownInserts`).
-   */
+  /** Whether the round went ahead without a member that may still return. The store keeps what its writes may need. */
   readonly hasAbsentees?: boolean;
+  /** Whether it went ahead without a retired member. That may return too, with writes to a table that has been recreated. */
+  readonly hasRetired?: boolean;
+  /** Whether the store drops the contents of stable versions. */
+  readonly erases?: true;
   /** The last round of each region. Absent until a round has covered a region. */
   readonly regions?: readonly RegionRound[] | undefined;
   /** The era of this node's regional rows. Absent until a round has covered them. */

@@ -41,7 +41,7 @@ export type Event =
       /** What `Replica.absentMembers` returned before the node was stopped. */
       readonly absent?: readonly AbsentMember[];
       /** Who was at which address when the node was stopped. */
-      readonly former?: readonly (Pick<AbsentMember, "address" | "nodeId" | "name"> & {
+      readonly former?: readonly (Pick<AbsentMember, "address" | "nodeId" | "name" | "protocol"> & {
         readonly region?: string | undefined;
         readonly epoch?: number;
       })[];
@@ -99,8 +99,6 @@ export type Event =
   | { readonly type: "stall" }
   /** The life cycle wants a report of what this peer holds. */
   | { readonly type: "askHoldings"; readonly peer: Address }
-  /** The life cycle says that the database has become complete, or is not any more (RD06). */
-  | { readonly type: "complete"; readonly isComplete: boolean }
   /** The operator says that an absent member is gone for good. */
   | { readonly type: "retire"; readonly address: Address }
   /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */
@@ -184,9 +182,7 @@ type StoreOrder =
       readonly maxBytes: number;
     }
   | { readonly type: "mergeRows"; readonly rows: readonly RowState[] }
-  | { readonly type: "keepCollection"; readonly collection: Collection }
-  /** Only a replica whose identity has `namedLives` asks this. The store must keep to it for as long as the replica runs. */
-  | { readonly type: "nameLives"; readonly isAllowed: boolean };
+  | { readonly type: "keepCollection"; readonly collection: Collection };
 
 /** The answer to a `StoreRequest`, which the host hands back in a `stored` event. */
 export type StoreResponse =
@@ -209,7 +205,6 @@ export type StoreResponse =
     }
   | { readonly type: "mergeRows"; readonly changed: number; readonly summary: StoreSummary }
   | { readonly type: "keepCollection" }
-  | { readonly type: "nameLives" }
   /** The request failed (disk full, I/O error). Nothing changed, and the protocol may retry later. */
   | { readonly type: "failed"; readonly why: string };
 
@@ -224,6 +219,8 @@ export interface AbsentMember {
   readonly state: "down" | "left";
   readonly region: string;
   readonly name?: string | undefined;
+  /** See `Identity`. */
+  readonly protocol?: number;
   /** Whether the member has been seen at another address since. */
   readonly hasMoved?: boolean | undefined;
   /** This node's era when the member departed. */
@@ -270,6 +267,8 @@ export type Notice =
   | { readonly type: "silence"; readonly about: Address; readonly silence: Silence | null }
   /** `about` was dropped from the list: it left or went down long ago, or was replaced by another identity. */
   | { readonly type: "forgotten"; readonly about: Address }
+  /** A node has introduced itself with a release that is too old. It is no member, and the host should refuse its messages. */
+  | { readonly type: "tooOld"; readonly about: Address; readonly name: string }
   | { readonly type: "identityConflict"; readonly address: Address; readonly other: NodeId }
   /** This node renewed its own identity epoch (it met its older self, or another claimed its address). */
   | { readonly type: "renewed"; readonly epoch: number; readonly why: string }

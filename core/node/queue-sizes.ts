@@ -3,16 +3,11 @@ import type { BroadcastStats } from "../gossip/broadcast.ts";
 import { maxMissing } from "../gossip/missing.ts";
 import { maxOutboxMessages } from "../gossip/outbox.ts";
 import { maxNeighbours } from "../gossip/overlay.ts";
+import type { QueueSize } from "../swim/membership.ts";
 import { maxDown, maxUrgent } from "../sync/contacts.ts";
 import { maxMarkerGroups, maxMarkerRanges } from "../sync/marker-pool.ts";
 import { maxServing } from "../sync/serving.ts";
 import type { SyncStats } from "../sync/sync.ts";
-
-export interface QueueSize {
-  readonly name: string;
-  readonly size: number;
-  readonly max: number;
-}
 
 export function queueSizes(broadcast: BroadcastStats, sync: SyncStats): QueueSize[] {
   return [

@@ -12,10 +12,9 @@ import { Patience } from "../members/patience.ts";
 import { RetiredMembers } from "../members/retired.ts";
 import { type AwaitedMember, awaitedMembers } from "../members/waiting.ts";
 import type { BroadcastStats } from "../gossip/broadcast.ts";
-import { NamingSwitch } from "../legacy/naming-switch.ts";
 import type { Directory } from "../swim/directory.ts";
 import type { Identity } from "../swim/identity.ts";
-import { Membership } from "../swim/membership.ts";
+import { Membership, type QueueSize } from "../swim/membership.ts";
 import type { ActorLedger } from "../sync/actor-ledger.ts";
 import type { CatchUp } from "../sync/catch-up.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
@@ -28,10 +27,9 @@ import { isRegional } from "../wire/regional.ts";
 import { hashOfHex } from "../wire/wire-hash.ts";
 import { type AuthorDoubt, AuthorWatch } from "./author-watch.ts";
 import { ReplicationGroup } from "./replication-group.ts";
-import { completeConfig, type GivenConfig, type ReplicaConfig } from "./config.ts";
+import type { ReplicaConfig } from "./config.ts";
 import type { AbsentMember, Effect, Event, Now, Silence, StoreResponse } from "./event.ts";
 import { IdSource, machineOf, machines } from "./ids.ts";
-import type { QueueSize } from "./queue-sizes.ts";
 import { isOfRegion, markOf } from "./region.ts";
 import { RegionalGroup } from "./regional-group.ts";
 import { type Collection, nothingCollected } from "./collection.ts";
@@ -52,7 +50,7 @@ export interface ReplicaOptions {
   /** The store's staged versions (`VersionGate.staged`). If left out, they are fetched again. */
   readonly staged?: readonly VersionRange[];
   readonly summary: StoreSummary;
-  readonly config: GivenConfig;
+  readonly config: ReplicaConfig;
   readonly rng: Rng;
   /** Identities known to the process; shared between the replicas of one simulation. */
   readonly directory: Directory;
@@ -114,8 +112,6 @@ export class Replica {
   /** The members that are absent or have ended. */
   readonly records: MemberRecords;
   readonly retired: RetiredMembers;
-  /** Decides whether the store may name the lives of rows; null if the node's identity lacks `namedLives`. */
-  readonly naming: NamingSwitch | null;
   /** Why a member's store makes no progress. A host that runs `core/stall` sets this. */
   stallOf: StallOf = () => null;
   /** The group for the tables that all members share. */
@@ -136,8 +132,7 @@ export class Replica {
   #guard: Guard | null = null;
 
   constructor(options: ReplicaOptions) {
-    const { actor, summary, rng, directory, chunks, doubt = "none" } = options;
-    const config = completeConfig(options.config);
+    const { actor, summary, config, rng, directory, chunks, doubt = "none" } = options;
     // As long as this node may be a copy, the original must not see a second node with its author.
     const self = doubt === "moved" ? { ...options.self, actor: nobody(rng) } : options.self;
     this.#actor = actor;
@@ -193,7 +188,6 @@ export class Replica {
       admitted: (now, peer, out) => this.#all.sync.admitted(now, peer, out),
     });
     this.#authors.collector = this.#collector;
-    this.naming = self.namedLives === undefined ? null : this.#makeSwitch(ids);
     if (summary.regional !== undefined) this.#enterRegion(self.region, summary, regional, moves);
     // Each ledger takes those of its own authors.
     for (const range of options.staged ?? []) {
@@ -304,6 +298,10 @@ export class Replica {
     return this.#collector.era;
   }
 
+  get collection(): Collection {
+    return this.#collector.collection;
+  }
+
   /**
    * The absent members, for the `start` event of the next run, so that a restart neither ends nor resets the wait for
    * them.
@@ -320,7 +318,6 @@ export class Replica {
   /** Counts those of a peer's members as absent of which this node has no news (RD13). */
   hearOf(nowMs: number, members: readonly KnownMember[]): void {
     this.records.hearOf(nowMs, members);
-    this.naming?.unsettle();
   }
 
   /**
@@ -358,13 +355,11 @@ export class Replica {
         this.records.start(now, event);
         this.retired.start(now, event.retired ?? [], out);
         this.#collector.start(now, event);
-        this.naming?.start(event);
         this.#authorWatch.start(now, event.seeds.length + (event.known?.length ?? 0) === 0, out);
         this.#passOnMembers(now, before, out);
         break;
       case "seeds":
         this.membership.reseed(now, event.seeds, out);
-        this.naming?.unsettle();
         this.#passOnMembers(now, before, out);
         break;
       case "message":
@@ -415,9 +410,6 @@ export class Replica {
         if (this.membership.regionOf(event.peer) === this.membership.identity.region)
           this.#region?.askHoldings(event.peer, out);
         break;
-      case "complete":
-        this.naming?.setComplete(event.isComplete);
-        break;
       case "retire":
         this.retired.retire(now, event.address, out);
         break;
@@ -439,9 +431,7 @@ export class Replica {
       const from = out.length;
       this.retired.settle(now, out);
       this.#passOnMembers(now, from, out);
-      this.naming?.unsettle();
     }
-    if (this.naming?.isUnsettled === true) this.naming.settle(now, out);
     this.#authorWatch.settle(now, out);
     if (this.#collector.waits) this.#collector.settle(now, out);
   }
@@ -453,12 +443,6 @@ export class Replica {
       ...(this.#region?.queues() ?? []),
     ];
     return { queues, broadcast: this.#all.broadcast.stats(), sync: this.#all.sync.stats() };
-  }
-
-  #makeSwitch(ids: IdSource): NamingSwitch {
-    const { membership: members, records } = this;
-    const collection = (): Collection => this.#collector.collection;
-    return new NamingSwitch({ members, records, ids, collection });
   }
 
   #makeWatch(ids: IdSource): Watch | null {
@@ -528,7 +512,6 @@ export class Replica {
       this.#watch?.timer(now, token, out);
       this.#collector.timer(now, token, out);
       this.retired.timer(now, token, out);
-      this.naming?.timer(token);
       this.#authorWatch.timer(now, token, out);
     }
   }
@@ -558,7 +541,6 @@ export class Replica {
       return;
     }
     if (this.#collector.stored(now, id, response, out)) return;
-    if (this.naming?.stored(now, id, response, out) === true) return;
     this.#all.stored(now, id, response, out);
   }
 
@@ -653,7 +635,6 @@ export class Replica {
         this.records.memberChanged(now, notice);
         this.retired.memberChanged(now, notice, out);
         this.#collector.memberChanged(now, notice, out);
-        this.naming?.memberChanged(notice);
         this.#all.memberChanged(now, notice.about, notice.state, out);
         this.#region?.memberChanged(now, notice.about, notice.state, out);
         // A node started from a copy of this disk has the same node id.

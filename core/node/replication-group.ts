@@ -7,6 +7,7 @@ import type { Rng } from "../base/rng.ts";
 import { Batching } from "../gossip/batching.ts";
 import { Broadcast } from "../gossip/broadcast.ts";
 import type { Peers } from "../gossip/overlay.ts";
+import type { QueueSize } from "../swim/membership.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
 import type { Members } from "../sync/contacts.ts";
 import { Inbox, maxInboxChunks, type Received } from "../sync/inbox.ts";
@@ -18,7 +19,7 @@ import type { ReplicaConfig } from "./config.ts";
 import type { Effect, MemberState, Now, Plane, StoreResponse } from "./event.ts";
 import { IdSource, machineOf, machines } from "./ids.ts";
 import { PushIntake } from "./push-intake.ts";
-import { type QueueSize, queueSizes } from "./queue-sizes.ts";
+import { queueSizes } from "./queue-sizes.ts";
 import type { Chunk } from "./store.ts";
 import type { StallOf } from "../stall/stall.ts";
 

@@ -8,28 +8,25 @@ import { unreachable } from "../base/assert.ts";
 import { idOf } from "../crdt/schema.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
 import type { StoreRequest, StoreResponse } from "./event.ts";
-import type { GivenStore } from "./store.ts";
+import type { Store } from "./store.ts";
 
 /**
  * Runs the request of a `store` effect. Hand the answer back in a `stored` event.
  * @param wallMs the local wall clock, for the drift bound of remote stamps.
  */
-export function runStore(store: GivenStore, wallMs: number, request: StoreRequest): StoreResponse {
+export function runStore(store: Store, wallMs: number, request: StoreRequest): StoreResponse {
   const { region } = request;
   if (region !== undefined && region !== store.region) return tooLate(store, region, request);
   switch (request.type) {
     case "receive": {
-      const outcome =
-        store.gate?.receive(store, wallMs, request) ??
-        store.receive(wallMs, request.chunks, request.overwritten);
+      const outcome = store.gate.receive(store, wallMs, request);
       const { versions, late, unlisted = 0, unstaged = [], farFuture, summary } = outcome;
       const received = { type: "receive", versions, farFuture, summary } as const;
       return late === undefined ? received : { ...received, late, unlisted, unstaged };
     }
     case "serve": {
       const { wants, maxBytes } = request;
-      const served = store.gate?.serve(store, wants, maxBytes) ?? store.serve(wants, maxBytes);
-      return { type: "serve", ...served };
+      return { type: "serve", ...store.gate.serve(store, wants, maxBytes) };
     }
     case "tableDigests":
       return {
@@ -56,29 +53,24 @@ export function runStore(store: GivenStore, wallMs: number, request: StoreReques
       return { type: "mergeRows", ...store.mergeRows(wallMs, rows) };
     }
     case "keepCollection":
-      if (store.keepCollection === undefined)
-        return { type: "failed", why: "the store does not collect tombstones" };
       store.keepCollection(request.collection);
       return { type: "keepCollection" };
-    case "nameLives":
-      store.nameLives?.(request.isAllowed);
-      return { type: "nameLives" };
     default:
       return unreachable(request);
   }
 }
 
 /** The answer to a request about a region that the node has left in the meantime. */
-function tooLate(store: GivenStore, region: string, { type }: StoreRequest): StoreResponse {
+function tooLate(store: Store, region: string, { type }: StoreRequest): StoreResponse {
   if (type === "receive") return { type, versions: [], farFuture: 0, summary: store.summary() };
   return { type: "failed", why: `the node has left region ${region}` };
 }
 
-function digestsOf(store: GivenStore, regional: boolean): ReturnType<GivenStore["tableDigests"]> {
+function digestsOf(store: Store, regional: boolean): ReturnType<Store["tableDigests"]> {
   const tables = new Set(store.tables.filter((table) => table.regional === true).map(idOf));
   return store.tableDigests().filter(([table]) => tables.has(table) === regional);
 }
 
-function hasTable(store: GivenStore, table: string): boolean {
+function hasTable(store: Store, table: string): boolean {
   return table === schemaTable || store.tables.some((schema) => idOf(schema) === table);
 }

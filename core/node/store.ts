@@ -195,9 +195,9 @@ export interface WaitingWrites {
  * as held. `runStore` goes through the gate, whereas `Store.receive` itself merges in any order.
  */
 export interface VersionGate {
-  receive(store: GivenStore, wallMs: number, delivery: Delivery): ReceiveOutcome;
+  receive(store: Store, wallMs: number, delivery: Delivery): ReceiveOutcome;
   /** Like `Store.serve`, but with the oldest versions first. */
-  serve(store: GivenStore, wants: readonly Want[], maxBytes: number): Served;
+  serve(store: Store, wants: readonly Want[], maxBytes: number): Served;
   staged(): readonly VersionRange[];
   /** The longest wait first. */
   waiting(): readonly WaitingWrites[];
@@ -235,12 +235,11 @@ export interface RangeDigest {
   readonly hash: string;
 }
 
-/** A node's rows and versions. All methods are synchronous. Patina's own stores have all these members. */
+/** A node's rows and versions. All methods are synchronous. */
 export interface Store {
   /** Payload bytes to read at a time when this store is copied into another. Tests lower it. */
   readonly copyBytes?: number;
-  /** A store without a gate shows versions in the order of their arrival. */
-  readonly gate?: VersionGate;
+  readonly gate: VersionGate;
   readonly actor: ActorId;
   /**
    * The author of this store's writes to regional tables (`region.ts`). A transaction writes only regional tables, or
@@ -303,18 +302,16 @@ export interface Store {
    */
   checkpoint(): void;
 
-  /** Whether the store has received a named life (CR36), or has written while it was allowed to name them. From then on it names all lives that it begins. */
-  readonly hasNamedLives?: boolean;
-  /** Allows or forbids the first named life. Releases up to 0.5.0 cannot read one, so at first it is forbidden. */
-  nameLives?(isAllowed: boolean): void;
+  /** Whoever has applied these versions has had every life without a name that this store has had (CR39). */
+  readonly baseline: readonly VersionRange[];
+  /** Call after versions were copied from another store: in a copy, an update may come before its insert, and pass for one. */
+  setBaseline(versions: readonly VersionRange[]): void;
 
   readonly collection: Collection;
   /** Stores `collection`, and makes it and all held versions safe against power loss. */
   keepCollection(collection: Collection): void;
-  /** Which rows this node itself has inserted in these versions, even if their content is gone. */
-  ownInserts(versions: readonly VersionRange[]): OwnInserts;
   /** The stable versions whose content was dropped although rows still refer to them. An unknown number is 0. */
-  strippedVersions?(): Iterable<Pick<Chunk, "actor" | "version" | "hlc">>;
+  strippedVersions(): Iterable<Pick<Chunk, "actor" | "version" | "hlc">>;
   /**
    * Drops tombstones of stable versions, if `collection.free` allows it. Scans about `maxRows` rows.
    * @returns whether there is more to scan.
@@ -327,13 +324,13 @@ export interface Store {
    * While `work` runs, versions that `source` has applied are received without their changes to rows whose tombstones
    * it has forgotten. @param source a store of the same kind
    */
-  asCopyOf(source: GivenStore, work: () => void): void;
-
+  asCopyOf(source: Store, work: () => void): void;
   /**
-   * While `work` copies the regional versions of `source`, their order of arrival says nothing. So the store records none,
-   * and takes over what `source.ownInserts` knows of them. @param source a store of the same kind
+   * Copies from the rows of `source` what it cannot serve as versions: the writes of stripped versions, and those that came
+   * by repair. Each keeps its actor, stamp and number.
+   * @returns what this store's schema lacks for some of them, which were skipped
    */
-  withOriginsOf?(source: GivenStore, work: () => void): void;
+  copyStripped(source: Store, wallMs: number, group: "regional"): readonly string[];
 
   /** Changes the schema, and applies the quarantined versions that it makes applicable. */
   migrate(wallMs: number, schema: readonly string[]): ReceiveOutcome;
@@ -352,46 +349,4 @@ export interface Store {
   /** The live rows of a table in primary-key order, values in column order; for display, tests and `--dump`. */
   rows(table: string): Iterable<readonly Value[]>;
   close(): void;
-}
-
-/** The names of the members that a custom store must have. */
-export type RequiredOfStore =
-  | "actor"
-  | "tables"
-  | "holdings"
-  | "summary"
-  | "commit"
-  | "receive"
-  | "serve"
-  | "tableDigests"
-  | "rangeDigests"
-  | "readRows"
-  | "mergeRows"
-  | "checkpoint"
-  | "migrate"
-  | "rows"
-  | "close";
-
-/** A custom store. Without the optional members it has no regional tables and collects no tombstones. */
-export interface GivenStore
-  extends Pick<Store, RequiredOfStore>,
-    Partial<Omit<Store, RequiredOfStore>> {}
-
-/** The rows that a node inserted itself. A rebuild needs them to tell new rows from those deleted elsewhere. */
-export interface OwnInserts {
-  /** Whether one of the versions inserted the row at this causal length. @param table the table's id */
-  has(table: string, key: readonly Value[], causalLength: number): boolean;
-  /** Own versions whose inserts were not recorded, because an earlier release wrote them. */
-  readonly unrecorded: readonly VersionRange[];
-  /** All versions that the store has received, in order. The oldest entries may have been deleted. */
-  arrivals?(): Iterable<Arrival>;
-}
-
-/** One received version, or a run of markers. */
-export interface Arrival extends VersionRange {
-  /**
-   * Fingerprints (`core/legacy/fingerprint.ts`) of the rows that first arrived with this version; and, under the next
-   * causal length, of those in which the version lost a cell. Empty for markers.
-   */
-  readonly rows: readonly number[];
 }

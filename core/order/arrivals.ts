@@ -2,7 +2,7 @@
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc } from "../clock/hlc.ts";
-import type { Chunk, GivenStore } from "../node/store.ts";
+import type { Chunk, Store } from "../node/store.ts";
 import type { OrderPort } from "./port.ts";
 
 export class Arrivals {
@@ -12,9 +12,9 @@ export class Arrivals {
   readonly others: Chunk[] = [];
   /** The number of chunks in the request. */
   readonly size: number;
-  readonly #store: GivenStore;
+  readonly #store: Store;
 
-  constructor(store: GivenStore, port: OrderPort, chunks: readonly Chunk[]) {
+  constructor(store: Store, port: OrderPort, chunks: readonly Chunk[]) {
     this.#store = store;
     this.size = chunks.length;
     for (const chunk of chunks) {

@@ -1,7 +1,6 @@
 /**
  * Versions that must be applied together, such as the steps of a migration, stand between two *brackets* (OR03). A
- * bracket is a version without changes. Earlier releases store and forward it like any other, which they would not do
- * with a new flag.
+ * bracket is a version without changes. It is stored and forwarded like any other.
  */
 import type { Chunk } from "../node/store.ts";
 import { emptyPayload } from "../wire/changes.ts";

@@ -6,7 +6,7 @@ import type { ActorId } from "../base/ids.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
 import type {
   Delivery,
-  GivenStore,
+  Store,
   ReceiveOutcome,
   Served,
   Unstaged,
@@ -40,7 +40,7 @@ export class Gate implements VersionGate {
     return (this.#loaded ??= new Stage(this.#port));
   }
 
-  receive(store: GivenStore, wallMs: number, delivery: Delivery): ReceiveOutcome {
+  receive(store: Store, wallMs: number, delivery: Delivery): ReceiveOutcome {
     try {
       return this.#port.guard(() => this.#receive(store, wallMs, delivery));
     } catch (error) {
@@ -49,7 +49,7 @@ export class Gate implements VersionGate {
     }
   }
 
-  serve(store: GivenStore, wants: readonly Want[], maxBytes: number): Served {
+  serve(store: Store, wants: readonly Want[], maxBytes: number): Served {
     return this.#port.guard(() => serveOldestFirst(store, this.#stage, wants, maxBytes));
   }
 
@@ -82,8 +82,9 @@ export class Gate implements VersionGate {
     this.#quarantinedBirths = null;
   }
 
-  #receive(store: GivenStore, wallMs: number, delivery: Delivery): ReceiveOutcome {
+  #receive(store: Store, wallMs: number, delivery: Delivery): ReceiveOutcome {
     const { overwritten, vouched = [] } = delivery;
+    this.#port.noteArrivals(delivery.chunks);
     const stage = this.#stage;
     const batch = new MergeBatch(store, this.#port, stage, wallMs, this.#quarantinedBirths);
     const chunks = delivery.chunks.filter(({ actor, version, count }) => {
@@ -109,10 +110,10 @@ export class Gate implements VersionGate {
   }
 
   /** Shared and regional versions have separate ledgers, and each learns only from the answers to its own requests. */
-  #stagedAuthors(store: GivenStore, { region }: Delivery): ActorId[] {
+  #stagedAuthors(store: Store, { region }: Delivery): ActorId[] {
     const { authors } = this.#stage;
     if (authors.size === 0) return [];
-    const mark = markOf(store.region ?? "");
+    const mark = markOf(store.region);
     const isRegional = region !== undefined;
     return [...authors.keys()].filter((actor) => isOfRegion(actor, mark) === isRegional);
   }
@@ -163,7 +164,7 @@ export class Gate implements VersionGate {
   }
 }
 
-function outcomeOf(store: GivenStore, batch: MergeBatch, unstaged: Unstaged[]): ReceiveOutcome {
+function outcomeOf(store: Store, batch: MergeBatch, unstaged: Unstaged[]): ReceiveOutcome {
   const { versions, late, unlisted, farFuture } = batch;
   const summary = store.summary();
   if (late.length + unstaged.length === 0) return { versions, farFuture, summary };
@@ -171,7 +172,7 @@ function outcomeOf(store: GivenStore, batch: MergeBatch, unstaged: Unstaged[]): 
   let quarantined: VersionSet | undefined;
   const isCurrent = ({ type, actor, version }: VersionOutcome): boolean => {
     if (type !== "quarantined") return true;
-    quarantined ??= VersionSet.of(store.waitingVersions?.() ?? []);
+    quarantined ??= VersionSet.of(store.waitingVersions());
     return quarantined.has(actor, version);
   };
   return {

@@ -1,6 +1,6 @@
 /** Gathers the chunks that may be merged, hands them to the store in batches, and collects the store's answers. */
 import type { ActorId } from "../base/ids.ts";
-import type { Chunk, GivenStore, VersionOutcome, VersionRange } from "../node/store.ts";
+import type { Chunk, Store, VersionOutcome, VersionRange } from "../node/store.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { Births } from "./births.ts";
 import type { OrderPort } from "./port.ts";
@@ -23,7 +23,7 @@ export class MergeBatch {
   readonly invalid: ActorId[] = [];
   /** The inserts that were merged together with a version that was quarantined. */
   quarantinedBirths: Births | null;
-  readonly #store: GivenStore;
+  readonly #store: Store;
   readonly #port: OrderPort;
   readonly #stage: Stage;
   readonly #wallMs: number;
@@ -33,7 +33,7 @@ export class MergeBatch {
   #writesSchema = false;
 
   constructor(
-    store: GivenStore,
+    store: Store,
     port: OrderPort,
     stage: Stage,
     wallMs: number,

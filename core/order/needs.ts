@@ -3,7 +3,7 @@ import { birthOf } from "../crdt/life.ts";
 import type { TableRules } from "../crdt/table-rules.ts";
 import type { Chunk } from "../node/store.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
-import { isAbridged, outlineChanges, type RowChange } from "../wire/changes.ts";
+import { isAbridged, namesLives, outlineChanges, type RowChange } from "../wire/changes.ts";
 import { Births, isPartial, withoutRow } from "./births.ts";
 import type { MergeBatch } from "./merge-batch.ts";
 import type { OrderPort } from "./port.ts";
@@ -49,7 +49,8 @@ export class Inspection {
       const rules = this.#rulesFor(sent);
       const change = sent.causalLength % 2 === 1 ? sent : this.#awaitedByDelete(sent, chunk);
       if (rules === undefined || change === null) continue;
-      if (!isPartial(rules, change)) {
+      const isUnnamedUpdate = change.inserter === undefined && namesLives(chunk.payload);
+      if (!isUnnamedUpdate && !isPartial(rules, change)) {
         this.births.add(change);
         continue;
       }

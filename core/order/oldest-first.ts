@@ -2,7 +2,7 @@
  * Answers a peer's request with the oldest versions first, so that it can apply them as they come. `Store.serve` begins
  * with the newest of a range, so it is asked for one short range after the other.
  */
-import type { Chunk, GivenStore, Served, VersionRange, Want } from "../node/store.ts";
+import type { Chunk, Store, Served, VersionRange, Want } from "../node/store.ts";
 import { chunkSize } from "../wire/chunk.ts";
 import type { Stage } from "./stage.ts";
 
@@ -10,7 +10,7 @@ import type { Stage } from "./stage.ts";
 const markerBytes = 32;
 
 export function serveOldestFirst(
-  store: GivenStore,
+  store: Store,
   stage: Stage,
   wants: readonly Want[],
   maxBytes: number,
@@ -36,7 +36,7 @@ class Answer {
   }
 
   /** @returns what did not fit; null if all did */
-  addHeld(store: GivenStore, want: Want): Want | null {
+  addHeld(store: Store, want: Want): Want | null {
     let span = 1;
     for (let from = want.from; from <= want.to; ) {
       const to = Math.min(want.to, from + span - 1);

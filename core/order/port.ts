@@ -28,6 +28,8 @@ export interface TableView {
 export interface OrderPort extends TableView {
   /** Runs work that uses this port, and reports a failure as the store's own methods do. */
   guard<T>(work: () => T): T;
+  /** Gets the chunks of each delivery before any of them is merged or staged. */
+  noteArrivals(chunks: readonly Chunk[]): void;
   heldOf(actor: ActorId): IntervalSet | undefined;
   partsOf(actor: ActorId, version: number): Parts | undefined;
   /** Whether a quarantined version writes this table. */

@@ -3,6 +3,7 @@
  * memory. A staged version does not count as held.
  */
 import { assert } from "../base/assert.ts";
+import { getOrAdd } from "../base/get-or-add.ts";
 import type { ActorId } from "../base/ids.ts";
 import { IntervalSet } from "../base/interval-set.ts";
 import type { Chunk, VersionRange } from "../node/store.ts";
@@ -82,9 +83,7 @@ export class Stage {
   }
 
   #index({ actor, from, to }: VersionRange): void {
-    const versions = this.#versions.get(actor) ?? new IntervalSet();
-    versions.add(from, to);
-    this.#versions.set(actor, versions);
+    getOrAdd(this.#versions, actor, () => new IntervalSet()).add(from, to);
   }
 
   *#segmentsOf(chunks: Iterable<Chunk>, added: VersionRange[]): Generator<Segment> {

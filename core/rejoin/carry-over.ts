@@ -12,11 +12,11 @@ import {
   reseededEra,
 } from "../node/collection.ts";
 import { copyRegion, copyVersions, regionalVersions } from "./copy-region.ts";
-import { knownTo } from "./receipts.ts";
+import { knownTo } from "../sync/receipts.ts";
 import { markOf, type RegionMark } from "../node/region.ts";
-import type { Chunk, Store, VersionRange } from "../node/store.ts";
+import type { Store, VersionRange } from "../node/store.ts";
 import { rejoin } from "./rejoin.ts";
-import { type CarriedOver, findUnseen, type UnseenOptions } from "./unseen.ts";
+import { type CarriedOver, findUnseen, type SealOf, type UnseenOptions } from "./unseen.ts";
 import { writeUnseen } from "./write-unseen.ts";
 import type { VoidVersions } from "../revoke/void-versions.ts";
 import { runStore } from "../node/run-store.ts";
@@ -27,19 +27,19 @@ const nothing: CarriedOver = { versions: [], leftOut: [] };
 /**
  * @param from the store that was left behind
  * @param into a snapshot of another node's store, under an author that has written nothing yet
- * @param seal signs a chunk, where versions are signed
+ * @param sealOf needed where versions are signed
  * @param voided versions of revoked members, which are left behind
  */
 export function carryOver(
   from: Store,
   into: Store,
   wallMs: number,
-  seal: (chunk: Chunk) => Chunk = (chunk) => chunk,
+  sealOf?: SealOf,
   voided?: VoidVersions,
 ): CarriedOver {
-  const carried = copyOrRewrite(from, into, wallMs, seal, voided);
+  const carried = copyOrRewrite(from, into, wallMs, sealOf, voided);
   // The copies bypass the gate, where versions may wait for them. No peer would send them again.
-  if ((into.gate?.staged().length ?? 0) > 0) {
+  if (into.gate.staged().length > 0) {
     const empty = { type: "receive", via: "sync", chunks: [], overwritten: [] } as const;
     runStore(into, wallMs, empty);
     runStore(into, wallMs, { ...empty, region: into.region });
@@ -51,7 +51,7 @@ function copyOrRewrite(
   from: Store,
   into: Store,
   wallMs: number,
-  seal: (chunk: Chunk) => Chunk,
+  sealOf: SealOf | undefined,
   voided: VoidVersions | undefined,
 ): CarriedOver {
   const mark = markOf(from.region);
@@ -75,7 +75,7 @@ function copyOrRewrite(
     // What builds on a void version cannot be taken as it is, and neither can its author's later versions.
     if (asTheyAre && copyInOrder(from, into, wallMs, missing, how.author !== undefined))
       return nothing;
-    const unseen = findUnseen(from, into, wallMs, { ...how, versions, seal, revoked });
+    const unseen = findUnseen(from, into, wallMs, { ...how, versions, sealOf, revoked });
     return rejoin(unseen) ?? writeUnseen(unseen);
   };
   const ofRegion = VersionSet.of(regional);
@@ -120,7 +120,7 @@ function copyInOrder(
   const scope = isRegional ? { region: into.region } : {};
   const request = { type: "receive", via: "sync", overwritten: [], ...scope } as const;
   for (const { chunks } of servedBy(from, versions)) runStore(into, wallMs, { ...request, chunks });
-  const stuck = VersionSet.of(into.gate?.staged() ?? []).common(VersionSet.of(versions));
+  const stuck = VersionSet.of(into.gate.staged()).common(VersionSet.of(versions));
   const discarded = [...new Set(stuck.ranges().map(({ actor }) => actor))];
   runStore(into, wallMs, { ...request, chunks: [], discarded });
   return discarded.length === 0;

@@ -1,5 +1,4 @@
 /** Copies the regional rows of one store into another of the same region, with the versions that they come from. */
-import { idOf } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { type RegionEra, withRegion } from "../node/collection.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
@@ -27,18 +26,6 @@ export function copyRegion(
   region?: RegionEra,
   next?: RegionEra,
 ): void {
-  const work = (): void => copyAll(from, into, wallMs, region, next);
-  if (into.withOriginsOf === undefined) work();
-  else into.withOriginsOf(from, work);
-}
-
-function copyAll(
-  from: Store,
-  into: Store,
-  wallMs: number,
-  region?: RegionEra,
-  next?: RegionEra,
-): void {
   const all = regionalVersions(from);
   if (region === undefined) {
     copyVersions(from, into, wallMs, all);
@@ -48,9 +35,9 @@ function copyAll(
   // The versions still mention rows whose tombstones are forgotten.
   const waiting = from.waitingVersions();
   const applied = VersionSet.of(all).without(VersionSet.of(waiting)).ranges();
+  into.copyStripped(from, wallMs, "regional");
   into.asCopyOf(from, () => copyVersions(from, into, wallMs, applied));
   into.keepCollection(withRegion(into.collection, region, next));
-  if (into.summary().regional?.hash !== from.summary().regional?.hash) copyRows(from, into, wallMs);
   copyVersions(from, into, wallMs, VersionSet.of(all).common(VersionSet.of(waiting)).ranges());
 }
 
@@ -62,6 +49,7 @@ export function copyVersions(
   versions: readonly VersionRange[],
 ): void {
   const overwritten: VersionRange[] = [];
+  const baseline = into.baseline;
   // Quarantined versions come last and in their order, so that none overtakes one that it stays behind (OR05).
   const all = VersionSet.of(versions);
   const waiting = from.waitingVersions().filter((range) => all.hasAll(range));
@@ -74,17 +62,5 @@ export function copyVersions(
   }
   // Markers come last, since they count as held only together with the versions that have overwritten them.
   if (overwritten.length > 0) into.receive(wallMs, [], overwritten);
-}
-
-/** Copies rows that arrived by repair, and so belong to no version. */
-function copyRows(from: Store, into: Store, wallMs: number): void {
-  const known = new Set(into.tables.map(idOf));
-  const end = new Uint8Array(0);
-  for (const table of from.tables.filter(({ regional }) => regional === true).map(idOf)) {
-    for (let at: Uint8Array | null = end; at !== null && known.has(table); ) {
-      const { rows, next } = from.readRows(table, at, end, from.copyBytes ?? windowBytes);
-      into.mergeRows(wallMs, rows);
-      at = next;
-    }
-  }
+  into.setBaseline([...baseline, ...VersionSet.of(from.baseline).common(all).ranges()]);
 }

@@ -9,31 +9,34 @@ import { idOf } from "../crdt/schema.ts";
 import { recreatesTables } from "../schema/schema-history.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
 import { VersionSet } from "../sync/version-set.ts";
-import { encodeCensus } from "../wire/census.ts";
-import { encodeChunks, isAbridged, payloadFormats, type RowChange } from "../wire/changes.ts";
+import { encodeChunks, payloadFormats, type RowChange } from "../wire/changes.ts";
 import { targetChunkBytes } from "../wire/limits.ts";
 import { allStable } from "../node/collection.ts";
-import { planCommonSlots } from "../legacy/common-plan.ts";
 import { copyVersions } from "./copy-region.ts";
 import { LeftOutList } from "../node/left-out.ts";
-import { findPurgedLives, livesIn } from "./purged-lives.ts";
-import { KnownVersions, mayBeReceipt, receiptFor, sharesHistory } from "./receipts.ts";
+import { findPurgedLives } from "./purged-lives.ts";
+import { KnownVersions, mayBeReceipt, receiptFor, sharesHistory } from "../sync/receipts.ts";
 import type { Chunk } from "../node/store.ts";
-import type { CarriedOver, Unseen } from "./unseen.ts";
+import type { CarriedOver, Seal, Unseen } from "./unseen.ts";
 import { rowNameOf } from "./unseen-rows.ts";
-import { servedBy, type UnseenVersion } from "./unseen-versions.ts";
+import type { UnseenVersion } from "./unseen-versions.ts";
+import { writeCensus } from "./write-census.ts";
+import { listSuspected } from "./write-unseen.ts";
 
 /** @returns null, having changed nothing, if the versions must be written again instead (`write-unseen.ts`) */
 export function rejoin(unseen: Unseen): CarriedOver | null {
   const { from, into, wallMs, missing, versions, fresh } = unseen;
+  if (!mayCopy(unseen)) return null;
   const leftOut = new LeftOutList();
-  const commonDeletes = mayCopy(unseen) ? planCommonSlots(unseen, leftOut) : null;
-  if (commonDeletes === null) return null;
+  // First, so that no copied update begins its life again.
+  fresh.writeDeletes([...endUnnamedLives(unseen, leftOut), ...unseen.purgedUnnamed]);
+  listSuspected(unseen, unseen.maybePurged, leftOut);
   const stable = VersionSet.of(allStable(from.collection));
   const isForeign =
     unseen.hasPurgedApart && !sharesHistory(VersionSet.heldIn(into.holdings()), stable);
   for (const version of versions)
-    if (version.isAbridged) into.receive(wallMs, abridge(version), []);
+    if (version.isAbridged)
+      into.receive(wallMs, abridge(version).map(unseen.sealOf(version.actor) as Seal), []);
   copyVersions(from, into, wallMs, missing.ranges());
   // The cluster must go on overruling this node's former companions, although it now holds their versions.
   if (isForeign)
@@ -46,18 +49,16 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
         .map(receiptFor),
     );
   listDropped(unseen, leftOut);
-  fresh.writeDeletes(commonDeletes);
   if (unseen.hasPurgedApart) {
     fresh.writeDeletes(findPurgedLives(from, into, unseen.isRegional));
-    writeCensus(unseen, missing.common(stable));
+    writeCensus(unseen);
   }
   return { versions: fresh.written, copied: versions.length, leftOut: leftOut.entries };
 }
 
-function mayCopy({ from, into, held, missing, versions, revoked, rows }: Unseen): boolean {
-  // Without named lives the cluster may have members of 0.5.0, which would take an update for an insert.
-  if (from.hasNamedLives !== true && into.hasNamedLives !== true) return false;
+function mayCopy({ into, held, missing, versions, revoked, rows, sealOf }: Unseen): boolean {
   if (revoked.size > 0) return false;
+  if (versions.some(({ actor, isAbridged }) => isAbridged && sealOf(actor) === null)) return false;
   // An earlier rebuild has written some versions again. Their authors' later versions could not follow in order.
   const theirs = VersionSet.heldIn(into.holdings());
   if (held.without(theirs).count > missing.count) return false;
@@ -67,13 +68,38 @@ function mayCopy({ from, into, held, missing, versions, revoked, rows }: Unseen)
     if (version === 0 || changes.some(recreatesTables)) return false;
     return changes.every((change) => {
       const birth = birthOf(change);
+      if (birth === null)
+        return change.table === schemaTable || rows.get(change).verdict !== "newer row";
       // Members cannot tell that a life is purged if it came to them in a version that was written again.
-      return birth === null || !known.hasOnlyReceipt(birth) || rows.get(change).theirs !== null;
+      return !known.hasOnlyReceipt(birth) || rows.get(change).theirs !== null;
     });
   });
 }
 
-/** Gives a version whose content was dropped a content again. Only unsigned versions lose theirs. */
+/**
+ * Members cannot tell that a life without a name is purged, so a copied update would bring it back. Call before the
+ * versions are copied.
+ * @returns the deletes that end such lives again
+ */
+function endUnnamedLives({ versions, rows }: Unseen, list: LeftOutList): RowChange[] {
+  const deletes = new Map<string, RowChange>();
+  for (const version of versions) {
+    for (const change of version.rows) {
+      const { table, key, inserter, causalLength } = change;
+      if (inserter !== undefined || table === schemaTable) continue;
+      const row = rows.get(change);
+      const { verdict, longest } = row;
+      if (verdict === "maybe deleted" && causalLength === row.causalLength)
+        list.add(rowNameOf(change), row, version, change, verdict);
+      // A tombstone in the snapshot will not do: another member may have its version abridged without it.
+      if (longest % 2 === 1 && verdict !== "new" && verdict !== "merge")
+        deletes.set(rowNameOf(change), { table, key, causalLength: longest + 1, cells: [] });
+    }
+  }
+  return [...deletes.values()];
+}
+
+/** Gives a version whose content was dropped a content again. */
 function abridge({ actor, version, hlc, rows }: UnseenVersion): Chunk[] {
   const payloads = encodeChunks(rows, targetChunkBytes, { actor, version });
   const count = payloads.length;
@@ -103,23 +129,4 @@ function listDropped({ into, wallMs, versions, rows }: Unseen, list: LeftOutList
         list.add(rowNameOf(change), row, version, { ...change, cells }, "schema changed");
     }
   }
-}
-
-/**
- * The node no longer knows all keys that some versions inserted, so it cannot delete those rows by name. But another node
- * may return with the whole of such a version, and hand it to members before this node's marker reaches them (CT25).
- * @param versions those that are stable on this node, and that the snapshot lacked
- */
-function writeCensus({ from, fresh }: Unseen, versions: VersionSet): void {
-  for (const { chunks } of servedBy(from, versions.ranges())) {
-    for (const { actor, version, payload } of chunks)
-      if (!isAbridged(payload)) versions.remove({ actor, from: version, to: version });
-  }
-  if (versions.count === 0) return;
-  const survivors = livesIn(from).filter((life) => {
-    const birth = birthOf(life);
-    return birth !== null && versions.has(birth.actor, birth.version);
-  });
-  const census = { versions: versions.ranges(), survivors: [...survivors] };
-  fresh.writePayloads(fresh.now, encodeCensus(census, targetChunkBytes));
 }

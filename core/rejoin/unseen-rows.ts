@@ -1,23 +1,20 @@
 /**
  * Decides, for each slot that a store wrote while it was left behind, whether its latest state may be merged into a
- * snapshot. A named life may, unless the snapshot's side has had its insert and no longer has the life.
+ * snapshot. A life may, unless the snapshot's side has had its insert and no longer has the life.
  */
 import { encodeKeyText } from "../crdt/key.ts";
 import { birthOf } from "../crdt/life.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange, VersionName } from "../wire/changes.ts";
 import { type SlotState, stampsOf } from "../wire/row-state.ts";
-import { CommonVerdicts } from "../legacy/common-verdicts.ts";
 import type { LeftOutReason, RowSides } from "../node/left-out.ts";
-import { KnownVersions } from "./receipts.ts";
+import { KnownVersions } from "../sync/receipts.ts";
 import type { Store } from "../node/store.ts";
+import type { UnnamedLives } from "./unnamed-lives.ts";
 import { readSlot, tableOf, type UnseenVersion } from "./unseen-versions.ts";
 
-/**
- * `new`: the snapshot never had the row. `merge`: the snapshot has it. `reinserted`: the same, but another returning
- * node may delete it by mistake. `done`: both sides have deleted it, or this side has purged it.
- */
-export type Verdict = "new" | "merge" | "reinserted" | "done" | LeftOutReason;
+/** `new`: the snapshot never had the row. `merge`: the snapshot has it. `done`: both sides have deleted it, or this side has purged it. */
+export type Verdict = "new" | "merge" | "done" | LeftOutReason;
 
 export interface UnseenRow extends RowSides {
   /** The slot's last causal length on the side that was left behind; 0 if nothing of it remains. */
@@ -32,7 +29,7 @@ export interface Write {
   readonly change: RowChange;
 }
 
-export function rowNameOf({ table, key }: RowChange): string {
+export function rowNameOf({ table, key }: Pick<RowChange, "table" | "key">): string {
   return `${table}\0${encodeKeyText(key)}`;
 }
 
@@ -41,16 +38,12 @@ function slotNameOf(change: RowChange): string {
 }
 
 export interface Sides {
-  /** The versions that the left-behind store holds, and those that the snapshot knows. */
+  /** The versions that the left-behind store holds. */
   readonly held: VersionSet;
-  readonly known: VersionSet;
   /** Whether that store has had a round without the snapshot's side. */
   readonly hasPurgedApart: boolean;
-  /**
-   * Whether causal lengths in the common slot may have started again since the sides parted. They have not if both name
-   * lives, since neither inserts there any more.
-   */
-  readonly mayHaveRestarted: boolean;
+  /** What the snapshot has had of that store's lives without a name, and the reverse. */
+  readonly unnamed: Readonly<Record<"ours" | "theirs", UnnamedLives>>;
   /** The authors of void versions that it has applied. */
   readonly revoked: ReadonlySet<string>;
 }
@@ -59,7 +52,6 @@ export class UnseenRows {
   readonly #from: Store;
   readonly #into: Store;
   readonly #sides: Sides;
-  readonly #common: CommonVerdicts;
   readonly #theirs: KnownVersions;
   readonly #waiting: VersionSet;
   /** The unseen writes of each slot, in stamp order. */
@@ -70,7 +62,6 @@ export class UnseenRows {
     this.#from = from;
     this.#into = into;
     this.#sides = sides;
-    this.#common = new CommonVerdicts(from, into, unseen, sides);
     this.#theirs = new KnownVersions(VersionSet.heldIn(into.holdings()));
     this.#waiting = VersionSet.of(from.waitingVersions());
     for (const version of unseen) {
@@ -94,7 +85,7 @@ export class UnseenRows {
     const isTainted = stored !== null && stampsOf(stored).some(({ actor }) => revoked.has(actor));
     const ours = isTainted ? null : stored;
     const all = this.#writes.get(name) ?? [];
-    // A purged delete is left to `findPurgedDeletes`, since its causal length might end a row inserted since.
+    // A purged delete is left to `findPurgedLives`, since its causal length might end a row inserted since.
     let causalLength = ours?.causalLength ?? 0;
     let longest = 0;
     for (const { version, change: one } of all) {
@@ -114,13 +105,22 @@ export class UnseenRows {
 
   /** @param writes the unseen changes of the slot's last causal length */
   #judge(writes: readonly Write[], ours: SlotState | null, theirs: SlotState | null): Verdict {
-    const change = writes.at(-1)?.change;
-    if (change === undefined) return "done";
+    const last = writes.at(-1);
+    if (last === undefined) return "done";
+    const { change, version } = last;
+    const { unnamed } = this.#sides;
     const birth = birthOf(change);
-    if (birth === null) return this.#common.judge(writes, ours, theirs);
     const theirLength = theirs?.causalLength ?? 0;
+    const overrules = birth === null && theirs !== null && theirLength < change.causalLength;
+    if (overrules && unnamed.theirs.mayBeNewer(change.table, theirs, version.hlc))
+      return "newer row";
     if (change.causalLength % 2 === 0) return theirLength < change.causalLength ? "merge" : "done";
     if (theirLength === change.causalLength) return "merge";
+    if (birth === null) {
+      const answer = overrules ? "no" : unnamed.ours.hasHad(change.table, ours);
+      if (answer === "in doubt") return "maybe deleted";
+      return answer === "yes" || theirLength > change.causalLength ? "deleted" : "new";
+    }
     const isOver = theirLength > change.causalLength || this.#theirs.has(birth);
     return isOver || this.#isVoid(birth) ? "deleted" : "new";
   }

@@ -63,9 +63,7 @@ export function* servedBy(store: Store, ranges: readonly VersionRange[]): Genera
 
 /** The numbers of the versions of which only the stamp is left, by `stampName`; 0 where that is gone too. */
 export function strippedIn(store: Store): Map<string, number> {
-  return new Map(
-    Array.from(store.strippedVersions?.() ?? [], (one) => [stampName(one), one.version]),
-  );
+  return new Map(Array.from(store.strippedVersions(), (one) => [stampName(one), one.version]));
 }
 
 function entryOf(

@@ -4,7 +4,10 @@ import { VersionSet } from "../sync/version-set.ts";
 import { allStable } from "../node/collection.ts";
 import { type FreshVersion, FreshVersions } from "./fresh-versions.ts";
 import type { LeftOut } from "../node/left-out.ts";
-import { knownTo } from "./receipts.ts";
+import { isOfRegion, markOf } from "../node/region.ts";
+import type { RowChange } from "../wire/changes.ts";
+import { knownTo } from "../sync/receipts.ts";
+import { UnnamedLives } from "./unnamed-lives.ts";
 import type { Chunk, Store } from "../node/store.ts";
 import { type Sides, UnseenRows } from "./unseen-rows.ts";
 import { readUnseen, type UnseenVersion } from "./unseen-versions.ts";
@@ -17,13 +20,17 @@ export interface CarriedOver {
   readonly leftOut: readonly LeftOut[];
 }
 
+export type Seal = (chunk: Chunk) => Chunk;
+
+/** What signs the chunks of an actor. Null if versions are signed, and the actor is another node's. */
+export type SealOf = (actor: ActorId) => Seal | null;
+
 export interface UnseenOptions {
   /** The versions to consider. Default: all, of which none may be regional. */
   readonly versions?: VersionSet;
   /** The snapshot's fresh author for these versions. */
   readonly author?: ActorId;
-  /** Signs a chunk, where versions are signed. */
-  readonly seal?: (chunk: Chunk) => Chunk;
+  readonly sealOf?: SealOf | undefined;
   /** The authors of void versions that `from` has applied. */
   readonly revoked?: ReadonlySet<ActorId>;
 }
@@ -37,8 +44,12 @@ export interface Unseen extends Sides {
   readonly missing: VersionSet;
   /** Those of them that rows still refer to, in stamp order. */
   readonly versions: readonly UnseenVersion[];
+  /** The deletes of the snapshot's lives without a name that the store has purged, and of those that it may have. */
+  readonly purgedUnnamed: readonly RowChange[];
+  readonly maybePurged: readonly RowChange[];
   readonly rows: UnseenRows;
   readonly fresh: FreshVersions;
+  readonly sealOf: SealOf;
 }
 
 /** @param from the store that was left behind. @param into a snapshot of another node's store */
@@ -51,24 +62,36 @@ export function findUnseen(
   const {
     versions: held = VersionSet.heldIn(from.holdings()),
     author = into.actor,
-    seal = (chunk) => chunk,
+    sealOf = () => (chunk) => chunk,
     revoked = new Set<ActorId>(),
   } = options;
   const known = knownTo(into, from.holdings());
   const missing = held.without(known);
   const versions = readUnseen(from, into, missing.ranges());
   const hasPurgedApart = missing.common(VersionSet.of(allStable(from.collection))).count > 0;
-  const mayHaveRestarted = from.hasNamedLives !== true || into.hasNamedLives !== true;
-  const sides = { held, known, hasPurgedApart, mayHaveRestarted, revoked };
+  const isRegional = author !== into.actor;
+  const mark = markOf(into.region);
+  const theirs = VersionSet.heldIn(into.holdings()).filter(
+    ({ actor }) => isOfRegion(actor, mark) === isRegional,
+  );
+  const unnamed = {
+    ours: new UnnamedLives(from, held, into, known),
+    theirs: new UnnamedLives(into, theirs, from, knownTo(from, into.holdings())),
+  };
+  const lacked = hasPurgedApart ? unnamed.theirs.lackedBy(from, isRegional) : null;
+  const sides = { held, hasPurgedApart, unnamed, revoked };
   return {
     ...sides,
     from,
     into,
     wallMs,
-    isRegional: author !== into.actor,
+    isRegional,
+    purgedUnnamed: lacked?.yes ?? [],
+    maybePurged: lacked?.["in doubt"] ?? [],
     missing,
     versions,
     rows: new UnseenRows(from, into, versions, sides),
-    fresh: new FreshVersions(into, author, wallMs, seal),
+    fresh: new FreshVersions(into, author, wallMs, sealOf(author) as Seal),
+    sealOf,
   };
 }

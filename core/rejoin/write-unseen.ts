@@ -11,12 +11,12 @@ import { idOf } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { LeftOutList, type LeftOutReason } from "../node/left-out.ts";
-import { findPurgedDeletes } from "../legacy/purged-deletes.ts";
 import { findPurgedLives } from "./purged-lives.ts";
-import { mayBeReceipt, receiptFor } from "./receipts.ts";
+import { mayBeReceipt, receiptFor } from "../sync/receipts.ts";
 import type { CarriedOver, Unseen } from "./unseen.ts";
 import { rowNameOf, type UnseenRow, type UnseenRows } from "./unseen-rows.ts";
 import type { Store, VersionRange } from "../node/store.ts";
+import { writeCensus } from "./write-census.ts";
 import { tableOf, type UnseenVersion } from "./unseen-versions.ts";
 
 export function writeUnseen(unseen: Unseen): CarriedOver {
@@ -29,8 +29,11 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
     rebuilds.some((rebuild) => rebuild.actor === actor && rebuild.version < version);
   const dealtWith = VersionSet.of(unseen.missing.ranges());
   // Overwritten changes are not written again, so only all versions together make a state that existed (OR03).
+  let isOpen = false;
   const open = (): void => {
-    if (fresh.written.length === 0 && versions.length > 1) fresh.bracket();
+    if (isOpen || versions.length < 2) return;
+    isOpen = true;
+    fresh.bracket();
   };
   const write = (hlc: Hlc, changes: readonly RowChange[]): void => {
     open();
@@ -49,17 +52,17 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
     write(hlc, kept);
   }
   if (unseen.hasPurgedApart) {
-    const { proven, suspected } = findPurgedDeletes(from, into, unseen);
-    const deletes = [...proven, ...findPurgedLives(from, into, unseen.isRegional)];
+    const deletes = [...unseen.purgedUnnamed, ...findPurgedLives(from, into, unseen.isRegional)];
     // A purged delete has no author any more, and may be a revoked member's.
     const isSure = unseen.revoked.size === 0;
     if (isSure && deletes.length > 0) {
       open();
       fresh.writeDeletes(deletes);
     }
-    listSuspected(unseen, isSure ? suspected : [...deletes, ...suspected], sorting.leftOut);
+    if (isSure && rebuildAt < 0) writeCensus(unseen);
+    listSuspected(unseen, [...(isSure ? [] : deletes), ...unseen.maybePurged], sorting.leftOut);
   }
-  if (fresh.written.length > 0 && versions.length > 1) fresh.bracket();
+  if (isOpen) fresh.bracket();
   const authors = new Set(versions.map((one) => one.actor));
   // The receipts of an earlier rebuild stay as they are.
   const receipts = dealtWith
@@ -119,7 +122,8 @@ class Sorting {
       // A change with a lower causal length has lost on this node too.
       if (change.causalLength !== row.causalLength) return [];
       const list = (part: RowChange, reason: LeftOutReason): void => {
-        isWhole = false;
+        // The node adds its listed increments by itself (CT40).
+        isWhole &&= reason === "counter";
         if (!isCopy) this.leftOut.add(name, row, version, part, reason);
       };
       return this.#keptOf(change, row, isOfRebuild, list);
@@ -140,19 +144,18 @@ class Sorting {
       return isOfRebuild ? [] : [change];
     }
     if (verdict === "done") return [];
-    if (verdict !== "new" && verdict !== "merge" && verdict !== "reinserted") {
+    if (verdict !== "new" && verdict !== "merge") {
       list(change, verdict);
       return [];
     }
     const unknown = change.cells.filter(({ column }) => !columns.includes(column));
-    // As in `write-again.ts`, increments might count twice.
+    // Increments would count twice if another node brought them at the same time.
     const added = change.cells.filter((cell) => "add" in cell && !unknown.includes(cell));
     if (unknown.length > 0) list({ ...change, cells: unknown }, "schema changed");
     if (added.length > 0) list({ ...change, cells: added }, "counter");
     const cells = change.cells.filter(
       (cell) => !("add" in cell) && !(isOfRebuild && unknown.includes(cell)),
     );
-    if (verdict === "reinserted") list({ ...change, cells }, "maybe deleted");
     // An insert creates its row even if none of its cells is kept.
     const isEmpty = cells.length === 0 && change.cells.length > 0 && verdict !== "new";
     // The version that inserted a new life is not carried over, so its changes must not wait for it.

@@ -10,7 +10,6 @@ import type { Member } from "../swim/roster.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { Statement } from "../wire/revocation-messages.ts";
 import type { Revocations } from "./revocations.ts";
-import type { Address } from "../base/ids.ts";
 
 export const surveyEveryMs = 250;
 /** A member's first answer may lack versions that it had received but not yet stored. */
@@ -23,15 +22,8 @@ export interface Surveyed {
   readonly lacking: number;
 }
 
-/**
- * Tells all members of the revocation. Resume it every `surveyEveryMs`.
- * @param older members whose release never answers
- */
-export function* survey(
-  node: Revocations,
-  name: string,
-  older?: ReadonlySet<Address>,
-): Generator<void, Surveyed> {
+/** Tells all members of the revocation. Resume it every `surveyEveryMs`. */
+export function* survey(node: Revocations, name: string): Generator<void, Surveyed> {
   for (let poll = 0; ; poll++) {
     const { region } = node.host.replica.membership.identity;
     const others = node.others().filter(({ state }) => state !== "left");
@@ -42,8 +34,7 @@ export function* survey(
       return held.filter((v) => one.region === region || !isOfRegion(v.actor, markOf(one.region)));
     });
     const lacking = VersionSet.of(theirs).without(VersionSet.of(node.held(false))).count;
-    const isAwaited = (one: Member): boolean => isUp(one) && older?.has(one.address) !== true;
-    const isSettled = poll >= polls.least && lacking === 0 && !silent.some(isAwaited);
+    const isSettled = poll >= polls.least && lacking === 0 && !silent.some(isUp);
     if (isSettled || poll === polls.most) return { silent, lacking };
     for (const one of (poll < polls.least ? others : silent).filter(isUp))
       node.ask(one.address, name);

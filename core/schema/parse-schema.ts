@@ -111,7 +111,7 @@ function formerly({ name, was }: Pick<ColumnSyntax, "name" | "was">): { readonly
 }
 
 /**
- * The key columns that would take NULL in SQLite and have no default. Release 0.3.0 refuses these.
+ * The key columns that would take NULL in SQLite and have no default.
  * @throws SchemaError
  */
 export function nullableKeys(syntax: TableSyntax): ColumnSyntax[] {

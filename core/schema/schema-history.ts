@@ -3,7 +3,7 @@
  * that all nodes know which was the last and which were undone.
  */
 import { hashText } from "../base/hash.ts";
-import type { Op } from "../node/store.ts";
+import type { Op, VersionRange } from "../node/store.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { asRestored } from "./schema-names.ts";
 import {
@@ -46,6 +46,8 @@ export interface SchemaStep {
   readonly back: readonly Successor[];
   /** For the tables in `back`: by author, the version up to which the restored rows include all writes. */
   readonly upTo: Readonly<Record<string, number>>;
+  /** For an undo: the versions that inserted the rows that it restored. Absent if there are none, or their lives have no name. */
+  readonly inserts?: readonly VersionRange[];
   /**
    * Whether the author's earlier versions hold rows copied or schema files recorded for this change. No node applies
    * the change without them.
@@ -104,7 +106,7 @@ const restOf = memoize((text: string): Rest => {
   if (!text.startsWith("{")) return plainStep;
   try {
     const said = JSON.parse(text) as Record<string, unknown>;
-    const { region, anew, drops, held, ahead, by, home, back, upTo, copies, from } = said;
+    const { region, anew, drops, held, ahead, by, home, back, upTo, inserts, copies, from } = said;
     const isWhole = Array.isArray(anew) && anew.every(isSuccessor) && isHeads(held);
     return {
       ...plainStep,
@@ -115,6 +117,7 @@ const restOf = memoize((text: string): Rest => {
       ...(isText(by) && isText(home) ? { by, home } : {}),
       ...(Array.isArray(drops) && drops.every(isDropped) && isHeads(ahead) ? { drops, ahead } : {}),
       ...(Array.isArray(back) && back.every(isSuccessor) && isHeads(upTo) ? { back, upTo } : {}),
+      ...(Array.isArray(inserts) && inserts.every(isRange) ? { inserts } : {}),
     };
   } catch {
     return plainStep;
@@ -132,6 +135,11 @@ function isDropped(value: unknown): value is Dropped {
   const { table, columns, digest } = (value ?? {}) as Record<string, unknown>;
   const isList = columns === null || (Array.isArray(columns) && columns.every(isText));
   return isText(table) && isText(digest) && isList;
+}
+
+function isRange(value: unknown): value is VersionRange {
+  const { actor, from, to } = (value ?? {}) as Record<string, unknown>;
+  return isText(actor) && Number.isFinite(from) && Number.isFinite(to);
 }
 
 function isText(value: unknown): value is string {

@@ -294,8 +294,8 @@ function readObject(source: SchemaSource, statement: readonly Token[], line: num
 }
 
 /**
- * Adds NOT NULL to the key of a replicated table, as in `id TEXT PRIMARY KEY`. Nodes of release 0.3.0 need that, and
- * get this text with the cluster's schema and in snapshots.
+ * Adds NOT NULL to the key of a replicated table, as in `id TEXT PRIMARY KEY`. Stored schemas have it so, and
+ * the files must compare equal to them.
  */
 function withNotNullSaid(
   object: SchemaObject,

@@ -43,9 +43,9 @@ export interface TableText {
 
 /** The comment that follows the name of a regional table. */
 export const regionalMark = `/* patina: ${regionalWord} */`;
-/** Stands for `patina: whole rows` in the cluster's schema. It is an ordinary comment, which release 0.3.0 skips. */
+/** Stands for `patina: whole rows` in the cluster's stored schema. */
 export const wholeRowsMark = `/* ${wholeRowsWords} */`;
-/** Likewise for `patina: skip unchanged`. A release that does not know it skips unchanged values in every table. */
+/** Likewise for `patina: skip unchanged`. */
 export const skipUnchangedMark = `/* ${skipUnchangedWords} */`;
 
 /** @param sql one CREATE TABLE that has already been validated. */

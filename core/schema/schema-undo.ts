@@ -16,6 +16,18 @@ export function includesInsert(held: Versions, life: Life): boolean {
   return birth !== null && birth.version <= (held[birth.actor] ?? 0);
 }
 
+/** Whether an undo began this life, as the copy of a dropped row. */
+export function isRestored(steps: readonly SchemaStep[], life: Life): boolean {
+  const birth = birthOf(life);
+  if (birth === null) return false;
+  return steps.some(({ inserts = [] }) =>
+    inserts.some(
+      ({ actor, from, to }) =>
+        actor === birth.actor && from <= birth.version && birth.version <= to,
+    ),
+  );
+}
+
 /** What a node had when it saved the dropped rows. */
 export interface Had {
   /** The state hashes of the tables concerned, by id. */

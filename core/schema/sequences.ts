@@ -1,6 +1,5 @@
 /**
- * The sequences of a schema (docs/reference/schema-rules.md, "Sequences"). They are declared in SQL that any SQLite accepts, so a node of
- * a release without them can have the same schema.
+ * The sequences of a schema (docs/reference/schema-rules.md, "Sequences"). They are declared in SQL that any SQLite accepts.
  */
 import { isWord } from "../sql/quoting.ts";
 import { SchemaError, type Token, tokenize } from "../sql/sql-tokens.ts";

@@ -12,8 +12,7 @@ import { type Mandate, mandateOf } from "./stand-in.ts";
 
 export interface AllocatorInput {
   readonly view: MemberView;
-  /** Null stands for the answer of a release without sequences. */
-  readonly heard: readonly (readonly [from: Address, message: RangeMessage | null])[];
+  readonly heard: readonly (readonly [from: Address, message: RangeMessage])[];
 }
 
 export interface AllocatorOutput {
@@ -155,7 +154,8 @@ export class Allocator {
   *#requests(wants: readonly Want[]): Generator<void> {
     const { peers } = this;
     for (const want of wants) {
-      const { leader, lenders, ranges } = peers;
+      const { leader, ranges } = peers;
+      const lenders = [...peers.view.up];
       shuffle(lenders, peers.rng);
       const some = [...new Set([leader, ...lenders.slice(0, maxAsked)])];
       for (const peer of some) yield* this.#borrow(peer, want, false);
@@ -182,16 +182,9 @@ export class Allocator {
     } else if (mayClaim) yield this.#claimant.begin(this.#nowMs, want);
   }
 
-  #receive(from: Address, message: RangeMessage | null): void {
+  #receive(from: Address, message: RangeMessage): void {
     const { peers } = this;
     const { ranges } = peers;
-    if (message === null) {
-      if (!peers.older.has(from)) this.#restart();
-      peers.older.add(from);
-      this.#claimant.abstains(from);
-      return;
-    }
-    peers.older.delete(from);
     peers.enrol([from, ...("roster" in message ? message.roster : [])]);
     if ("granted" in message) ranges.grant(message.granted);
     if ("term" in message) ranges.learnTerm(message.term);

@@ -15,8 +15,8 @@ const maxPrompt = 4;
 export class Claimant {
   readonly #peers: Peers;
   readonly #voter: Voter;
-  /** Who has granted the claim with its present hash; null for a release without sequences. */
-  readonly #votes = new Map<Address, RangeMessage<"vote"> | null>();
+  /** Who has granted the claim with its present hash. */
+  readonly #votes = new Map<Address, RangeMessage<"vote">>();
   /** Who was sent the roster since the claim was last repeated. */
   readonly #told = new Set<Address>();
   /** The voters that the claim goes on without, although they are listed as running. */
@@ -93,10 +93,6 @@ export class Claimant {
     }
   }
 
-  abstains(from: Address): void {
-    this.#votes.set(from, null);
-  }
-
   /** @returns whether the claim was won */
   advance(nowMs: number): boolean {
     if (this.#claim === null) return false;
@@ -139,7 +135,7 @@ export class Claimant {
       this.#lastWon = { atMs: nowMs, count: range[1] - range[0] + 1 };
     }
     this.#voter.won(won);
-    for (const lender of this.#peers.lenders) this.#peers.send(lender, won);
+    for (const to of view.up) this.#peers.send(to, won);
     this.#claim = null;
     this.#nextMs = nowMs;
     return true;
@@ -156,7 +152,7 @@ export class Claimant {
   ): boolean {
     const addsWitnesses =
       voters.length - silent.length >= leastWitnesses &&
-      this.#votes.values().some((vote) => vote?.isWitness === false);
+      this.#votes.values().some((vote) => !vote.isWitness);
     return (
       (this.#need !== null || addsWitnesses) && this.#outnumbers(voters, [...absent, ...silent])
     );

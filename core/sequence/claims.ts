@@ -3,6 +3,7 @@
  * have gone separate ways, whatever past they share (LN08).
  */
 
+import { getOrAdd } from "../base/get-or-add.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
 
 export type Claim = readonly [low: number, high: number, id: number];
@@ -32,9 +33,7 @@ function unknownTo(known: readonly Claim[], claims: readonly Claim[]): Interval[
 function numbersById(claims: readonly Claim[]): Map<number, IntervalSet> {
   const numbers = new Map<number, IntervalSet>();
   for (const [low, high, id] of claims) {
-    const set = numbers.get(id) ?? new IntervalSet();
-    set.add(low, high);
-    numbers.set(id, set);
+    getOrAdd(numbers, id, () => new IntervalSet()).add(low, high);
   }
   return numbers;
 }

@@ -50,8 +50,6 @@ export class Peers {
   readonly ranges: Ranges;
   readonly rng: Rng;
   readonly outbox: Envelope[] = [];
-  /** Members of a release without sequences. They own nothing, and do not vote. */
-  readonly older = new Set<Address>();
   view: MemberView;
   /** The forgotten addresses that have left the roster. Views must go on naming them, or they would enter it again. */
   struck: readonly Address[] = [];
@@ -104,13 +102,9 @@ export class Peers {
     return witnesses.length > 0 || (this.view.hasJoined && isFounded);
   }
 
-  get lenders(): Address[] {
-    return this.view.up.filter((one) => !this.older.has(one));
-  }
-
   /** Only the leader claims, because a contested range is lost. Two leaders are still safe. */
   get leader(): Address {
-    return this.lenders.reduce((a, b) => (a < b ? a : b), this.view.self);
+    return this.view.up.reduce((a, b) => (a < b ? a : b), this.view.self);
   }
 
   /** The addresses of the roster that a claim leaves out. Only witnesses can do without a stalled member (SQ13). */

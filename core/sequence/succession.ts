@@ -81,7 +81,7 @@ export class Succession {
       if (!leads || this.#claimant.isIdle(nowMs)) this.#backOff *= 2;
       if (leads) this.#claimant.begin(nowMs, null);
       // If most voters of a claim miss that it was won, as in a restart, too few witnesses remain for the next.
-      const voters = this.#peers.lenders.filter((one) => ranges.openVote?.voters.includes(one));
+      const voters = view.up.filter((one) => ranges.openVote?.voters.includes(one));
       shuffle(voters, this.#peers.rng);
       for (const to of new Set([leader, ...voters.slice(0, maxAsked)]))
         if (to !== view.self) this.#peers.send(to, { kind: "renew" });
@@ -93,23 +93,23 @@ export class Succession {
 
   /** Resigns if the node is stopping, once its successors are witnesses or the time is over. */
   leave(nowMs: number): void {
-    const { ranges, view, lenders } = this.#peers;
+    const { ranges, view } = this.#peers;
     this.#resigned = this.#resigned.filter((one) => view.up.includes(one));
     if (view.isLeaving !== true) return;
     this.#leaveMs = Math.min(this.#leaveMs, nowMs + handOverMs);
-    const staying = lenders.filter((one) => !this.#resigned.includes(one));
+    const staying = view.up.filter((one) => !this.#resigned.includes(one));
     const heirs = staying.filter((one) => ranges.witnesses.includes(one));
     const { term, pending, granted } = ranges;
     const isSettled = heirs.length === staying.length && pending.length === 0;
     if (!isSettled && !granted.isEmpty && nowMs < this.#leaveMs) return;
     this.hasLeft = true;
-    // The last witness stays one, for its next start. Term 0 is that of earlier releases, which ignore a resignation.
+    // The last witness stays one, for its next start. In term 0 the witnesses, if any, are those that release fa794c8d stored.
     if (term === 0 || (heirs.length === 0 && ranges.witnesses.length > 0)) return;
     const id = ranges.openVote?.id ?? 0;
     ranges.witnesses = ranges.electors = [];
     ranges.openVotes = [];
     ranges.isUnsaved = true;
     const resign = { kind: "resign", term, pending, granted: granted.ranges(), id } as const;
-    for (const to of lenders) this.#peers.send(to, resign);
+    for (const to of view.up) this.#peers.send(to, resign);
   }
 }

@@ -62,7 +62,7 @@ export class Voter {
     if (vote === undefined || (term > 0 && term < ranges.term)) return;
     ranges.learnTerm(term);
     ranges.witnesses = ranges.electors = vote.voters;
-    // An earlier release begins no new term, so a resignation must name these voters.
+    // A stored `lastWon` has term 0 if release fa794c8d won the claim. That began no term, so a resignation must name these voters.
     if (term === 0) ranges.pending = vote.voters;
     for (const range of vote.ranges ?? []) ranges.recordClaim(range, id);
     ranges.strike(vote.absent);

@@ -4,7 +4,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
-import type { SnapshotPart, TransferEffect } from "./transfer.ts";
+import { type SnapshotPart, toCompare, type TransferEffect } from "./transfer.ts";
 
 /** A request is repeated after this long without an answer. */
 const askAgainMs = 3000;
@@ -68,12 +68,14 @@ export class TransferReceiver {
    * Call about once a second while this node needs a snapshot.
    * @param senders candidate senders, best first
    * @param sick those of them that may be dead, or are stalled. A stalled member's copy is old, and its disk may have no room
+   * @param isSecond whether the snapshot is to confirm another
    */
   want(
     nowMs: number,
     senders: readonly Address[],
     out: ReceiverEffect[],
     sick: readonly Address[] = [],
+    isSecond = false,
   ): void {
     if (this.#takenFrom !== null || nowMs < this.#pausedUntilMs) return;
     const download = this.#download;
@@ -96,8 +98,10 @@ export class TransferReceiver {
     this.#tried.add(next);
     this.#asked = next;
     this.#heardMs = nowMs;
-    out.push({ type: "progress", what: `it has requested a snapshot from ${next}` });
-    out.push({ type: "send", to: next, message: { kind: "askSnapshot", id: 0, from: 0 } });
+    const kind = isSecond ? "second snapshot, to confirm the first," : "snapshot";
+    out.push({ type: "progress", what: `it has requested a ${kind} from ${next}` });
+    const from = isSecond ? toCompare : 0;
+    out.push({ type: "send", to: next, message: { kind: "askSnapshot", id: 0, from } });
   }
 
   expects(from: Address): boolean {
@@ -153,9 +157,13 @@ export class TransferReceiver {
     out.push({ type: "progress", what: `${message}: ${why}` }, { type: "discard" });
   }
 
-  /** Rejects the completed snapshot, so that another peer is asked. */
-  refuse(nowMs: number, why: string, out: ReceiverEffect[]): void {
-    const from = this.#takenFrom;
+  /** Call when the completed snapshot is not enough, through no fault of its sender. */
+  wantAnother(): void {
+    this.#takenFrom = null;
+  }
+
+  /** Rejects the completed snapshot, so that another peer is asked. @param from its sender, if it is not the last download */
+  refuse(nowMs: number, why: string, out: ReceiverEffect[], from = this.#takenFrom): void {
     if (from === null) return;
     this.#takenFrom = null;
     this.#refusedUntilMs.set(from, nowMs + refusedForMs);

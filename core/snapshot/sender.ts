@@ -2,7 +2,13 @@
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
-import { noSnapshot, type SnapshotPart, snapshotComing, type TransferEffect } from "./transfer.ts";
+import {
+  noSnapshot,
+  type SnapshotPart,
+  snapshotComing,
+  toCompare,
+  type TransferEffect,
+} from "./transfer.ts";
 
 /** How long a disconnected receiver can still resume. */
 const keptMs = 600_000;
@@ -43,6 +49,8 @@ export interface SenderOptions {
 interface Snapshot extends Copy {
   /** The peers that have not received the whole snapshot yet. */
   readonly receivers: Set<Address>;
+  /** Those of them that only compare it with another. */
+  readonly comparing: ReadonlySet<Address>;
   usedMs: number;
 }
 
@@ -51,6 +59,7 @@ export class TransferSender {
   readonly #snapshots = new Map<number, Snapshot>();
   /** The peers waiting for the snapshot that is being made. They all get the same one. */
   readonly #waiting = new Set<Address>();
+  readonly #comparing = new Set<Address>();
 
   constructor(options: SenderOptions) {
     this.#options = options;
@@ -58,13 +67,15 @@ export class TransferSender {
 
   asked(nowMs: number, receiver: Address, id: number, from: number, out: SenderEffect[]): void {
     const snapshot = this.#snapshots.get(id);
+    const isComparing = snapshot?.comparing.has(receiver) ?? (id === 0 && from === toCompare);
     if (snapshot !== undefined && from >= snapshot.total) this.#release(receiver, out);
-    else if (!this.#options.mayGive())
+    else if (!this.#options.mayGive() && !isComparing)
       out.push({ type: "send", to: receiver, message: noSnapshot });
     else if (snapshot !== undefined) this.#sendWindow(nowMs, receiver, snapshot, from, out);
     else {
       const isFirst = this.#waiting.size === 0;
       this.#waiting.add(receiver);
+      if (isComparing) this.#comparing.add(receiver);
       out.push({ type: "send", to: receiver, message: snapshotComing });
       this.#release(receiver, out);
       if (isFirst) this.#make(nowMs, out);
@@ -76,17 +87,22 @@ export class TransferSender {
    * @param copy the copy, or the reason why it failed
    */
   copied(nowMs: number, copy: Copy | string, out: SenderEffect[]): void {
-    const receivers = [...this.#waiting];
+    const [waiting, comparing] = [[...this.#waiting], new Set(this.#comparing)];
     this.#waiting.clear();
-    // Ask `mayGive` again: a node rebuilt from this snapshot has no part in a round of collection that began meanwhile.
-    if (typeof copy === "string" || !this.#options.mayGive()) {
+    this.#comparing.clear();
+    if (typeof copy === "string") {
       const message = "could not create a snapshot of the database for a peer";
-      if (typeof copy !== "string") out.push({ type: "remove", id: copy.id });
-      else out.push({ type: "log", level: "warn", message, fields: { why: copy } });
-      for (const to of receivers) out.push({ type: "send", to, message: noSnapshot });
+      out.push({ type: "log", level: "warn", message, fields: { why: copy } });
+      for (const to of waiting) out.push({ type: "send", to, message: noSnapshot });
       return;
     }
-    const snapshot = { ...copy, receivers: new Set(receivers), usedMs: nowMs };
+    // Ask `mayGive` again: a node rebuilt from this snapshot has no part in a round of collection that began meanwhile.
+    const refused = this.#options.mayGive() ? [] : waiting.filter((one) => !comparing.has(one));
+    const receivers = waiting.filter((one) => !refused.includes(one));
+    if (receivers.length === 0) out.push({ type: "remove", id: copy.id });
+    for (const to of refused) out.push({ type: "send", to, message: noSnapshot });
+    if (receivers.length === 0) return;
+    const snapshot = { ...copy, receivers: new Set(receivers), comparing, usedMs: nowMs };
     this.#snapshots.set(copy.id, snapshot);
     assert(this.#snapshots.size <= maxSnapshots, "no more snapshots are kept than the limit");
     for (const to of receivers) {

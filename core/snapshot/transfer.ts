@@ -18,6 +18,12 @@ export type TransferEffect =
       readonly fields: object;
     };
 
+/**
+ * With id 0, this offset asks for a snapshot that is only compared with another (CT11). Even a node that has to be rebuilt
+ * sends one, which shows that nobody should wait for it.
+ */
+export const toCompare = 1;
+
 const nothing = new Uint8Array(0);
 
 /** The answers without an id: the sender has no snapshot, or is still creating it. */

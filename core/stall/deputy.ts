@@ -5,7 +5,7 @@ const stepMs = 700;
 
 /**
  * How long a node leaves such a row to others. Each step doubles the number of deputies, so that few write the same row,
- * and members that never will, such as those of older releases, cost little time.
+ * and members that fail to write it cost little time.
  * @param able the addresses of the members that answer and are not stalled
  * @returns Infinity if the node is not among them
  */

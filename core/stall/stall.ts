@@ -10,7 +10,7 @@ export const stalledAfterMs = 2000;
 /** For this long after a stall, the store may still be applying changes that notes have overtaken. */
 export const settleMs = 3000;
 
-/** Null for a node that makes progress, however overloaded, or does not run, or is of a release that announces nothing. */
+/** Null for a node that makes progress, however overloaded, or does not run. */
 export type StallOf = (member: Address) => Stall | null;
 
 /** Whether waiting is of no use. With any other cause, the store is at work. */

@@ -3,6 +3,7 @@
  * of ten thousand nodes nearly all agree, so one array serves them. Otherwise each would need eighty kilobytes, and as
  * much again with every change. A view is looked up by a 64-bit hash of the alive addresses and their count.
  */
+import { countBefore } from "../base/bisect.ts";
 import type { Address } from "../base/ids.ts";
 
 export interface AliveView {
@@ -38,12 +39,5 @@ export class AliveViews {
 
 /** The index of `wanted` in `sorted`, or the index at which it would be inserted. */
 export function placeAmong(sorted: readonly string[], wanted: string): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as string) < wanted) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countBefore(sorted, (other) => other < wanted);
 }

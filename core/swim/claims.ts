@@ -9,7 +9,8 @@ import { notify } from "../node/notify.ts";
 import type { RecordBatch } from "../wire/swim-records.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { type Context, timerSuspicion } from "./context.ts";
-import { compareIdentity, readIdentity } from "./identity.ts";
+import { compareIdentity, type Identity, protocolOf, readIdentity } from "./identity.ts";
+import { oldestProtocolVersion } from "./protocol-version.ts";
 import { FinalProbes } from "./final-probes.ts";
 import type { Refutation } from "./refutation.ts";
 import { beats } from "./precedence.ts";
@@ -29,6 +30,8 @@ const expireTogetherMs = 5;
 export class Claims {
   /** The suspicion timeout of a custom detector, if it has one. */
   ownTimeout: ((now: Now, slot: number, confirmations: number) => number | undefined) | null = null;
+  /** The identities in the current message that were refused for their release (SW44). */
+  readonly tooOld: Identity[] = [];
   readonly #context: Context;
   readonly #own: Refutation;
   readonly #retention: Retention;
@@ -180,10 +183,14 @@ export class Claims {
     this.#armSuspicion(now, 0, out);
   }
 
-  /** Interns a received identity. Returns −1 if the bytes are not a valid identity. */
+  /** Interns a received identity. Returns −1 if the bytes are not a valid identity, or its release is too old. */
   #introduce(body: Uint8Array): number {
     try {
-      return this.#context.directory.internRead(readIdentity(body), body);
+      const identity = readIdentity(body);
+      if (protocolOf(identity) >= oldestProtocolVersion)
+        return this.#context.directory.internRead(identity, body);
+      this.tooOld.push(identity);
+      return -1;
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.#context.counters.rejected++;

@@ -40,10 +40,10 @@ export interface SwimConfig {
   readonly weighDeaths: boolean;
   /** Whether a late timer means that this process was frozen. Off, as in SWIM, only to measure the benefit. */
   readonly noticeStalls: boolean;
-  /** How many times slower membership may run while timers or answers are late. 1, if absent, never slows it. */
-  readonly paceMax?: number;
-  /** The longest pause for which a member is not called silent. 0, or absent, turns the watch off. */
-  readonly silentAfterMs?: number;
+  /** How many times slower membership may run while timers or answers are late. 1 never slows it. */
+  readonly paceMax: number;
+  /** The longest pause for which a member is not called silent. 0 turns the watch off. */
+  readonly silentAfterMs: number;
   /** The largest datagram that is known to get through. */
   readonly datagramBytes: number;
   /** Minimum time between two exchanges of group digests started by one member. */

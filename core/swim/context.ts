@@ -186,12 +186,12 @@ export class Context {
   /** Whether suspects and down members get as few messages as possible (SW35). */
   get sparesSilent(): boolean {
     const { suspects, downs, size } = this.roster;
-    return (this.config.paceMax ?? 1) > 1 && areFew(suspects + downs, size);
+    return this.config.paceMax > 1 && areFew(suspects + downs, size);
   }
 
   /** Whether the cluster is too large for every member to stay connected to all others (SW36, SW37). */
   get isLarge(): boolean {
-    return (this.config.paceMax ?? 1) > 1 && this.roster.size > 64;
+    return this.config.paceMax > 1 && this.roster.size > 64;
   }
 
   /** How many times this member sends one rumor. */

@@ -4,8 +4,8 @@
  */
 import { mix32 } from "../base/hash.ts";
 import { type ActorId, type Address, compareIds, type NodeId } from "../base/ids.ts";
-import { type LifeSupport, readLifeSupport, writeLifeSupport } from "../legacy/life-support.ts";
 import { maxAddressBytes } from "../wire/limits.ts";
+import { protocolVersion, readProtocolVersion, writeProtocolVersion } from "./protocol-version.ts";
 import { Reader } from "../wire/reader.ts";
 import { WireError } from "../wire/wire-error.ts";
 import type { Writer } from "../wire/writer.ts";
@@ -20,11 +20,12 @@ export interface Identity {
   /** The node's name; at most 63 bytes of UTF-8. */
   readonly name: string;
   readonly region: string;
-  /**
-   * Set it if the node's store has `nameLives`. Without it the node never asks its store to name the lives of rows, and
-   * the other members wait for it as for one of release 0.5.0.
-   */
-  readonly namedLives?: LifeSupport;
+  /** The version of the protocol that the member speaks, if it is not this release's. */
+  readonly protocol?: number;
+}
+
+export function protocolOf({ protocol }: Pick<Identity, "protocol">): number {
+  return protocol ?? protocolVersion;
 }
 
 /**
@@ -58,7 +59,7 @@ export function writeIdentity(w: Writer, identity: Identity): void {
   w.string(identity.name);
   w.string(identity.region);
   // Every release refuses a longer identity. Only an epoch that no clock gives can use up the room.
-  if (w.length - start < maxIdentityBytes) writeLifeSupport(w, identity.namedLives);
+  if (w.length - start < maxIdentityBytes) writeProtocolVersion(w, protocolOf(identity));
 }
 
 /** @throws WireError */
@@ -72,8 +73,9 @@ export function readIdentity(bytes: Uint8Array): Identity {
   if (address.length === 0) throw new WireError("empty address");
   const name = r.string(maxNameLength);
   const region = r.string(maxNameLength);
-  const namedLives = readLifeSupport(r);
-  return { address, nodeId, epoch, actor, name, region, ...(namedLives && { namedLives }) };
+  const protocol = readProtocolVersion(r);
+  const identity = { address, nodeId, epoch, actor, name, region };
+  return protocol === protocolVersion ? identity : { ...identity, protocol };
 }
 
 /**

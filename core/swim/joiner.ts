@@ -27,9 +27,6 @@ const sampleMembers = 32;
  */
 const maxReconnectGapMs = 2000;
 
-/** Exchanges complete a sampled list well within this time. The size that came with the sample may have been too high. */
-const sampleMs = 60_000;
-
 const records = new Writer(4096);
 
 export class Joiner {
@@ -47,8 +44,6 @@ export class Joiner {
   /** True until a seed has answered. */
   #joining = false;
   #retryMs = 0;
-  /** Set by an answer that listed only some members: how many there are, and until when that is believed. */
-  #sample = { of: 0, untilMs: 0 };
   #replyBudget = 0;
   #replyBudgetMs = 0;
 
@@ -60,10 +55,6 @@ export class Joiner {
 
   get joining(): boolean {
     return this.#joining;
-  }
-
-  hasOnlySample(now: Now): boolean {
-    return this.#context.roster.size < this.#sample.of && now.monoMs < this.#sample.untilMs;
   }
 
   start(
@@ -172,7 +163,6 @@ export class Joiner {
   /** Handles a seed's member list. */
   replied(now: Now, m: SwimMessage, out: Effect[]): void {
     for (let i = 0; i < m.records.length; i++) this.#claims.judge(now, m.records, i, true, out);
-    if (m.records.length < m.size) this.#sample = { of: m.size, untilMs: now.monoMs + sampleMs };
     if (this.#context.roster.peers > 0) this.#joining = false;
   }
 

@@ -318,11 +318,6 @@ export class Membership {
     return quietMs > overduePeriods * Math.max(this.#context.config.periodMs, 1000) ? quietMs : 0;
   }
 
-  /** Whether a seed has answered with only some of the members, and the others are still missing. */
-  hasOnlySample(now: Now): boolean {
-    return this.#joiner.hasOnlySample(now);
-  }
-
   /** Lets a joining node ask any living member. Call when it has got the cluster's data: all its seeds may be gone. */
   trustPeers(): void {
     this.#joiner.trustsPeers = true;

@@ -2,6 +2,7 @@
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
+import { notify } from "../node/notify.ts";
 import {
   beginAck,
   beginNews,
@@ -45,6 +46,9 @@ export class MessageHandler {
     this.#parts.claims.signOfLife(now, this.#context.directory.slotOf(from), out);
     this.#dispatch(now, from, m, out);
     if (this.#context.answers.length > 0) exchange.answer(now, from, out);
+    // What others say of a node may be from before its upgrade.
+    const sender = this.#parts.claims.tooOld.splice(0).find(({ address }) => address === from);
+    if (sender !== undefined) notify({ type: "tooOld", about: from, name: sender.name }, out);
   }
 
   #dispatch(now: Now, from: Address, m: SwimMessage, out: Effect[]): void {

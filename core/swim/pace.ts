@@ -73,7 +73,7 @@ export class Pace {
 
   constructor(config: SwimConfig) {
     this.#config = config;
-    this.#max = config.paceMax ?? 1;
+    this.#max = config.paceMax;
   }
 
   get sheds(): boolean {

@@ -22,7 +22,6 @@ export class Relays {
   readonly #prober: Prober;
   /** The pending requests, in the order in which their nacks are due. */
   #relays: Relay[] = [];
-  overflowed = 0;
 
   constructor(context: Context, prober: Prober) {
     this.#context = context;
@@ -52,10 +51,7 @@ export class Relays {
       this.#context.send(origin, "nack", false, out);
       return;
     }
-    if (this.#relays.length >= maxRelays) {
-      this.overflowed++;
-      return;
-    }
+    if (this.#relays.length >= maxRelays) return;
     const seq = this.#prober.nextSeq();
     const nackAtMs = now.monoMs + config.nackTimeoutMs;
     this.#relays.push({ origin, originSeq, seq, tag: targetLo, nackAtMs, nacked: false });

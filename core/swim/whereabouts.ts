@@ -1,6 +1,6 @@
 /**
- * Follows a member from one address to another (SW38, SW39). Lists and messages refer to members by address, as all
- * releases do. So a member whose address another has taken gets a placeholder, at which nothing listens.
+ * Follows a member from one address to another (SW38, SW39). Lists and messages refer to members by address.
+ * So a member whose address another has taken gets a placeholder, at which nothing listens.
  */
 import { type Address, type NodeId, stemOf } from "../base/ids.ts";
 import { utf8Length } from "../base/utf8.ts";

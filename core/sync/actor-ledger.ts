@@ -4,6 +4,7 @@
  * costs no memory.
  */
 import { assert } from "../base/assert.ts";
+import { getOrAdd } from "../base/get-or-add.ts";
 import type { Lanes } from "../base/hash.ts";
 import type { ActorId } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
@@ -132,19 +133,15 @@ export class ActorLedger {
   openPartial(version: number, count: number): PartialVersion {
     assert(!this.held.has(version), "a complete version has no partial chunks");
     this.#partials ??= new Map();
-    let part = this.#partials.get(version);
-    if (part === undefined) {
-      part = {
-        version,
-        count,
-        have: new IntervalSet(),
-        pending: new IntervalSet(),
-        asked: new IntervalSet(),
-        seed: innerSeed(this.seed, version),
-        hash: { hi: 0, lo: 0 },
-      };
-      this.#partials.set(version, part);
-    }
+    const part = getOrAdd(this.#partials, version, () => ({
+      version,
+      count,
+      have: new IntervalSet(),
+      pending: new IntervalSet(),
+      asked: new IntervalSet(),
+      seed: innerSeed(this.seed, version),
+      hash: { hi: 0, lo: 0 },
+    }));
     assert(part.count === count, "all chunks of a version have the same chunk count");
     return part;
   }

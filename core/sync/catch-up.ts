@@ -3,6 +3,7 @@
  * it compares with adds its holdings, until the host sees that nothing is missing. Later writes are not waited for, or
  * no node could ever finish joining a busy cluster.
  */
+import { getOrAdd } from "../base/get-or-add.ts";
 import type { Address } from "../base/ids.ts";
 import { IntervalSet } from "../base/interval-set.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";
@@ -40,8 +41,7 @@ export class CatchUp {
   /** Adds a page of a peer's holdings. */
   page(entries: readonly HoldingsEntry[], peer?: Address): void {
     if (this.#over) return;
-    const wanted = this.#wanted.get(peer) ?? new Map();
-    this.#wanted.set(peer, wanted);
+    const wanted = getOrAdd(this.#wanted, peer, () => new Map());
     for (const { actor, held } of entries) {
       const ledger = this.#ledger.open(actor);
       if (ledger === null) continue;
@@ -96,7 +96,6 @@ export class CatchUp {
 
 /** @returns how many of the versions are new */
 function add(wanted: Wanted, ledger: ActorLedger, from: number, to: number): number {
-  const versions = wanted.get(ledger) ?? new IntervalSet();
-  wanted.set(ledger, versions);
+  const versions = getOrAdd(wanted, ledger, () => new IntervalSet());
   return versions.add(from, to);
 }

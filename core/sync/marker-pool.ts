@@ -15,6 +15,7 @@
  * state, so the peer *vouches* for it (OR04). A listing that names staged versions makes a group even without markers.
  */
 import { assert } from "../base/assert.ts";
+import { getOrAdd } from "../base/get-or-add.ts";
 import type { Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { VersionRange } from "../node/store.ts";
@@ -29,8 +30,6 @@ export interface MarkerGroup {
   readonly markers: Ranges;
   /** The versions that must be held first. Null until the peer has listed its holdings after its last marker. */
   lacks: Ranges | null;
-  /** Whether the peer applies versions in any order, so that its holdings need not be a whole state. */
-  isUnordered: boolean;
   /** Monotonic time of the last change. */
   touchedMs: number;
 }
@@ -89,11 +88,7 @@ export class MarkerPool {
   add(monoMs: number, peer: Address, ledger: ActorLedger, from: number, to: number): void {
     const group = this.#openOf(peer) ?? this.#open(monoMs, peer);
     group.touchedMs = monoMs;
-    let set = group.markers.get(ledger);
-    if (set === undefined) {
-      set = new IntervalSet();
-      group.markers.set(ledger, set);
-    }
+    const set = getOrAdd(group.markers, ledger, () => new IntervalSet());
     set.add(from, to);
     ledger.setMarked(from, to, true);
   }
@@ -110,10 +105,9 @@ export class MarkerPool {
   }
 
   /** Closes the group after `peer` listed its holdings. `lacks` is the part of them that this node does not hold. */
-  close(monoMs: number, peer: Address, lacks: Ranges, isUnordered = false): void {
+  close(monoMs: number, peer: Address, lacks: Ranges): void {
     const group = this.#openOf(peer) ?? this.#openBare(monoMs, peer, lacks);
     if (group === undefined) return;
-    group.isUnordered = isUnordered;
     const copy: Ranges = new Map();
     for (const [ledger, set] of lacks) copy.set(ledger, set.clone());
     group.lacks = copy;
@@ -148,7 +142,7 @@ export class MarkerPool {
         if (this.#isDoubtful(monoMs, group, ledger, markers)) continue;
         const versions = whole.get(ledger) ?? new IntervalSet();
         versions.addAll(set);
-        // Also those that fill the gaps of a peer of an earlier release.
+        // Also those that fill the gaps in the peer's file, which releases up to 0.4.0 could leave.
         for (const [from, to] of ledger.staged?.within(1, set.max ?? 1) ?? [])
           versions.add(from, to);
         whole.set(ledger, versions);
@@ -188,7 +182,7 @@ export class MarkerPool {
   /** Whether the peer may show this author's versions out of order, and it is too early to follow it (OR07). */
   #isDoubtful(monoMs: number, group: MarkerGroup, ledger: ActorLedger, markers: Ranges): boolean {
     const hasGap = !isCovered(ledger, [1, group.lacks?.get(ledger)?.max ?? 1], markers);
-    if (!hasGap && (!group.isUnordered || group.markers.size > 0)) return false;
+    if (!hasGap) return false;
     const author = this.#authors.memberOf(ledger.actor);
     if (author?.address === group.peer) return false;
     return monoMs - group.touchedMs < patienceMs[author?.state ?? "left"];
@@ -217,7 +211,7 @@ export class MarkerPool {
   }
 
   #open(monoMs: number, peer: Address): MarkerGroup {
-    const group = { peer, markers: new Map(), lacks: null, isUnordered: false, touchedMs: monoMs };
+    const group = { peer, markers: new Map(), lacks: null, touchedMs: monoMs };
     this.#groups.push(group);
     return group;
   }

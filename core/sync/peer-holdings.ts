@@ -1,7 +1,6 @@
 /**
  * What peers hold, for a node that arrives or departs. A report is an ordinary listing of holdings that was asked for
  * with a token from a range of its own. The peer adds its `Condition` to the token, so that both are of the same moment.
- * An older release repeats the token unchanged, and so counts as complete and staying.
  */
 import type { Lanes } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
@@ -46,7 +45,7 @@ type Tell = Extract<SyncMessage, { type: "tell" }>;
 
 export class PeerHoldings {
   readonly ledger: Ledger;
-  /** Set by the life cycle. Without it the node keeps no records, and reports as an older release does. */
+  /** Set by the life cycle. Without it the node keeps no records, and counts as complete and staying. */
   condition: ((asker: Address) => Condition) | null = null;
   /** Set by the life cycle, for the shared tables. */
   introductions: Introductions | null = null;

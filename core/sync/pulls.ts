@@ -4,7 +4,7 @@
  * markers, it is asked for its holdings again, since only then is it known what the markers must wait for
  * (`marker-pool.ts`).
  */
-import type { ActorId, Address } from "../base/ids.ts";
+import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { BatchDelay } from "../gossip/batching.ts";
 import type { Backlog, Effect, Now } from "../node/event.ts";
@@ -164,7 +164,7 @@ export class Pulls {
     if (!pull.earlier.add(pull.offered, this.#authors.epochOf(from), !pull.incomplete))
       this.#markers.forgetOpen(from);
     if (!pull.incomplete) {
-      this.#markers.close(now.monoMs, from, pull.offered, message.isUnordered);
+      this.#markers.close(now.monoMs, from, pull.offered);
       this.#stalls.told(from, pull.offered);
     }
     // Only now, since the peer does not vouch for these.
@@ -371,7 +371,7 @@ export class Pulls {
     overwritten: readonly VersionRange[],
     out: Effect[],
   ): void {
-    const byActor = wantsByActor(request.wants);
+    const byActor = Map.groupBy(request.wants, ({ ledger }) => ledger.actor);
     for (const { actor, from, to } of overwritten) {
       for (const want of byActor.get(actor) ?? none) {
         if (want.from > to || want.to < from) continue;
@@ -390,7 +390,7 @@ export class Pulls {
 
   /** Puts requested versions that did not fit into the answer back on offer. */
   #offerAgain(pull: Pull, request: OpenRequest, rest: readonly Want[]): void {
-    const byActor = wantsByActor(request.wants);
+    const byActor = Map.groupBy(request.wants, ({ ledger }) => ledger.actor);
     for (const { actor, from, to } of rest) {
       for (const want of byActor.get(actor) ?? none) {
         if (want.from > to || want.to < from) continue;
@@ -412,16 +412,6 @@ export class Pulls {
 }
 
 const none: readonly AskedWant[] = [];
-
-function wantsByActor(wants: readonly AskedWant[]): Map<ActorId, AskedWant[]> {
-  const byActor = new Map<ActorId, AskedWant[]>();
-  for (const want of wants) {
-    const known = byActor.get(want.ledger.actor);
-    if (known === undefined) byActor.set(want.ledger.actor, [want]);
-    else known.push(want);
-  }
-  return byActor;
-}
 
 /** About four actors per bucket, so that a differing actor causes few others to be listed. */
 function bucketBitsFor(actors: number): number {

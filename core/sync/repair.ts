@@ -169,7 +169,6 @@ export class Repair {
       case "receive":
       case "serve":
       case "keepCollection":
-      case "nameLives":
         assert(false, "a repair requests only rows and digests");
         break;
       default:

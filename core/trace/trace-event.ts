@@ -60,6 +60,17 @@ export interface TraceCensus {
 /** Parameters by position or name, or a row by column. */
 export type TraceValues = readonly TaggedValue[] | Readonly<Record<string, TaggedValue>>;
 
+/** What `patina sim` has said of a run. All fields but `verdict` are those of its `RunResult`. */
+export interface TraceResult {
+  /** How the run ended, in words. */
+  readonly verdict: string;
+  readonly ok: boolean;
+  readonly convergedAfterMs: number | null;
+  readonly apart?: readonly (readonly string[])[];
+  readonly stopped?: readonly { readonly name: string; readonly why: string }[];
+  readonly writes: Readonly<Record<"acked" | "failed" | "lost" | "lostWithDisk", number>>;
+}
+
 /** `t`: integer microseconds since the run began. `n`: the node it happens on. */
 interface At {
   readonly t: number;
@@ -149,7 +160,12 @@ export type TraceEvent =
     }
   | (At & { readonly k: "crash"; readonly disk: "kept" | "torn" | "lost" })
   | (At & { readonly k: "restart"; readonly actor: string })
-  | (At & { readonly k: "pause" | "resume" | "leave" })
+  | (At & { readonly k: "pause" | "resume" })
+  | (At & {
+      readonly k: "leave";
+      /** Set if an operator has taken the node out of the cluster. */
+      readonly removed?: true;
+    })
   | (At & {
       readonly k: "join";
       readonly actor: string;
@@ -172,7 +188,12 @@ export type TraceEvent =
       readonly id: number;
       readonly client: string;
       readonly op: "execute" | "query" | "request";
-      /** The data of a `request` to a module's protocol. */
+      /** For a program's call: the interface, the program's host, and over HTTP the method and path. */
+      readonly via?: "http" | "consul" | "postgres";
+      readonly host?: number;
+      readonly route?: string;
+      readonly idempotencyKey?: string;
+      /** The data of a `request`. */
       readonly data?: unknown;
       readonly statements: readonly { readonly sql: string; readonly params?: TraceValues }[];
       readonly mustChange?: true;
@@ -197,14 +218,43 @@ export type TraceEvent =
       readonly error?: string;
       /** The node to which a refusal refers the client. */
       readonly redirect?: number;
+      /** Set if the client cannot tell whether its write has taken effect. `committed` says so, if that is known. */
+      readonly mayHaveRun?: true;
+      readonly committed?: boolean;
+    })
+  | (At & {
+      /** Later lines of the stream that the call `id` has opened, or why it has ended. */
+      readonly k: "stream";
+      readonly id: number;
+      readonly client: string;
+      readonly lines?: readonly string[];
+      readonly end?: string;
     })
   | (At & { readonly k: "fail"; readonly code: string; readonly error: string })
+  | (At & {
+      /** A line that a program on the node's host has printed. */
+      readonly k: "log";
+      readonly program: string;
+      readonly text: string;
+      readonly stream?: "stderr";
+    })
+  | (At & {
+      /** The end of a program's process, with its exit code or the signal that has ended it. */
+      readonly k: "exit";
+      readonly program: string;
+      readonly code?: number;
+      readonly signal?: string;
+      /** The exception that it has not caught, with its stack. */
+      readonly error?: string | undefined;
+    })
   | (At & { readonly k: "local"; readonly state: unknown })
   | {
       readonly t: number;
       readonly k: "note";
       readonly text: string;
       readonly client?: string;
+      /** The id of the call at which a fault has struck. */
+      readonly call?: number;
       readonly n?: number;
     }
   | {
@@ -230,7 +280,13 @@ export type TraceEvent =
       /** The ids of the calls that conflict. */
       readonly calls?: readonly number[];
     }
-  | { readonly t: number; readonly k: "end"; readonly converged: boolean; readonly hash: string };
+  | {
+      readonly t: number;
+      readonly k: "end";
+      readonly converged: boolean;
+      readonly hash: string;
+      readonly result?: TraceResult;
+    };
 
 /** Formats a line of a trace, with its newline. Fields are written in the order in which they were given. */
 export function traceLine(event: TraceEvent | TraceHeader): string {

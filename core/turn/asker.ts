@@ -35,7 +35,7 @@ type Phase =
 
 /** What one member has answered in this round. */
 interface Asked {
-  state: TurnAnswer["state"] | "asked" | "older";
+  state: TurnAnswer["state"] | "asked";
   askedMs: number;
   /** The time of the oldest request without an answer; null if there is none. */
   unansweredMs: number | null;
@@ -120,16 +120,6 @@ export class Asker {
     if (id === this.#id) out.push({ type: "terminate", session });
   }
 
-  /** Call when a member has shown that it does not know these messages. */
-  metOlder(nowMs: number, member: Address, out: TurnEffect[]): void {
-    const asked = this.#asked.get(member);
-    if (asked !== undefined) asked.state = "older";
-    this.#grantors.delete(member);
-    // It limits how often it answers.
-    this.#givenUp.set(member, "unreachable");
-    this.settle(nowMs, out);
-  }
-
   tick(now: Now, out: TurnEffect[]): void {
     if (this.#wish === null || now.monoMs < this.#notBeforeMs) return;
     this.#members = this.#view.members(now);
@@ -188,7 +178,6 @@ export class Asker {
     if (state === "down" || state === "stopped") return state;
     const asked = this.#asked.get(address);
     if (asked === undefined) return "awaited";
-    if (asked.state === "older") return asked.state;
     const wasGivenUp = this.#givenUp.get(address);
     const isKnownSilent = state === "silent" || wasGivenUp === "unreachable";
     if (asked.unansweredMs !== null && nowMs - asked.unansweredMs >= answerMs(isKnownSilent))
@@ -243,7 +232,7 @@ export class Asker {
     assert(this.#wish !== null, "only a node that wants the turn asks for it");
     const asked = this.#asked.get(to) ?? notAsked(nowMs);
     const isRetry = this.#isAwaited && isRefusal(asked.state) && asked.unansweredMs === null;
-    if (asked.state === "older" || (!isRetry && nowMs - asked.askedMs < renewMs)) return;
+    if (!isRetry && nowMs - asked.askedMs < renewMs) return;
     // After a pause of this node, the answer may be waiting to be read.
     if (asked.unansweredMs === null || nowMs - asked.askedMs > 2 * renewMs)
       asked.unansweredMs = nowMs;

@@ -39,6 +39,24 @@ export function isMajorityAmong(
   return hasMajority(rolls, present, absent);
 }
 
+/**
+ * Like `isMajorityAmong`, but the half with the first name counts as if it had seen the other half stop (after Jajodia and
+ * Mutchler, "Dynamic voting algorithms for maintaining the consistency of a replicated database", 1990). The other half
+ * cannot be a majority too: this process has run since it last saw them, so they have not seen it stop.
+ */
+export function winsTieAmong(
+  rolls: Rolls,
+  members: readonly TurnMember[],
+  present: readonly TurnMember[],
+): boolean {
+  const absent = members.filter((one) => !present.includes(one));
+  const hasFirst = present.some(({ name }) => absent.every((other) => name < other.name));
+  const hasMetAll = absent.every(({ elector }) => elector !== undefined);
+  const stopped = absent.map((one): TurnMember => ({ ...one, state: "stopped" }));
+  const counted = hasFirst && hasMetAll ? stopped : absent;
+  return isMajorityAmong(rolls, [...present, ...counted], present);
+}
+
 function isMajorityOf({ electors }: Roll, present: Present, absent: readonly Absentee[]): boolean {
   const listed = new Set(electors);
   const votes = listed.intersection(new Set(present.map(({ elector }) => elector))).size;
@@ -58,10 +76,8 @@ function isMajorityOf({ electors }: Roll, present: Present, absent: readonly Abs
  * @param present counts the node itself
  */
 export function isMajority(present: number, absent: readonly Absentee[]): boolean {
-  // A release without turns is on neither side.
-  const others = absent.filter(({ why }) => why !== "older");
-  if (present !== others.length) return present > others.length;
-  return others.every(({ why, isRecalled }) => why === "stopped" && isRecalled !== true);
+  if (present !== absent.length) return present > absent.length;
+  return absent.every(({ why, isRecalled }) => why === "stopped" && isRecalled !== true);
 }
 
 /** See `HeldTurn.isCutOff`. */

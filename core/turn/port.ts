@@ -16,8 +16,6 @@ export interface TurnMember {
   readonly isSuspect?: boolean;
   /** See `electorOf`. */
   readonly elector?: number | undefined;
-  /** Set if it runs 0.5.0 or an earlier release, which keeps no rolls. */
-  readonly isOlder?: boolean;
 }
 
 export interface TurnView {
@@ -51,7 +49,7 @@ export interface FencedHeads extends OwnHeads {
 
 /** A member that takes no part in a turn. Its writes may be missing, and it may go on writing. */
 export interface Absentee extends Omit<TurnMember, "state"> {
-  readonly why: "down" | "stopped" | "unreachable" | "stalled" | "behind" | "older";
+  readonly why: "down" | "stopped" | "unreachable" | "stalled" | "behind";
   /** Set by the node's host if a later member runs under this one's name (MR05). */
   readonly isReplaced?: boolean;
 }

@@ -5,7 +5,7 @@
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { Rolls } from "../wire/turn-messages.ts";
-import { isMajorityAmong } from "./majority.ts";
+import { isMajorityAmong, winsTieAmong } from "./majority.ts";
 import type { TurnMember } from "./port.ts";
 import type { ReplicaView } from "./replica-view.ts";
 
@@ -38,15 +38,20 @@ export class Reach {
     return Number.isFinite(unheardMs) ? unheardMs : 0;
   }
 
-  /** @param peers those that count beside this node; by default, the running ones */
-  hasMajority(nowMs: number, peers?: ReadonlySet<Address>): boolean {
+  /**
+   * @param peers those that count beside this node; by default, the running ones
+   * @param breaksTie whether exactly half will do if it has the member with the first name (MR07)
+   */
+  hasMajority(nowMs: number, peers?: ReadonlySet<Address>, breaksTie = false): boolean {
     if (!this.#replica.records.hasStarted) return false;
     const others = this.#view.members({ monoMs: nowMs });
     // It has seeds but no record of any member, so the cluster may be of any size.
     if (others.length === 0 && this.#replica.membership.joining) return false;
     const { self, elector } = this.#view;
-    const own: TurnMember = { address: self, name: self, state: "up", elector };
+    const { name } = this.#replica.membership.identity;
+    const own: TurnMember = { address: self, name, state: "up", elector };
     const present = others.filter(({ address, state }) => peers?.has(address) ?? state === "up");
-    return isMajorityAmong(this.#rolls(), [own, ...others], [own, ...present]);
+    const isMajority = breaksTie ? winsTieAmong : isMajorityAmong;
+    return isMajority(this.#rolls(), [own, ...others], [own, ...present]);
   }
 }

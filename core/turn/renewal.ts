@@ -101,8 +101,6 @@ export class Renewal {
     const [listed, wanted] = [new Set(inForce.electors), new Set(electorsAmong(running))];
     const changes = listed.symmetricDifference(wanted).size + pending.length;
     if (changes === 0 || wanted.size < leastElectors) return Infinity;
-    // Such a member counts for the majority of all, but would not tell of a roll.
-    if (running.some(({ isOlder }) => isOlder)) return Infinity;
     const proposers = [...wanted.intersection(listed), ...wanted.difference(listed)];
     const rank = proposers.slice(0, fewMembers).indexOf(this.#view.elector);
     if (rank < 0 || !isMajorityAmong(this.#electors.rolls, members, running)) return Infinity;
@@ -117,7 +115,7 @@ export class Renewal {
 
   /** A node that is new, or has been away, must not decide by what it knew. */
   #askForRolls(running: readonly TurnMember[], out: TurnEffect[]): void {
-    const peers = running.filter(({ address, isOlder }) => address !== this.#view.self && !isOlder);
+    const peers = running.filter(({ address }) => address !== this.#view.self);
     shuffle(peers, this.#rng);
     this.#hasAsked = peers.length > 0;
     this.#offer(peers.slice(0, fewMembers), [], out);

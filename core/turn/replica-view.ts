@@ -71,10 +71,7 @@ export class ReplicaView implements TurnView {
         add(one, { isRecalled: one.awayMs >= now.monoMs - this.#startedByMs });
     for (const { address } of listed) found.delete(address);
     for (const member of shownMembers(withoutFormerAddresses(listed)))
-      add(member, {
-        isSuspect: member.state === "suspect",
-        isOlder: member.namedLives === undefined,
-      });
+      add(member, { isSuspect: member.state === "suspect" });
     return [...found.values()];
   }
 

@@ -61,8 +61,7 @@ export class Turn {
     return this.#run(now, (out) => this.#grantor.terminate(session, out));
   }
 
-  /** @param message null for the answer of a release that has no turns */
-  message(now: Now, from: Address, message: TurnMessage | null): TurnEffect[] {
+  message(now: Now, from: Address, message: TurnMessage): TurnEffect[] {
     return this.#run(now, (out) => this.#deliver(now, from, message, out));
   }
 
@@ -103,10 +102,9 @@ export class Turn {
     });
   }
 
-  #deliver(now: Now, from: Address, message: TurnMessage | null, out: TurnEffect[]): void {
-    if (message !== null && "rolls" in message) this.#learn(now, message.rolls);
-    if (message === null) this.#asker.metOlder(now.monoMs, from, out);
-    else if (message.kind === "ask") this.#grantor.asked(now.monoMs, from, message, out);
+  #deliver(now: Now, from: Address, message: TurnMessage, out: TurnEffect[]): void {
+    if ("rolls" in message) this.#learn(now, message.rolls);
+    if (message.kind === "ask") this.#grantor.asked(now.monoMs, from, message, out);
     else if (message.kind === "release") this.#grantor.released(from, message, out);
     else if (message.kind === "terminate") this.#asker.terminate(message, out);
     else if (message.kind === "inquiry") this.#tellOutcome(from, message, out);

@@ -11,6 +11,8 @@ import type { Majority, WaitEffect } from "./port.ts";
 export interface MajorityCheck {
   /** Also wait until this node holds what each running member had written when it answered. */
   readonly readsWrites: boolean;
+  /** See `Reach.hasMajority`. */
+  readonly breaksTie?: boolean;
   readonly timeoutMs: number;
 }
 
@@ -61,9 +63,9 @@ export class MajorityChecks {
     const running = this.#majority.running(nowMs).filter((peer) => !check.confirmed.has(peer));
     check.awaited = new Map(running.map((peer) => [peer, check.awaited.get(peer) ?? null]));
     const mayEnd = check.awaited.size === 0 || !check.readsWrites;
-    if (mayEnd && this.#majority.hasMajority(nowMs, check.confirmed))
+    if (mayEnd && this.#majority.hasMajority(nowMs, check.confirmed, check.breaksTie))
       return this.#end(check, true, out);
-    if (nowMs >= check.untilMs || !this.#majority.hasMajority(nowMs))
+    if (nowMs >= check.untilMs || !this.#majority.hasMajority(nowMs, undefined, check.breaksTie))
       return this.#end(check, false, out);
     if (nowMs - check.askedMs >= againMs) this.#ask(nowMs, check, out);
     out.push({ type: "timer", token: id, delayMs: Math.min(reviewMs, check.untilMs - nowMs) });
@@ -87,14 +89,15 @@ export class MajorityChecks {
     if (latest === null || (check.readsWrites && !this.#replica.holds(latest))) return;
     check.awaited.delete(peer);
     check.confirmed.add(peer);
-    if (check.awaited.size === 0 && this.#majority.hasMajority(nowMs, check.confirmed))
+    if (
+      check.awaited.size === 0 &&
+      this.#majority.hasMajority(nowMs, check.confirmed, check.breaksTie)
+    )
       this.#end(check, true, out);
   }
 
   #ask(nowMs: number, check: Check, out: WaitEffect[]): void {
-    // Release 73f89dea answers once it holds the actor's first version.
-    const written = this.#replica.ledger.actors().find(({ held }) => held.has(1));
-    const { actor } = written ?? this.#replica;
+    const { actor } = this.#replica;
     const message = { kind: "askApplied", id: check.id, actor, version: 0 } as const;
     check.askedMs = nowMs;
     for (const [to, latest] of check.awaited)

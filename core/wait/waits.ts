@@ -189,7 +189,7 @@ export class Waits {
       this.#take(nowMs, { ...ofPeer, actor, version, isForDecision }, seen, out);
       return;
     }
-    if (message.past !== undefined) this.#checks.answered(nowMs, id, peer, message.past, out);
+    this.#checks.answered(nowMs, id, peer, message.past, out);
     const wait = this.#waits.get(id);
     if (wait?.asked?.has(peer) !== true) return;
     if (message.isLeaving === true && typeof wait.peers === "number") return;
@@ -198,11 +198,9 @@ export class Waits {
       return;
     }
     const { past, members } = message;
-    // Release 0.1.0 does not report its own head, so its answer cannot count.
-    if (past === undefined) return;
     // The peer may know a member that this node has not seen yet. It is asked again later.
     const audience = this.#widen(wait, out);
-    if (members !== undefined && members !== digestOf(audience)) return;
+    if (members !== digestOf(audience)) return;
     if (this.#pasts.add({ ...ofPeer, ...past, isForDecision: true }) === "here") {
       this.#count(nowMs, peer, id, out);
     } else this.#sweepLater(out);

@@ -3,6 +3,7 @@
  * watchers are close to their hosts, and a failed rack or subnet leaves many short gaps instead of a long one.
  */
 import { assert } from "../base/assert.ts";
+import { countBefore } from "../base/bisect.ts";
 import type { Address } from "../base/ids.ts";
 import { placeOf } from "../gossip/overlay.ts";
 import type { ViewDefinition } from "../swim/member-views.ts";
@@ -110,13 +111,7 @@ function seatOf(address: Address, region: string): Seat {
 }
 
 function indexOf(seats: readonly Seat[], wanted: Seat): number {
-  let low = 0;
-  for (let high = seats.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(seats[middle] as Seat, wanted)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countBefore(seats, (seat) => isBefore(seat, wanted));
 }
 
 function isBefore(a: Seat, b: Seat): boolean {

@@ -38,7 +38,7 @@ export interface WatchOptions {
 }
 
 /** A custom detector would hear the answers to the watch's pings, and would not be measured alone. */
-export function hasWatch({ silentAfterMs = 0, detector }: SwimConfig): boolean {
+export function hasWatch({ silentAfterMs, detector }: SwimConfig): boolean {
   return silentAfterMs > 0 && detector === undefined;
 }
 
@@ -69,7 +69,7 @@ export class Watch {
     this.#silent = new SilentMembers(members, this.#silenceChanged.bind(this));
     this.#courier = new Courier(this.#parts, this.#health, this.#silent);
     this.#rulings = new Rulings(members.identity.address, this.#courier);
-    this.#watcher = new Watcher(this.#parts, this.#rulings, config.silentAfterMs ?? 0);
+    this.#watcher = new Watcher(this.#parts, this.#rulings, config.silentAfterMs);
     this.#witness = new Witness(this.#parts);
   }
 

@@ -89,7 +89,7 @@ export function encodeBulletinMessage(message: BulletinMessage, nowMs: number): 
 export function decodeBulletinMessage(bytes: Uint8Array, nowMs: number): BulletinMessage | null {
   const r = new Reader(bytes);
   if (r.u8() !== channelVersion) return null;
-  const listOf = <T>(read: () => T): T[] => Array.from({ length: r.count(3, maxOrigins) }, read);
+  const listOf = <T>(read: () => T): T[] => r.list(3, maxOrigins, read);
   switch (r.u8()) {
     case kinds.editions:
       return { kind: "editions", isReply: r.u8() === 1, editions: listOf(() => readEdition(r)) };
@@ -130,7 +130,7 @@ function readBulletin(r: Reader, nowMs: number): Bulletin {
   const edition = readEdition(r);
   const stall = readStall(r, nowMs);
   const readText = (): string => r.string(maxNotesSize * bytesPerChar);
-  const notes = Array.from({ length: r.count(3, maxNotesSize / sizeOfEmptyNote) }, (): Note => {
+  const notes = r.list(3, maxNotesSize / sizeOfEmptyNote, (): Note => {
     const [key, value, stored] = [readText(), readText(), r.varint()];
     return { key, value, version: stored === 0 ? null : stored - 1 };
   });

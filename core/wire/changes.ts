@@ -5,7 +5,7 @@
  * and number of its version.
  *
  * In format 2, the flag also says whose slot the row changes (CR36), and whether it is an insert. Another inserter than
- * the version's author is named once per payload. A payload without named lives has format 1, which every release reads.
+ * the version's author is named once per payload. A life without a name can only begin in format 1 (CR39).
  */
 import { assert } from "../base/assert.ts";
 import { filledArray } from "../base/arrays.ts";
@@ -56,7 +56,7 @@ export interface CellAdd {
   readonly total: Value;
   /**
    * Set where an update would otherwise look like the insert of an upsert (OR02). A word then travels in place of the
-   * amount, which earlier releases accept: they merge only the total.
+   * amount, which a merge does not need.
    */
   readonly isUpdate?: true;
 }
@@ -244,7 +244,7 @@ export class ChunkEncoder {
     if (this.#rowsInChunk === 0) return;
     assert(begun === this.#begun, "one encoder at a time");
     const payload = writer.finish();
-    if (this.#hasNamed) payload[0] = payloadFormats.named;
+    if (this.#hasNamed || this.#by !== undefined) payload[0] = payloadFormats.named;
     // Usually there is just one, and an array literal takes a third of the memory that `push` allocates.
     if (this.#payloads.length === 0) this.#payloads = [payload];
     else this.#payloads.push(payload);
@@ -276,7 +276,7 @@ export function outlineChanges(payload: Uint8Array, by?: VersionName): RowChange
   return readRows(payload, by, false);
 }
 
-/** Whether a store that has this payload names lives. Releases up to 0.5.0 cannot read it. */
+/** Whether all inserts in this payload are named. */
 export function namesLives(payload: Uint8Array): boolean {
   const format = payload[0] ?? 0;
   return format >= payloadFormats.named && format <= payloadFormats.abridged;

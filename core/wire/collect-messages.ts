@@ -68,9 +68,7 @@ export interface Standing {
   readonly closing: number;
   /** In an answer: the round that the asking node had agreed to. 0 if there was none, or nobody asked. */
   readonly about: number;
-  /** Whether the sender adds `history` for a node that is behind it. Release 0.2.0 does not. */
-  readonly explains?: true;
-  /** That of the latest round that the sender has agreed to. */
+  /** That of the latest round that the sender has agreed to. It is added for a node that is behind the sender. */
   readonly history?: RoundHistory;
   /** A round of the receiver's that does not count, since the sender has an older history. */
   readonly overrules?: number;
@@ -172,11 +170,12 @@ export function encodeCollect(message: CollectMessage): Uint8Array {
 }
 
 function writeStanding(standing: Standing): void {
-  const { asks, fresh, explains, history, overrules } = standing;
+  const { asks, fresh, history, overrules } = standing;
   body.u8(
     (asks ? asksBit : 0) |
       (fresh ? freshBit : 0) |
-      (explains ? explainsBit : 0) |
+      // Release 0.6.0 overrules no node without this bit.
+      explainsBit |
       (history === undefined ? 0 : historyBit) |
       (overrules === undefined ? 0 : overrulesBit),
   );
@@ -248,7 +247,7 @@ function writeParts(parts: readonly HeldPart[]): void {
 
 function readParts(r: Reader): { readonly parts?: readonly HeldPart[] } {
   if (r.remaining === 0) return {};
-  const parts = Array.from({ length: r.count(18, maxActorsTold) }, () => ({
+  const parts = r.list(18, maxActorsTold, () => ({
     actor: r.id() as ActorId,
     version: r.varint(),
     lacks: readRanges(r, 0, maxChunksPerVersion),
@@ -266,41 +265,32 @@ function writeVersions(ranges: readonly VersionRange[]): void {
 }
 
 function readVersions(r: Reader): VersionRange[] {
-  const count = r.count(18, maxRangesTold);
-  const ranges: VersionRange[] = [];
-  for (let i = 0; i < count; i++) {
+  return r.list(18, maxRangesTold, () => {
     const actor = r.id() as ActorId;
     const from = r.varint();
     const to = from + r.varint();
     if (from < 1 || to > versionBound) throw new WireError("version out of range");
-    ranges.push({ actor, from, to });
-  }
-  return ranges;
+    return { actor, from, to };
+  });
 }
 
 function readParticipants(r: Reader): Participant[] {
-  const count = r.count(17, maxParticipants);
-  const members: Participant[] = [];
-  for (let i = 0; i < count; i++) {
+  return r.list(17, maxParticipants, () => {
     const address = r.string(maxAddressBytes) as Address;
-    members.push({ address, nodeId: r.id() as NodeId });
-  }
-  return members;
+    return { address, nodeId: r.id() as NodeId };
+  });
 }
 
 function readHeld(r: Reader): HeldOfActor[] {
-  const count = r.count(18, maxActorsTold);
-  const actors: HeldOfActor[] = [];
-  for (let i = 0; i < count; i++) {
+  return r.list(18, maxActorsTold, () => {
     const actor = r.id() as ActorId;
     const held = readRanges(r, 1, versionBound);
-    actors.push({ actor, held, coming: readRanges(r, 1, versionBound) });
-  }
-  return actors;
+    return { actor, held, coming: readRanges(r, 1, versionBound) };
+  });
 }
 
 function readRegions(r: Reader): RegionRound[] {
-  return Array.from({ length: r.count(3, maxParticipants) }, () => {
+  return r.list(3, maxParticipants, () => {
     return { mark: r.string(maxMarkBytes), era: r.varint(), members: readParticipants(r) };
   });
 }
@@ -372,7 +362,6 @@ export const collectDecoders: DecoderTable<CollectMessage> = decoderTable<Collec
       agreed: r.varint(),
       closing: r.varint(),
       about: r.varint(),
-      ...((bits & explainsBit) !== 0 && { explains: true }),
       ...((bits & historyBit) !== 0 && {
         history: { beganMs: r.varint(), stable: readVersions(r) },
       }),

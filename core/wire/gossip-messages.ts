@@ -52,7 +52,7 @@ export const maxRefs = 1024;
 const sealed = 1;
 /** Flag of a push: it may wait in batches on its way. */
 const untimed = 2;
-/** Flag of a push: its author sent it along the computed routes. Older releases keep the flag, and ignore it. */
+/** Flag of a push: its author sent it along the computed routes. */
 const routed = 4;
 
 /** The offset of the hop count in a push. */
@@ -227,9 +227,7 @@ export const gossipDecoders: DecoderTable<GossipMessage> = decoderTable<GossipMe
     return { type: "ihave", have };
   },
   graft: (r) => {
-    const count = r.count(minRefBytes, maxRefs);
-    const refs: ChunkRef[] = [];
-    for (let i = 0; i < count; i++) refs.push(readRef(r));
+    const refs = r.list(minRefBytes, maxRefs, () => readRef(r));
     return { type: "graft", refs };
   },
   prune: () => ({ type: "prune" }),

@@ -35,19 +35,19 @@ export type HostMessage =
       readonly id: number;
       readonly actor: ActorId;
       readonly version: number;
-      /** Asks for `members` in the answer. Older releases ignore it. */
+      /** Asks for `members` in the answer. */
       readonly isForDecision?: boolean;
       /** Further versions that the peer must hold before it answers (WT12). */
       readonly seen?: readonly Head[];
     }
   /**
    * `past`: the peer's own author and its latest version at that moment. `members`: a digest of the members that the
-   * peer would ask. Older releases omit both, or the latter.
+   * peer would ask, if the question was for a decision or the peer is stopping.
    */
   | {
       readonly kind: "applied";
       readonly id: number;
-      readonly past?: Past;
+      readonly past: Past;
       readonly members?: number;
       /** The sender is stopping, so its copy may not last. Sent only with `members`. */
       readonly isLeaving?: true;
@@ -59,15 +59,9 @@ export type HostMessage =
    * yours.
    */
   | { readonly kind: "schema"; readonly id: number; readonly statements: readonly string[] }
-  /**
-   * Travels as the tail of an `askSchema` with `rangesId`. A release without sequences answers that with its schema,
-   * which tells it from a silent node. That answer is decoded as a null `message`.
-   */
-  | { readonly kind: "ranges"; readonly id: number; readonly message: RangeMessage | null }
-  /** Travels like `ranges`, with `turnId`. */
-  | { readonly kind: "turn"; readonly id: number; readonly message: TurnMessage | null }
-  /** Travels like `ranges`, with `locksId`. */
-  | { readonly kind: "locks"; readonly id: number; readonly message: LockMessage | null }
+  | { readonly kind: "ranges"; readonly message: RangeMessage }
+  | { readonly kind: "turn"; readonly message: TurnMessage }
+  | { readonly kind: "locks"; readonly message: LockMessage }
   /** Requests the peer's live queries that use any of these tables and views. */
   | { readonly kind: "askLive"; readonly id: number; readonly names: readonly string[] }
   | { readonly kind: "live"; readonly id: number; readonly queries: readonly LiveQuery[] }
@@ -87,24 +81,19 @@ export type HostMessage =
     };
 
 /** Message kinds on the wire. The numbers 3 and 4 are used by `credentialKinds`. */
-const hostKinds = {
+export const hostKinds = {
   askApplied: 1,
   applied: 2,
   askSchema: 5,
-  ranges: 5,
-  turn: 5,
-  locks: 5,
   schema: 6,
   askSnapshot: 7,
   snapshotPart: 8,
   askLive: 12,
   live: 13,
+  ranges: 14,
+  turn: 15,
+  locks: 16,
 } as const;
-
-/** Beyond the ids of real questions. */
-export const rangesId = 2 ** 48;
-export const turnId = rangesId + 1;
-export const locksId = rangesId + 2;
 
 const maxSnapshotPartBytes = 1024 * 1024;
 const digestBytes = 32;
@@ -124,13 +113,13 @@ export function encodeHost(message: HostMessage): Uint8Array {
   const w = new Writer();
   w.u8(channelVersion);
   w.u8(hostKinds[message.kind]);
-  w.varint(message.id);
+  if ("id" in message) w.varint(message.id);
   if (message.kind === "askApplied") {
     w.id(message.actor);
     w.varint(message.version);
     w.u8(Number(message.isForDecision === true));
     if (message.seen !== undefined) writeHeads(w, message.seen);
-  } else if (message.kind === "applied" && message.past !== undefined) {
+  } else if (message.kind === "applied") {
     w.id(message.past.actor);
     w.varint(message.past.version);
     if (message.members !== undefined) w.varint(message.members);
@@ -138,11 +127,11 @@ export function encodeHost(message: HostMessage): Uint8Array {
   } else if (message.kind === "schema") {
     w.varint(message.statements.length);
     for (const statement of message.statements) w.string(statement);
-  } else if (message.kind === "ranges" && message.message !== null) {
+  } else if (message.kind === "ranges") {
     writeRangeMessage(w, message.message);
-  } else if (message.kind === "turn" && message.message !== null) {
+  } else if (message.kind === "turn") {
     writeTurnMessage(w, message.message);
-  } else if (message.kind === "locks" && message.message !== null) {
+  } else if (message.kind === "locks") {
     writeLockMessage(w, message.message);
   } else if (message.kind === "askLive") {
     const names = message.names.slice(0, maxNames);
@@ -197,31 +186,27 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
     }
     case hostKinds.applied: {
       const id = r.varint();
-      if (r.remaining === 0) return { kind: "applied", id };
       const past = { actor: r.id() as ActorId, version: r.varint() };
       if (r.remaining === 0) return { kind: "applied", id, past };
       const answer = { kind: "applied", id, past, members: r.varint() } as const;
       return r.remaining > 0 && r.u8() === 1 ? { ...answer, isLeaving: true } : answer;
     }
-    case hostKinds.askSchema: {
-      const id = r.varint();
-      if (id === turnId) {
-        const message = readTurnMessage(r);
-        return message && { kind: "turn", id, message };
-      }
-      if (id === locksId) {
-        const message = readLockMessage(r);
-        return message && { kind: "locks", id, message };
-      }
-      if (id !== rangesId) return { kind: "askSchema", id };
+    case hostKinds.ranges: {
       const message = readRangeMessage(r);
-      return message && { kind: "ranges", id, message };
+      return message && { kind: "ranges", message };
     }
+    case hostKinds.turn: {
+      const message = readTurnMessage(r);
+      return message && { kind: "turn", message };
+    }
+    case hostKinds.locks: {
+      const message = readLockMessage(r);
+      return message && { kind: "locks", message };
+    }
+    case hostKinds.askSchema:
+      return { kind: "askSchema", id: r.varint() };
     case hostKinds.schema: {
       const id = r.varint();
-      if (id === turnId) return { kind: "turn", id, message: null };
-      if (id === locksId) return { kind: "locks", id, message: null };
-      if (id === rangesId) return { kind: "ranges", id, message: null };
       const count = r.varint();
       if (count > maxStatements) throw new WireError("too many statements");
       const statements: string[] = [];

@@ -1,6 +1,8 @@
 /** The members at the end of a report of holdings. Only a node that has asked for them gets any. */
 import type { Address, NodeId } from "../base/ids.ts";
 import type { AbsentMember } from "../node/event.ts";
+import { protocolOf } from "../swim/identity.ts";
+import { protocolVersion } from "../swim/protocol-version.ts";
 import { maxAddressBytes, maxNameBytes } from "./limits.ts";
 import type { Reader } from "./reader.ts";
 import type { Writer } from "./writer.ts";
@@ -11,6 +13,8 @@ export type KnownMember = Omit<AbsentMember, "era" | "hasMoved">;
 export const maxKnownMembers = 128;
 
 const flags = { hasLeft: 1, hasNodeId: 2 };
+/** The bits above the flags hold the member's version of the protocol, less one. Release 0.6.0 ignores them, and sends 0. */
+const flagBits = 2;
 
 export function writeKnownMembers(w: Writer, members: readonly KnownMember[]): void {
   w.varint(members.length);
@@ -19,7 +23,8 @@ export function writeKnownMembers(w: Writer, members: readonly KnownMember[]): v
 
 export function writeKnownMember(w: Writer, member: KnownMember): void {
   const { address, region, name = "", nodeId, state, awayMs } = member;
-  w.u8((state === "left" ? flags.hasLeft : 0) | (nodeId === null ? 0 : flags.hasNodeId));
+  const bits = (state === "left" ? flags.hasLeft : 0) | (nodeId === null ? 0 : flags.hasNodeId);
+  w.u8(bits | (Math.max(0, protocolOf(member) - 1) << flagBits));
   w.string(address);
   w.string(region);
   w.string(name);
@@ -29,12 +34,14 @@ export function writeKnownMember(w: Writer, member: KnownMember): void {
 
 export function readKnownMembers(r: Reader): KnownMember[] {
   // Each takes at least 5 bytes: flags, three lengths and a time.
-  return Array.from({ length: r.count(5, maxKnownMembers) }, () => readKnownMember(r));
+  return r.list(5, maxKnownMembers, () => readKnownMember(r));
 }
 
 export function readKnownMember(r: Reader): KnownMember {
   const bits = r.u8();
+  const protocol = (bits >> flagBits) + 1;
   return {
+    ...(protocol !== protocolVersion && { protocol }),
     state: (bits & flags.hasLeft) === 0 ? "down" : "left",
     address: r.string(maxAddressBytes) as Address,
     region: r.string(maxNameBytes),

@@ -31,7 +31,7 @@ const fieldsOf = {
     term: "number",
     /** The absent that cannot be witnesses, as far as the voter knows. */
     excused: "addresses",
-    /** How many witnesses there may be, including absent and forgotten ones. Release 0.4.0 counts only voters. */
+    /** How many witnesses there may be, including absent and forgotten ones. */
     witnesses: "number",
     /** The absent whose nodes are in the roster under another address. */
     vacated: "addresses",
@@ -71,7 +71,7 @@ const codecs: {
       for (const n of [ranges.length, ...ranges.flat()]) w.varint(n);
     },
     read: (r) =>
-      Array.from({ length: r.count(2, maxItems) }, () => {
+      r.list(2, maxItems, () => {
         const [from, to] = [r.varint(), r.varint()];
         if (from < 1 || to < from) throw new WireError("invalid range of numbers");
         return [from, to];
@@ -82,8 +82,7 @@ const codecs: {
       w.varint(addresses.length);
       for (const address of addresses) w.string(address);
     },
-    read: (r) =>
-      Array.from({ length: r.count(1, maxItems) }, () => r.string(maxAddressBytes) as Address),
+    read: (r) => r.list(1, maxItems, () => r.string(maxAddressBytes) as Address),
   },
 };
 
@@ -98,12 +97,7 @@ export function readRangeMessage(r: Reader): RangeMessage | null {
   const kind = kinds[r.u8()];
   if (kind === undefined) return null;
   const fields = Object.entries<keyof Types>(fieldsOf[kind]);
-  let isOlder = false;
-  const values = fields.map(([name, type]) => {
-    // The messages of release fa794c8d end before the term.
-    isOlder ||= name === "term" && r.remaining === 0;
-    return [name, isOlder ? (type === "number" ? 0 : []) : codecs[type].read(r)];
-  });
+  const values = fields.map(([name, type]) => [name, codecs[type].read(r)]);
   const message = { kind, ...Object.fromEntries(values) } as RangeMessage;
   if (message.kind === "borrow" && Math.min(message.from, message.count) < 1)
     throw new WireError("invalid request for numbers");

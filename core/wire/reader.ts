@@ -128,6 +128,13 @@ export class Reader {
     return n;
   }
 
+  /** A `count`, and that many items. */
+  list<T>(minBytes: number, max: number, readItem: () => T): T[] {
+    const items: T[] = [];
+    for (let left = this.count(minBytes, max); left > 0; left--) items.push(readItem());
+    return items;
+  }
+
   /**
    * Narrows this reader to the next length-prefixed record, of at most `max` bytes. Pass the result to `leave`, which
    * skips what a newer program put at the record's end.

@@ -1,4 +1,4 @@
-/** The message that spreads the records of members (`core/members`). Releases up to 0.5.0 read only its first list. */
+/** The message that spreads the records of members (`core/members`). */
 import type { Address, NodeId } from "../base/ids.ts";
 import type { RetiredMember } from "../node/event.ts";
 import { type KnownMember, readKnownMember, writeKnownMember } from "./known-members.ts";
@@ -18,7 +18,7 @@ export interface RecordMessage {
   /** Ends of members. */
   readonly members: readonly RetiredMember[];
   /** A `round` carries news and one digest. A receiver that differs may `ask` with more digests, and gets an `answer`. */
-  readonly step?: (typeof steps)[number];
+  readonly step: (typeof steps)[number];
   /** Of the sender's ends, by group. There are none, or a power of two. */
   readonly digests?: readonly number[];
   /** In a round: the sender has absences to hand on. In a question: it needs none. */
@@ -39,7 +39,6 @@ export function writeRecordMessage(w: Writer, message: RecordMessage): void {
     w.string(address);
     for (const number of [epoch, incarnation, atMs]) w.varint(number);
   }
-  if (step === undefined) return;
   w.u8(steps.indexOf(step));
   w.u8(Number(hasAbsent));
   for (const { name, nodeId } of members) {
@@ -58,14 +57,14 @@ export function writeRecordMessage(w: Writer, message: RecordMessage): void {
 }
 
 export function readRecordMessage(r: Reader): RecordMessage {
-  const bare = Array.from({ length: r.count(4, maxRecordsPerMessage) }, () => ({
+  const bare = r.list(4, maxRecordsPerMessage, () => ({
     address: r.string(maxAddressBytes) as Address,
     epoch: r.varint(),
     incarnation: r.varint(),
     atMs: r.varint(),
   }));
-  const step = r.remaining > 0 ? steps[r.u8()] : undefined;
-  if (step === undefined) return { type: "retired", members: bare };
+  const step = steps[r.u8()];
+  if (step === undefined) throw new WireError("unknown step of a message about records");
   const hasAbsent = r.u8() !== 0;
   const members = bare.map((one) => {
     const bits = r.u8();
@@ -75,10 +74,10 @@ export function readRecordMessage(r: Reader): RecordMessage {
       ...((bits & flags.hasNodeId) !== 0 && { nodeId: r.id() as NodeId }),
     };
   });
-  const digests = Array.from({ length: r.count(4, maxEndGroups) }, () => r.u32());
+  const digests = r.list(4, maxEndGroups, () => r.u32());
   if ((digests.length & (digests.length - 1)) !== 0)
     throw new WireError("the number of digests is no power of two");
-  const absent = Array.from({ length: r.count(6, maxRecordsPerMessage) }, () => ({
+  const absent = r.list(6, maxRecordsPerMessage, () => ({
     ...readKnownMember(r),
     era: r.varint(),
     isUnmet: r.u8() !== 0,

@@ -1,6 +1,6 @@
 /**
  * A message about regional tables is an ordinary message behind a header. The header's region mark stops a node that
- * has left the region, or whose older release knows no regions, from mistaking the message for something else.
+ * has left the region from mistaking the message for something else.
  */
 import type { RegionMark } from "../node/region.ts";
 import { beginMessage, envelopeBytes, regionalHeadBytes, wireVersion } from "./envelope.ts";

@@ -110,34 +110,31 @@ function readStep(r: Reader): RepairMessage {
   const holdings = readHash(r);
   switch (which) {
     case part.tableDigests: {
-      const count = r.count(9, maxTables);
-      const digests: TableDigest[] = [];
-      for (let i = 0; i < count; i++)
-        digests.push([r.string(maxNameBytes), hexOfHash(readHash(r))]);
+      const digests = r.list(
+        9,
+        maxTables,
+        (): TableDigest => [r.string(maxNameBytes), hexOfHash(readHash(r))],
+      );
       return { type: "tableDigests", token, holdings, digests };
     }
     case part.tablesDiffer: {
       const comparable = r.u8() !== 0;
-      const count = r.count(1, maxTables);
-      const tables: string[] = [];
-      for (let i = 0; i < count; i++) tables.push(r.string(maxNameBytes));
+      const tables = r.list(1, maxTables, () => r.string(maxNameBytes));
       return { type: "tablesDiffer", token, holdings, comparable, tables };
     }
     case part.rangeDigests: {
       const table = r.string(maxNameBytes);
       const to = r.bytes(maxKeyBytes);
-      const count = r.count(10, maxRangesPerStep);
-      const ranges: RangeDigest[] = [];
-      for (let i = 0; i < count; i++) {
-        ranges.push({ from: r.bytes(maxKeyBytes), rows: r.varint(), hash: hexOfHash(readHash(r)) });
-      }
+      const ranges = r.list(10, maxRangesPerStep, () => ({
+        from: r.bytes(maxKeyBytes),
+        rows: r.varint(),
+        hash: hexOfHash(readHash(r)),
+      }));
       return { type: "rangeDigests", token, holdings, table, to, ranges };
     }
     case part.rangesDiffer: {
       const comparable = r.u8() !== 0;
-      const count = r.count(1, maxRangesPerStep);
-      const ranges: number[] = [];
-      for (let i = 0; i < count; i++) ranges.push(r.varint());
+      const ranges = r.list(1, maxRangesPerStep, () => r.varint());
       return { type: "rangesDiffer", token, holdings, comparable, ranges };
     }
     default:
@@ -152,9 +149,7 @@ function readRows(r: Reader): RepairMessage {
   const table = r.string(maxNameBytes);
   const from = r.bytes(maxKeyBytes);
   const to = r.bytes(maxKeyBytes);
-  const count = r.count(4, maxRowsPerPayload);
-  const rows: RowState[] = [];
-  for (let i = 0; i < count; i++) rows.push(readRowState(r));
+  const rows = r.list(4, maxRowsPerPayload, () => readRowState(r));
   return { type: "rows", token, holdings, answer, table, from, to, rows };
 }
 

@@ -61,8 +61,6 @@ export type SyncMessage =
       readonly token: number;
       readonly page: number;
       readonly last: boolean;
-      /** Set on the last page of a peer that applies versions in any order, as releases up to 0.4.0 do. */
-      readonly isUnordered?: true;
       /** The hash of all that the peer holds, as of this page. */
       readonly holdings: WireHash;
       readonly entries: readonly HoldingsEntry[];
@@ -83,7 +81,7 @@ export type SyncMessage =
       readonly overwritten: readonly VersionRange[];
       /** Versions that the peer holds but that did not fit in `maxBytes`. They must be requested again. */
       readonly rest: readonly Want[];
-      /** The drops that the markers may rest on (RG12). Absent if there are none, and from releases up to 0.5.0. */
+      /** The drops that the markers may rest on (RG12). Absent if there are none. */
       readonly drops?: readonly number[];
     }
   | RepairMessage;
@@ -101,8 +99,8 @@ export const versionBound = 2 ** 48;
 /** 2^6 buckets at the most. */
 const maxBucketBits = 6;
 
-/** The byte that marks the last page of a listing. Earlier releases take any but 0 for that. */
-const lastPage = { unordered: 1, ordered: 2, withMembers: 3 };
+/** The byte that marks the last page of a listing. */
+const lastPage = { plain: 2, withMembers: 3 };
 
 const writer = new Writer(64 * 1024);
 const noSeal = new Uint8Array(0);
@@ -138,10 +136,6 @@ export class HoldingsPageWriter {
     return this.#body.length;
   }
 
-  get count(): number {
-    return this.#count;
-  }
-
   add(entry: HoldingsEntry): void {
     const w = this.#entry;
     w.reset();
@@ -170,7 +164,7 @@ export class HoldingsPageWriter {
     writer.u8(1);
     writer.varint(token);
     writer.varint(page);
-    const end = members.length > 0 ? lastPage.withMembers : lastPage.ordered;
+    const end = members.length > 0 ? lastPage.withMembers : lastPage.plain;
     writer.u8(last ? end : 0);
     writeHash(writer, holdings);
     writer.varint(this.#count);
@@ -224,7 +218,6 @@ export function encodeDone(
     writer.varint(to - from);
   }
   writeWants(writer, rest);
-  // Earlier releases count this field as unknown, so it is left out unless it is needed.
   if (drops.length > 0) writer.varint(drops.length);
   for (const drop of drops) writer.u32(drop);
   return writer.finish();
@@ -312,21 +305,18 @@ function readSummary(r: Reader): SyncMessage {
     r.leave(outer);
   }
   const tell = { type: "tell", token, page, last: end !== 0, holdings, entries } as const;
-  if (end === lastPage.withMembers) return { ...tell, members: readKnownMembers(r) };
-  return end === lastPage.unordered ? { ...tell, isUnordered: true } : tell;
+  return end === lastPage.withMembers ? { ...tell, members: readKnownMembers(r) } : tell;
 }
 
 function readEntry(r: Reader): HoldingsEntry {
   const actor = r.id() as ActorId;
   const held = readRanges(r, 1, versionBound);
-  const count = r.count(3, maxRangesPerEntry);
-  const partial: { version: number; count: number; have: Interval[] }[] = [];
-  for (let i = 0; i < count; i++) {
+  const partial = r.list(3, maxRangesPerEntry, () => {
     const version = readVersion(r);
     const chunks = r.varint();
     if (chunks < 1 || chunks > maxChunksPerVersion) throw new WireError("invalid chunk count");
-    partial.push({ version, count: chunks, have: readRanges(r, 0, chunks - 1) });
-  }
+    return { version, count: chunks, have: readRanges(r, 0, chunks - 1) };
+  });
   if (r.remaining === 0) return { actor, held, partial };
   return { actor, held, partial, stranded: readRanges(r, 1, versionBound) };
 }
@@ -334,24 +324,20 @@ function readEntry(r: Reader): HoldingsEntry {
 function readChunks(r: Reader, read: (r: Reader) => Chunk): SyncMessage {
   const id = r.varint();
   // Each chunk takes at least 28 bytes: an id, three varints, a stamp and a payload length.
-  const count = r.count(28, maxChunksPerVersion);
-  const chunks: Chunk[] = [];
-  for (let i = 0; i < count; i++) chunks.push(read(r));
+  const chunks = r.list(28, maxChunksPerVersion, () => read(r));
   return { type: "chunks", id, chunks };
 }
 
 function readDone(r: Reader): SyncMessage {
   const id = r.varint();
   const failed = r.u8() !== 0;
-  const count = r.count(18, maxOverwrittenRanges);
-  const overwritten: VersionRange[] = [];
-  for (let i = 0; i < count; i++) {
+  const overwritten = r.list(18, maxOverwrittenRanges, () => {
     const actor = r.id() as ActorId;
     const from = readVersion(r);
     const to = from + r.varint();
     if (to > versionBound) throw new WireError("version out of range");
-    overwritten.push({ actor, from, to });
-  }
+    return { actor, from, to };
+  });
   const done = { type: "done", id, failed, overwritten, rest: readWants(r) } as const;
   const length = r.remaining === 0 ? 0 : r.count(4, maxDrops);
   return length === 0 ? done : { ...done, drops: Array.from({ length }, () => r.u32()) };

@@ -39,10 +39,10 @@ export interface TurnAsk {
   readonly after: readonly Head[];
   /** A digest of what the asker holds of absent authors; 0 if it has compared that already. */
   readonly digest: number;
-  /** Whether the asker will commit a migration as soon as this is granted. Release 0.5.0 ignores it. */
+  /** Whether the asker will commit a migration as soon as this is granted. */
   readonly commits: boolean;
-  /** A digest of the rolls that the asker knows. Null from release 0.5.0. */
-  readonly rollsDigest: number | null;
+  /** A digest of the rolls that the asker knows. */
+  readonly rollsDigest: number;
 }
 
 /** `pending`: the member is catching up. `busy` and `yield`: it has granted the turn to a junior or a senior asker. */
@@ -53,7 +53,7 @@ export interface TurnAnswer extends Pick<TurnAsk, "id" | "round" | "sentMs"> {
   readonly state: (typeof answerStates)[number];
   /** With `granted`: what the asker must hold. */
   readonly heads: readonly Head[];
-  /** With `granted`: the nodes whose announced commits have an unknown outcome. Release 0.5.0 names none. */
+  /** With `granted`: the nodes whose announced commits have an unknown outcome. */
   readonly doubts: readonly Address[];
   /** With `granted`: the member's rolls, unless the asker has the same. */
   readonly rolls: Rolls | null;
@@ -63,7 +63,7 @@ export interface TurnRelease extends Pick<TurnAsk, "id" | "round"> {
   readonly kind: "release";
 }
 
-/** An operator's order to the holder of the turn, whose request `id` and `round` name. Release 0.5.0 ignores it. */
+/** An operator's order to the holder of the turn, whose request `id` and `round` name. */
 export interface TurnTerminate extends Pick<TurnAsk, "id" | "round"> {
   readonly kind: "terminate";
   readonly session: number;
@@ -80,7 +80,7 @@ export interface TurnOutcome extends Pick<TurnAsk, "id" | "round"> {
   readonly heads: readonly Head[];
 }
 
-/** Asks a member to store these rolls. Release 0.5.0 ignores it. */
+/** Asks a member to store these rolls. */
 export interface RollOffer extends Pick<TurnAsk, "id" | "round"> {
   readonly kind: "offer";
   readonly rolls: Rolls;
@@ -154,7 +154,7 @@ export function writeTurnMessage(w: Writer, message: TurnMessage): void {
   writeHeads(w, message.after);
   writeNames(w, message.names);
   w.u8(Number(message.commits));
-  if (message.rollsDigest !== null) w.u32(message.rollsDigest);
+  w.u32(message.rollsDigest);
 }
 
 /** Null for a kind that is not known here. @throws WireError */
@@ -179,16 +179,16 @@ export function readTurnMessage(r: Reader): TurnMessage | null {
     const state = answerStates[r.u8()];
     if (state === undefined) return null;
     const heads = readHeads(r);
-    const doubts = r.remaining > 0 ? (readNames(r) as Address[]) : [];
-    const rolls = r.remaining > 0 ? readRolls(r) : null;
+    const doubts = readNames(r) as Address[];
+    const rolls = readRolls(r);
     return { kind, id, round, sentMs, state, heads, doubts, rolls };
   }
   const rank = r.varint();
   const digest = r.varint();
   const after = readHeads(r);
   const names = readNames(r);
-  const commits = r.remaining > 0 && r.u8() === 1;
-  const rollsDigest = r.remaining > 0 ? r.u32() : null;
+  const commits = r.u8() === 1;
+  const rollsDigest = r.u32();
   return { kind, id, round, sentMs, rank, digest, after, names, commits, rollsDigest };
 }
 
@@ -203,10 +203,10 @@ function writeRolls(w: Writer, rolls: Rolls | null): void {
 }
 
 function readRolls(r: Reader): Rolls | null {
-  const [inForce, ...pending] = Array.from({ length: r.count(2, maxItems) }, () => {
+  const [inForce, ...pending] = r.list(2, maxItems, () => {
     const term = r.varint();
     if (term > maxTerm) throw new WireError("the term of a roll is too large");
-    return { term, electors: Array.from({ length: r.count(4, maxItems) }, () => r.u32()) };
+    return { term, electors: r.list(4, maxItems, () => r.u32()) };
   });
   return inForce === undefined ? null : { inForce, pending };
 }
@@ -217,7 +217,7 @@ export function writeNames(w: Writer, names: readonly string[]): void {
 }
 
 export function readNames(r: Reader): string[] {
-  return Array.from({ length: r.count(1, maxItems) }, () => r.string(maxNameBytes));
+  return r.list(1, maxItems, () => r.string(maxNameBytes));
 }
 
 export function writeHeads(w: Writer, heads: readonly Head[]): void {
@@ -229,7 +229,7 @@ export function writeHeads(w: Writer, heads: readonly Head[]): void {
 }
 
 export function readHeads(r: Reader): Head[] {
-  return Array.from({ length: r.count(1, maxItems) }, () => ({
+  return r.list(1, maxItems, () => ({
     actor: r.id() as ActorId,
     version: r.varint(),
   }));

@@ -1,5 +1,5 @@
 /** Summarizes the rows: one line per set-up and size. */
-import { type Estimate, estimate, groupBy, mean } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate, mean } from "../../runtime/lab/plot/statistics.ts";
 import type { Cell, CrashRow, Row, Setup, Trouble, TroubleRow } from "./measure.ts";
 
 export interface Line {
@@ -34,8 +34,8 @@ export interface Summary {
 export function summarise(rows: readonly (Cell & Row)[]): Summary {
   const crashes = rows.filter(hasCrash);
   const troubles = rows.filter((row) => !hasCrash(row));
-  const groups = groupBy(crashes, ({ setup, nodes }) => `${setup}/${nodes}`);
-  const others = groupBy(troubles, ({ trouble, nodes }) => `${trouble}/${nodes}`);
+  const groups = Map.groupBy(crashes, ({ setup, nodes }) => `${setup}/${nodes}`);
+  const others = Map.groupBy(troubles, ({ trouble, nodes }) => `${trouble}/${nodes}`);
   return {
     lines: Array.from(groups.values(), lineOf),
     troubles: Array.from(others.values(), troubleOf),

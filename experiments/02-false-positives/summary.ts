@@ -1,6 +1,6 @@
 /** Sums over the grid, and what each set-up leaves of SWIM's. */
 import type { Io } from "../../sim/labs/swim/lifeguard.ts";
-import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate } from "../../runtime/lab/plot/statistics.ts";
 import { type Cell, configs, isLong } from "./grid.ts";
 
 export type Row = Readonly<{ byHealthy: number; byAny: number }>;
@@ -33,7 +33,7 @@ export interface Summary {
 }
 
 export function summarise(rows: readonly (Cell & Row)[]): Summary {
-  const groups = groupBy(rows.filter(isLong), ({ io, parts }) => `${io}/${parts}`);
+  const groups = Map.groupBy(rows.filter(isLong), ({ io, parts }) => `${io}/${parts}`);
   const short = rows.filter((row) => !isLong(row));
   return {
     lines: Array.from(groups.values(), summariseLine).toSorted((a, b) => rank(a) - rank(b)),
@@ -48,12 +48,12 @@ function rank({ parts }: Line): number {
 
 function summariseLine(rows: readonly (Cell & Row)[]): Line {
   const { io, parts } = rows[0] as Cell;
-  const bySeed = Array.from(groupBy(rows, ({ seed }) => seed).values());
+  const bySeed = Array.from(Map.groupBy(rows, ({ seed }) => seed).values());
   const shares = (key: "members" | "openMs"): Share[] =>
     Array.from(
-      groupBy(rows, (row) => row[key]),
+      Map.groupBy(rows, (row) => row[key]),
       ([value, some]) => [
-        Number(value),
+        value,
         sum(some, "byAny") / bySeed.length,
         sum(some, "byHealthy") / bySeed.length,
       ],

@@ -1,7 +1,7 @@
 /** Three ways of broadcasting: reach, time, copies, and what loss and crashes do to them. */
 import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate } from "../../runtime/lab/plot/statistics.ts";
 import { claims } from "./claims.ts";
 import { type Cell, crashNodes, measure, type Row } from "./measure.ts";
 import { plot } from "./plot.ts";
@@ -56,7 +56,7 @@ function cells(size: Size, seed: string): Cell[] {
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     rows,
     ({ way, nodes, loss, crashed }) => `${way}/${nodes}/${loss}/${crashed}`,
   );

@@ -1,7 +1,7 @@
 /** How long a commit takes to reach all nodes of a world-wide cluster. */
 import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate } from "../../runtime/lab/plot/statistics.ts";
 import { claims } from "./claims.ts";
 import { type Cell, fleetNodes, measure, nameOf, profile, type Row } from "./measure.ts";
 import { plot } from "./plot.ts";
@@ -62,7 +62,7 @@ function summarise(rows: readonly (Cell & Row)[]): Summary {
   const keyOf = (row: Cell): string =>
     [row.mode, row.nodes, row.loss, row.writers, row.characters, row.batches].join("/");
   return {
-    lines: Array.from(groupBy(rows, keyOf).values(), (group) => {
+    lines: Array.from(Map.groupBy(rows, keyOf).values(), (group) => {
       const { mode, nodes, loss, commits, writers, characters, batches } = group[0] as Cell;
       const estimates = columns.map((column) => [
         column,

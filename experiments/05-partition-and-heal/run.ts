@@ -1,7 +1,7 @@
 /** How soon, and with how many bytes, two halves of a cluster become one again. */
 import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate } from "../../runtime/lab/plot/statistics.ts";
 import { claims, longCutSec } from "./claims.ts";
 import { type Cell, measure, type Row } from "./measure.ts";
 import { plot } from "./plot.ts";
@@ -68,7 +68,7 @@ function cells(size: Size, seed: string): Cell[] {
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     rows,
     ({ kind, nodes, cutSec, perSec }) => `${kind}/${nodes}/${cutSec}/${perSec}`,
   );

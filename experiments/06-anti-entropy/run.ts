@@ -2,7 +2,7 @@
 import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
 import { readable } from "../../runtime/lab/plot/axes.ts";
-import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate } from "../../runtime/lab/plot/statistics.ts";
 import { claims } from "./claims.ts";
 import { allVersions, makeBooks, type Pattern } from "./holdings.ts";
 import { digests, rangeReconciliation, versionRanges } from "./methods.ts";
@@ -61,7 +61,7 @@ function runCell({ pattern, actors, differences, seed }: Cell): Row {
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
-  const groups = groupBy(
+  const groups = Map.groupBy(
     rows,
     ({ pattern, actors, differences }) => `${pattern}/${actors}/${differences}`,
   );

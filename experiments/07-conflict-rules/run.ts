@@ -1,7 +1,7 @@
 /** Two rules for who wins when transactions collide. */
 import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
-import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate } from "../../runtime/lab/plot/statistics.ts";
 import { claims } from "./claims.ts";
 import { play, type Verdicts } from "./history.ts";
 import { type Cell, delays, type Line, middle, type Row, skews, type Summary } from "./lines.ts";
@@ -27,7 +27,7 @@ function runCell({ rule, ...history }: Cell): Row {
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
-  const groups = groupBy(rows, ({ rule, delayMs, skewMs }) => `${rule}/${delayMs}/${skewMs}`);
+  const groups = Map.groupBy(rows, ({ rule, delayMs, skewMs }) => `${rule}/${delayMs}/${skewMs}`);
   const lines = Array.from(groups.values(), (group): Line => {
     const { rule, delayMs, skewMs } = group[0] as Cell;
     const ofContested = (key: keyof Verdicts): Estimate =>

@@ -5,7 +5,7 @@ import { simEngineOptions, simYoungMiB } from "../../runtime/lab/run/sim-engine.
 import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import { markdownTable } from "../framework/page.ts";
 import { readable } from "../../runtime/lab/plot/axes.ts";
-import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate } from "../../runtime/lab/plot/statistics.ts";
 import { claims } from "./claims.ts";
 import { plot } from "./plot.ts";
 
@@ -92,7 +92,7 @@ function runCell(cell: Cell): Row {
 }
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
-  const groups = groupBy(rows, ({ kind, nodes, checked }) => `${kind}/${nodes}/${checked}`);
+  const groups = Map.groupBy(rows, ({ kind, nodes, checked }) => `${kind}/${nodes}/${checked}`);
   const lines = Array.from(groups.values(), (group): Line => {
     const { kind, nodes, virtualSec, checked, runs, youngMiB } = group[0] as Cell & Row;
     return {

@@ -4,7 +4,7 @@ import { experiment, type Size, withSeeds } from "../framework/experiment.ts";
 import type { Panel } from "../../runtime/lab/plot/figure.ts";
 import { markdownTable } from "../framework/page.ts";
 import { colours } from "../../runtime/lab/plot/palette.ts";
-import { type Estimate, estimate, groupBy } from "../../runtime/lab/plot/statistics.ts";
+import { type Estimate, estimate } from "../../runtime/lab/plot/statistics.ts";
 import { claims } from "./claims.ts";
 import { type Cell, type Event, events, measure, type Row } from "./measure.ts";
 
@@ -39,7 +39,7 @@ function nameOf({ nodes, profile, loss }: Omit<Cell, "seed">): string {
 
 function summarise(rows: readonly (Cell & Row)[]): Summary {
   const times = kinds.flatMap((kind): Time[] => [`${kind}Half`, `${kind}All`]);
-  const lines = Array.from(groupBy(rows, nameOf).values(), (group) => {
+  const lines = Array.from(Map.groupBy(rows, nameOf).values(), (group) => {
     const { nodes, profile, loss } = group[0] as Cell;
     const estimates = times.map((time) => [time, estimate(group.map((row) => row[time]))]);
     const missing = Object.fromEntries(

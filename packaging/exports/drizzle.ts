@@ -1,2 +1,6 @@
 /** `patina/drizzle`: Drizzle ORM on the client. */
-export * from "../../runtime/client/adapters/drizzle.ts";
+export {
+  drizzle,
+  type DrizzleQuery,
+  type PatinaDrizzle,
+} from "../../runtime/client/adapters/drizzle.ts";

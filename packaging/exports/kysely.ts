@@ -1,2 +1,2 @@
 /** `patina/kysely`: Kysely on the client. */
-export * from "../../runtime/client/adapters/kysely.ts";
+export { PatinaKysely, type PatinaKyselyConfig } from "../../runtime/client/adapters/kysely.ts";

@@ -5,8 +5,37 @@ export {
   type AgentOptions,
   startAgent,
 } from "../../runtime/node/agent.ts";
-export type * from "../../runtime/engine/service/node-service.ts";
-export type { NodeService } from "../../runtime/node/released-service.ts";
+export type {
+  CanaryInfo,
+  CanaryOrder,
+  ChangeFilter,
+  LoggedStatement,
+  MemberInfo,
+  NodeProblem,
+  NodeService,
+  NodeStatus,
+  Parameters,
+  PeerLag,
+  PeersWanted,
+  QueryRequest,
+  QueryResult,
+  Replay,
+  ReplayReport,
+  SchemaChangeOptions,
+  SchemaInfo,
+  SchemaPlan,
+  SchemaUndoOptions,
+  ServiceError,
+  ServiceErrorCode,
+  Statement,
+  StatementRecord,
+  StatementResult,
+  TableChange,
+  TransactRequest,
+  TransactResult,
+  WholeResult,
+  Withdrawal,
+} from "../../runtime/engine/service/node-service.ts";
 export type { OperatorCommand } from "../../runtime/engine/service/operator-command.ts";
 export { type LoadedConfig, loadConfig } from "../../runtime/engine/config/load-config.ts";
 export type { NodeConfig } from "../../runtime/engine/config/node-config.ts";

@@ -1,2 +1,9 @@
 /** `patina/react`: live queries for components. */
-export * from "../../runtime/client/adapters/react.ts";
+export {
+  PatinaProvider,
+  type QueryState,
+  usePatina,
+  useQuery,
+  type UseQueryOptions,
+  type UseQueryResult,
+} from "../../runtime/client/adapters/react.ts";

@@ -16,10 +16,53 @@ export {
   assertCluster,
   type ClusterProperty,
   clusterProperty,
-  type ClusterTest,
-  type ProtocolTest,
 } from "../../runtime/lab/run/cluster-property.ts";
+export type { ClusterTest, ProtocolTest } from "../../runtime/lab/run/cluster-test.ts";
 export type { ClusterCase, Transaction } from "../../runtime/lab/run/transactions.ts";
-export type * from "../../sim/module/api.ts";
+export type {
+  Answer,
+  BegunFault,
+  Call,
+  Client,
+  Copies,
+  CustomPolicy,
+  defineModule,
+  Dissemination,
+  Failure,
+  Fate,
+  FaultInput,
+  Gossiper,
+  Message,
+  ModuleDefinition,
+  NodeRef,
+  NodeView,
+  Observer,
+  PolicyValue,
+  Property,
+  ReadOptions,
+  Reply,
+  RequestOptions,
+  Script,
+  Sim,
+  SimModule,
+  SqlParams,
+  SqlRow,
+  SqlValue,
+  Statement,
+  StatementResult,
+  Steps,
+  Success,
+  Update,
+  WriteOptions,
+  Written,
+} from "../../sim/module/api.ts";
+export type {
+  Program,
+  ProgramCode,
+  ProgramExit,
+  ProgramHost,
+  ProgramLine,
+  ProgramOptions,
+} from "../../sim/module/programs.ts";
 export type { Any, Random } from "../../sim/protocol/api.ts";
 export { assertLaws } from "../../runtime/lab/run/policy-laws.ts";

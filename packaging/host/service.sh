@@ -8,11 +8,7 @@ PATH=$PATH:/usr/sbin:/sbin
 home=$(cd "$(dirname "$0")/../.." && pwd -P)
 folder=/var/lib/patina
 backup_folder=/var/backups/patina
-# Up to release 0.5.0 the operator copied the unit by hand, and its dynamic user kept the files where only root can go.
 boot_link=/etc/systemd/system/multi-user.target.wants/patina.service
-copied_unit=/etc/systemd/system/patina.service
-private_folder=/var/lib/private/patina
-hash_of_former_unit=ef0d856a599b2a86cb54b8b175e9dea53f72798340b7d15e08c518ed1fe05580
 local_unit=/usr/local/lib/systemd/system/patina.service
 paused_mark=/run/patina.paused
 # A node that is cut off from its cluster must not hold up the package manager for ever.
@@ -81,52 +77,13 @@ hand_over() {
   )
 }
 
-# Prints why the host must stay with the unit that it has, if it must.
-obstacle() {
-  if [ -e $copied_unit ] && ! is_shipped_unit; then
-    echo "$copied_unit differs from the unit that Patina ships. Move your changes into a drop-in" \
-      "(systemctl edit patina), and delete that file"
-  elif mountpoint -q $private_folder; then
-    echo "$private_folder is a mount point. Stop the node, and mount it on a folder $folder instead"
-  elif [ -d $private_folder ] && [ ! -L $folder ] && [ -e $folder ]; then
-    echo "both $private_folder and $folder exist. Move away the one that the node does not use"
-  fi
-}
-
-is_shipped_unit() {
-  hash=$(sha256sum <$copied_unit)
-  [ "$hash" = "$hash_of_former_unit  -" ] || [ "$hash" = "$(sha256sum <"$home/packaging/patina.service")" ]
-}
-
-# The copied unit goes last: if the power fails before that, it still finds the files in either place.
-leave_dynamic_user() {
-  # The dynamic user has the same name, and exists for as long as the node runs.
-  pause
-  create_user
-  if [ -d $private_folder ]; then
-    hand_over $private_folder
-    rm -f $folder
-    mv -T $private_folder $folder
-    sync /var/lib
-    say "moved the node's files from $private_folder to $folder"
-  fi
-  rm -rf /var/cache/patina /var/cache/private/patina
-  if [ -e $copied_unit ]; then
-    state=$(systemctl is-enabled patina) || true
-    set_aside $copied_unit
-    if [ "$state" = enabled ]; then systemctl --quiet reenable patina; fi
-  fi
-}
-
-set_aside() {
-  mv -T "$1" "$1.before-upgrade"
-  say "renamed $1 to $1.before-upgrade"
-}
-
 # A link that npm made would come first in the PATH, and the service would go on running the old release.
 replace_npm() {
   case $(readlink /usr/local/bin/patina) in
-  *node_modules/*) set_aside /usr/local/bin/patina ;;
+  *node_modules/*)
+    mv -T /usr/local/bin/patina /usr/local/bin/patina.before-upgrade
+    say "renamed /usr/local/bin/patina to /usr/local/bin/patina.before-upgrade"
+    ;;
   esac
 }
 
@@ -136,14 +93,7 @@ configure() {
   else
     install -D -m 644 "$home/packaging/patina.service" $local_unit
   fi
-  why=$(obstacle)
-  if [ -n "$why" ]; then
-    say "the service is left as it was, because $why. Then run patina setup."
-  elif [ -e $copied_unit ] || [ -d $private_folder ]; then
-    leave_dynamic_user
-  else
-    create_user
-  fi
+  create_user
   if has_systemd; then systemctl daemon-reload; fi
 }
 

@@ -27,7 +27,7 @@ export interface Entry {
   /** What a program imports, such as `patina/sim`. */
   readonly specifier: string;
   readonly declarations: readonly Declaration[];
-  /** The exports that exist at run time. API Extractor does not tell `export type *` from `export *`. */
+  /** The exports that exist at run time. API Extractor does not tell `export type` from `export`. */
   readonly values: readonly string[];
 }
 

@@ -24,6 +24,7 @@ import { add as leftOut } from "./left-out/command.ts";
 import { add as lock } from "./lock/command.ts";
 import { add as members } from "./status/members-command.ts";
 import { add as ping } from "./status/ping-command.ts";
+import { add as purge } from "./status/purge-command.ts";
 import { add as quarantine } from "./quarantine/command.ts";
 import { add as query } from "./query/command.ts";
 import { add as backup } from "./backup/command.ts";
@@ -54,7 +55,7 @@ import { type CommandGroups, programOf, runCommands } from "./common/command-lin
 
 const groups: CommandGroups = {
   "Get started:": [dev, demo, init, docs],
-  "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows],
+  "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows, purge],
   "Manage the schema:": [schema, canary, types],
   "Discover services:": [services, template, consul, lock],
   "Run a node:": [agent, setup, joinToken, config, reload, leave, tls, token, agreement],

@@ -13,6 +13,7 @@ import type {
   Followed,
   AbsentMember,
   Member,
+  PurgeReport,
   SchemaFile,
   SchemaPlan,
   Status,
@@ -45,6 +46,7 @@ export type {
   AbsentMember,
   Member,
   Problem,
+  PurgeReport,
   SchemaFile,
   SchemaPlan,
   Status,
@@ -372,9 +374,7 @@ export class PatinaClient {
 
   /** Shows what `applySchema` would do, without doing it. The files must hold the complete schema. */
   async planSchema(files: readonly SchemaFile[]): Promise<SchemaPlan> {
-    const plan = (await this.#ask("/v1/schema/plan", { files })) as SchemaPlan;
-    // Nodes on earlier releases send only the older name.
-    return { ...plan, rewrites: plan.rewrites ?? plan.anew };
+    return (await this.#ask("/v1/schema/plan", { files })) as SchemaPlan;
   }
 
   /** Plans CREATE, ALTER and DROP statements as one change. Pass the result's `files` and `plan` to `applySchema`. */
@@ -464,6 +464,14 @@ export class PatinaClient {
     return (
       (await this.#order("/v1/members/forget", { name, ...options })) as { forgotten: string[] }
     ).forgotten;
+  }
+
+  /**
+   * Has the cluster erase all values that were deleted or overwritten so far, and waits for that.
+   * @param timeout the longest wait in seconds; default 60. The purge goes on after it.
+   */
+  async purge({ timeout }: { readonly timeout?: number | undefined } = {}): Promise<PurgeReport> {
+    return (await this.#order("/v1/purge", { timeout })) as PurgeReport;
   }
 
   /** Takes one step of `patina members revoke`, which also makes the signatures. */

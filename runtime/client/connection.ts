@@ -1,4 +1,5 @@
 /** Sends requests to the API of one node, or of several with failover between them. */
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import { baseUrlOf, nameOf, urlOf } from "./address.ts";
 import { linesOf, type Request, type Stream, textOf } from "./exchange.ts";
 import {
@@ -152,9 +153,7 @@ export class Connection {
       else this.#withoutLivez.delete(node);
       return answer.header("x-patina-actor") || null;
     };
-    const probe = this.#probes.get(node) ?? ask().finally(() => this.#probes.delete(node));
-    this.#probes.set(node, probe);
-    return probe;
+    return getOrAdd(this.#probes, node, () => ask().finally(() => this.#probes.delete(node)));
   }
 
   /** Returns the response, whatever its status. @throws PatinaError if there is no response. */

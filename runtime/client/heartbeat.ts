@@ -9,7 +9,7 @@ export async function* linesWithHeartbeat(
   let beats = stream.hasMarks;
   stream.expectHeartbeats(beats);
   for await (const arrived of linesOf(stream)) {
-    // An older node does not announce heartbeats, but these lines prove that it sends them.
+    // A proxy may drop the header that announces heartbeats, but these lines prove that the node sends them.
     if (!beats && arrived.lines.some((line) => /^\{"(?:alive|applied)":/.test(line))) {
       beats = true;
       stream.expectHeartbeats(true);

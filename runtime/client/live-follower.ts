@@ -44,8 +44,6 @@ const headers = { "x-patina-errors": "full" };
 
 /** Corrosion does not mark the end of a batch of changes. There a batch counts as complete after this much silence. */
 const momentMs = 4;
-/** Older nodes send an end marker after most batches, but not all. After this much silence, the client requests one. */
-const longMomentMs = 200;
 /** A stream that lasted this long resets the failure counts. */
 const steadyMs = 10_000;
 /**
@@ -62,10 +60,8 @@ export class LiveFollower<Row> {
   #batch: ChangeLine[] = [];
   #batchStartedAt = 0;
   #timer: ReturnType<typeof setTimeout> | null = null;
-  /** The last node that was seen to mark the end of a batch. */
+  /** The last node that was seen to mark the end of a batch. A proxy may drop the header that announces this. */
   #marking: URL | null = null;
-  /** Whether the node is certain to send an end marker for the current batch of changes. */
-  #willMark = false;
   /** When the stream got its rows or was resumed; null if it has not. */
   #liveSinceMs: number | null = null;
   #subscription: Home | null = null;
@@ -200,8 +196,7 @@ export class LiveFollower<Row> {
     this.#subscription = id === null ? null : now;
     // When resuming from change 0, the node sends all rows again.
     if (now.change > 0) this.#connected();
-    // Even an older node marks the end of the changes that it replays to a new stream.
-    this.#willMark = answer.hasMarks || this.#marking === node;
+    if (answer.hasMarks) this.#marking = node;
     for await (const { lines, isAmid } of linesWithHeartbeat(answer)) {
       signal.throwIfAborted();
       this.#clearTimer();
@@ -209,9 +204,8 @@ export class LiveFollower<Row> {
         this.#handleLine(
           parseResponse(() => readLiveLine(line), nameOf(node)),
           now,
-          answer.hasMarks,
         );
-      if (!isAmid && !this.#willMark) this.#completeSoon(now);
+      if (!isAmid && this.#marking !== node) this.#completeSoon(now);
     }
   }
 
@@ -221,7 +215,7 @@ export class LiveFollower<Row> {
     this.#isConnected = true;
   }
 
-  #handleLine(line: LiveLine, home: Home, hasMarks: boolean): void {
+  #handleLine(line: LiveLine, home: Home): void {
     const { rows, notify } = this.#followed;
     switch (line.type) {
       case "columns":
@@ -239,7 +233,6 @@ export class LiveFollower<Row> {
         return;
       case "applied":
         this.#marking = home.node;
-        this.#willMark = hasMarks;
         this.#complete(home);
         return;
       case "error":
@@ -259,22 +252,18 @@ export class LiveFollower<Row> {
     if (this.#batch.push(line) === 1) this.#batchStartedAt = performance.now();
   }
 
-  /** For nodes that do not mark the end of a batch, or fail to. */
+  /** For Corrosion, which does not mark the end of a batch. */
   #completeSoon(home: Home): void {
     if (this.#batch.length === 0) return;
-    const isMarking = this.#marking === home.node;
-    const ms = isMarking ? longMomentMs : momentMs;
-    // The silence may be a network stall. If the node can mark the end of a batch, resume the
-    // stream to make it do so.
-    const end = (): void => (isMarking ? this.#stream.abort(new Reopen()) : this.#complete(home));
-    if (performance.now() - this.#batchStartedAt > 10 * ms) {
+    const end = (): void => this.#complete(home);
+    if (performance.now() - this.#batchStartedAt > 10 * momentMs) {
       end();
       return;
     }
     this.#timer = setTimeout(() => {
       // One more tick, so that a disconnect in the meantime is noticed first.
       this.#timer = setTimeout(end, 0);
-    }, ms);
+    }, momentMs);
   }
 
   #complete(home: Home): void {

@@ -20,7 +20,7 @@ export interface Once<T> {
 
 interface Target {
   readonly node: URL;
-  /** The only actor that may run the request; null if the node is too old to say which it is. */
+  /** The only actor that may run the request; null if the node has not said which it is. */
   readonly actor: string | null;
   readonly isBalanced: boolean;
 }
@@ -87,7 +87,7 @@ export class OnceSender {
   ): Promise<T> {
     const connection = this.#connection;
     connection.leave(target.node);
-    // A proxy that reports the loss may have several nodes behind it, and older ones do not check the actor.
+    // A proxy that reports the loss may have several nodes behind it. Only the actor keeps the others from running it.
     const isSafe = hasKey && !target.isBalanced && (target.actor !== null || lost.status === 0);
     if (!isSafe) throw lost;
     for (let tries = 0; tries < retries && !connection.closed; tries++) {

@@ -8,7 +8,7 @@ import { brokenOff, errorOf, type PatinaError, parseResponse, Reopen } from "./p
 
 /** The maximum length of a message, in characters. The node accepts messages of up to 256 kB. */
 const longestMessage = 80_000;
-/** Statuses of an older node, or of a proxy that does not pass the request on. */
+/** Statuses of Corrosion, or of a proxy that does not pass the request on. */
 const unsupported: ReadonlySet<number> = new Set([403, 404, 405, 413]);
 /** After a node turns out to lack `/v1/streams`, the route is not tried again for this long. */
 const unsupportedMs = 60_000;

@@ -19,7 +19,7 @@ import { type ValueOptions, valueReader } from "./values.ts";
 export type TableUpdate =
   /** Every write from now on is reported. Earlier writes, made while disconnected, are not: re-read any cached rows. */
   | { readonly type: "begin" }
-  /** Older nodes report an insert as an update. */
+  /** Corrosion reports an insert as an update. */
   | { readonly type: "insert" | "update" | "delete"; readonly key: readonly Value[] };
 
 /** The options of `PatinaClient.updates`. */

@@ -16,11 +16,7 @@ import { type AdminSocket, startAdminSocket } from "../front/admin/admin-socket.
 import { ContinuousBackup } from "../engine/backup/continuous.ts";
 import { type BoundAddresses, FrontEnds } from "../front/common/running-front-ends.ts";
 import { ClientService } from "../engine/service/client-service.ts";
-import {
-  completeConfig,
-  type GivenConfig,
-  type LoadedConfig,
-} from "../engine/config/load-config.ts";
+import { type LoadedConfig } from "../engine/config/load-config.ts";
 import type { NodeConfig } from "../engine/config/node-config.ts";
 import {
   fitLive,
@@ -76,9 +72,9 @@ export class AgentError extends Error {
 
 /** The options of `startAgent`. */
 export interface AgentOptions {
-  readonly loaded: GivenConfig;
+  readonly loaded: LoadedConfig;
   /** Reads the configuration again. @throws ConfigError */
-  readonly loadAgain: () => GivenConfig;
+  readonly loadAgain: () => LoadedConfig;
   readonly log: NodeLog;
   readonly version: string;
   /** Called if the node fails fatally after it has started. */
@@ -88,8 +84,6 @@ export interface AgentOptions {
 }
 
 interface StartOptions extends AgentOptions {
-  readonly loaded: LoadedConfig;
-  readonly loadAgain: () => LoadedConfig;
   /** The addresses that the front ends have bound. They are kept across the restart for a rebuild. */
   readonly bound: BoundAddresses;
   readonly left: () => void;
@@ -140,13 +134,11 @@ const dayMs = 86_400_000;
  * ```
  */
 export async function startAgent(given: AgentOptions): Promise<Agent> {
-  const loadAgain = (): LoadedConfig => completeConfig(given.loadAgain());
   const bound: BoundAddresses = new Map();
   let agent: Agent | null = null;
   const left = given.left ?? (() => void agent?.stop());
   const lostFile = (file: string): void => void stopForLostFile(agent, file, given);
-  const loaded = completeConfig(given.loaded);
-  const options = { ...given, loaded, loadAgain, bound, left, lostFile };
+  const options = { ...given, bound, left, lostFile };
   const { config } = options.loaded;
   const other = runningPid(config.db.path);
   // The pid file alone proves nothing: it may have been copied along with a database in use.
@@ -385,46 +377,22 @@ function netOptions(
   externalAddr: string | null,
 ): Omit<LocalNodeOptions["net"], "schema" | "tls"> {
   const { db, gossip, name, memoryBytes } = config;
-  const { addr, bootstrap, clusterId, region, profile, broadcast, transport } = gossip;
+  const { bootstrap } = gossip;
   const contacts = gossip.autoRenew === true ? new Contacts(db.path).addresses : [];
   // The founder has no seeds. If it loses its database, it must not found a second cluster.
   const bootstrapsByContacts = bootstrap.length === 0 && contacts.length > 0;
   const seeds = bootstrapsByContacts ? contacts : bootstrap;
   return {
-    db: {
-      path: db.path,
-      synchronous: db.synchronous,
-      pagesKiB: fitPages(memoryBytes),
-      bufferBytes: fitPeerBuffers(memoryBytes),
-      mergeModules: db.mergeModules,
-      scrubHours: db.scrubHours,
-      idempotencyHours: db.idempotencyHours,
-      forgetAfterMinutes: db.forgetAfterMinutes,
-      forgetStoppedAfterMinutes: db.forgetStoppedAfterMinutes,
-      allowDowngrade: db.allowDowngrade,
-    },
+    db: { ...db, pagesKiB: fitPages(memoryBytes), bufferBytes: fitPeerBuffers(memoryBytes) },
     name,
     gossip: {
-      addr,
+      ...gossip,
       externalAddr,
       bootstrap: [...new Set([...seeds, ...(gossip.mergeWith ?? [])])],
       contacts,
       bootstrapsByContacts,
-      mergeWith: gossip.mergeWith,
-      newCluster: gossip.newCluster,
-      clusterId,
       reseedId,
-      region,
-      profile,
-      broadcast,
-      silentAfterMs: gossip.silentAfterMs,
-      batchMs: gossip.batchMs,
-      detectorModule: gossip.detectorModule,
-      maxMtu: gossip.maxMtu,
-      transport,
     },
-    sign: gossip.sign,
-    plaintextAnywhere: gossip.plaintext === "force",
   };
 }
 

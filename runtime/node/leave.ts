@@ -92,7 +92,7 @@ async function checkUnapplied(node: LocalNode, dbPath: string, force: boolean): 
     const remedy = "apply or discard each with patina left-out, or use --force to lose them";
     lines.push(failedStep(force, why, remedy));
   }
-  const { waiting = [] } = (await node.status(true)).db;
+  const { waiting } = (await node.status(true)).db;
   const stuck = waiting
     .filter(({ cause, sinceMs }) => cause !== "schema" && Date.now() - sinceMs >= longWaitMs)
     .reduce((sum, { versions }) => sum + versions, 0);

@@ -2,18 +2,15 @@
  * The node's service on the main thread. Passes each request of the HTTP API to the thread or process that handles it.
  */
 import { NodeAgreement } from "../engine/agreement/node-agreement.ts";
-import type { Head } from "../../core/wire/turn-messages.ts";
-import type { AwaitedMember } from "../../core/members/waiting.ts";
 import type { CatalogApi } from "../engine/catalog/catalog-api.ts";
 import { type ActorId, address } from "../../core/base/ids.ts";
 import { ConfigError } from "../engine/config/config-error.ts";
-import { answerCall, type Call } from "../base/process/rpc.ts";
+import { answerCall, type Call, type Remote } from "../base/process/rpc.ts";
 import { machineMs } from "../base/process/clock.ts";
 import type { LiveRoom, ReaderRoom } from "../engine/config/memory.ts";
 import type { NodeConfig } from "../engine/config/node-config.ts";
 import type { Logger } from "../engine/observe/logger.ts";
 import { LiveTrace } from "../engine/observe/live-trace.ts";
-import type { TransportTls } from "../engine/transport/transport.ts";
 import { LiveProcess } from "../engine/live/host/live-process.ts";
 import { InlineReader } from "../engine/readers/inline-reader.ts";
 import { KnownSchema } from "../engine/readers/known-schema.ts";
@@ -33,8 +30,10 @@ import { StoreHealth } from "./store-health.ts";
 import { Gate, refusal } from "./gate.ts";
 import { clockOffRemedy, clockOffText } from "../engine/observe/clock-text.ts";
 import type {
+  CallsOfNet,
   MainCalls,
   MigrateReply,
+  NetCalls,
   NetFailure,
   NetOptions,
   NetReport,
@@ -56,15 +55,16 @@ import {
   type TransactResult,
   type WholeResult,
 } from "../engine/service/node-service.ts";
-import type { NodeService as ReleasedService } from "./released-service.ts";
 import type { HandedOver } from "../../core/life/departure.ts";
+import type { PurgeReport } from "../client/wire/node-status.ts";
+import { purgeReport } from "./purge-report.ts";
 import type { RevokeAnswer, RevokeRequest } from "../client/wire/revocation.ts";
-import { NodeTurn, type TurnCalls, turnCalls } from "../engine/service/turn/node-turn.ts";
-import { ClusterLocks, type LockCalls } from "../engine/service/locks/cluster-locks.ts";
+import { NodeTurn, turnCalls } from "../engine/service/turn/node-turn.ts";
+import { ClusterLocks } from "../engine/service/locks/cluster-locks.ts";
 import { Fences } from "../engine/service/turn/fences.ts";
+import type { Unused } from "../engine/writer/rebuild/verify-snapshot.ts";
 import { NodeProblems } from "./problems/node-problems.ts";
 import type { DecreesAnswer, SignedDecree } from "../client/wire/decrees.ts";
-import type { Authority } from "../engine/security/authority.ts";
 import { decreeFromJson } from "../engine/security/rulings.ts";
 import { CurrentOverlay } from "../engine/readers/overlay.ts";
 import { Notes } from "../engine/catalog/unstored/notes.ts";
@@ -112,7 +112,7 @@ const unconfirmedMessage =
 /** How long a stop waits for transactions that are already queued. */
 const drainGraceMs = 1000;
 
-export class LocalNode implements NodeService, ReleasedService {
+export class LocalNode implements NodeService {
   readonly #options: LocalNodeOptions;
   readonly #transactions: TransactionClient;
   readonly #net: NetThread;
@@ -331,6 +331,11 @@ export class LocalNode implements NodeService, ReleasedService {
     this.#workers = workers;
   }
 
+  /** A method that the network thread answers. Fields are set before that thread exists. */
+  #ofNet<Name extends keyof NetCalls>(name: Name): Remote<NetCalls[Name]> {
+    return (...args) => this.#net.call(name, ...args);
+  }
+
   // Client requests
 
   async transact(request: TransactRequest): Promise<TransactResult> {
@@ -398,20 +403,16 @@ export class LocalNode implements NodeService, ReleasedService {
     return this.#transactions.listeners.add(changed, wish);
   }
 
-  waitApplied(actor: string, version: number, timeoutMs: number): Promise<boolean> {
-    return this.#net.call("waitApplied", actor, version, timeoutMs);
-  }
+  readonly waitApplied = this.#ofNet("waitApplied");
 
-  unapplied(heads: readonly Head[], timeoutMs: number): Promise<readonly Head[]> {
-    return this.#net.call("unapplied", heads, timeoutMs);
-  }
+  readonly unapplied = this.#ofNet("unapplied");
 
   /** For the writes that did not pass `transact` in this run: a holder may have made any of them. */
   async #carryAllWrites(): Promise<void> {
     for (const head of await this.#net.call("ownHeads")) this.agreement.wrote(head);
   }
 
-  readonly waitPeers: NodeService["waitPeers"] = (...wait) => this.#net.call("waitPeers", ...wait);
+  readonly waitPeers: NodeService["waitPeers"] = this.#ofNet("waitPeers");
 
   get withoutMajorityMs(): number {
     const sinceMs = this.#withoutMajoritySinceMs;
@@ -429,15 +430,13 @@ export class LocalNode implements NodeService, ReleasedService {
     return (await this.catalog?.change(...request)) ?? null;
   }
 
-  readonly orderAgreement: NonNullable<NodeService["orderAgreement"]> = async (order) => {
+  readonly orderAgreement: NodeService["orderAgreement"] = async (order) => {
     const { carryOut } = await import("../engine/agreement/orders.ts");
     if (this.#stopping) throw stopping();
     return await carryOut(this, this.agreement.catalog, order);
   };
 
-  awaitedMembers(): Promise<readonly AwaitedMember[]> {
-    return this.#net.call("awaitedMembers");
-  }
+  readonly awaitedMembers = this.#ofNet("awaitedMembers");
 
   async forgetMember(name: string, force = false): Promise<readonly string[]> {
     const answer = await this.#net.call("forgetMember", name, force);
@@ -462,13 +461,19 @@ export class LocalNode implements NodeService, ReleasedService {
     throw new ServiceError("refused", `member ${name} is not down`, { hint });
   }
 
+  async purge(timeoutMs: number): Promise<PurgeReport> {
+    const erasures = await this.#net.call("purge", timeoutMs);
+    if (erasures !== null) return purgeReport(erasures);
+    throw new ServiceError("refused", "purges are turned off, so nothing is erased", {
+      hint: "set db.forget_after_minutes to more than 0 on every member",
+    });
+  }
+
   terminateSession(id: number): Promise<string> {
     return this.turn.terminate(id);
   }
 
-  isRevoked(name: string): Promise<boolean> {
-    return this.#net.call("isRevoked", name);
-  }
+  readonly isRevoked = this.#ofNet("isRevoked");
 
   async revokeMember(request: RevokeRequest): Promise<RevokeAnswer> {
     const answer = await this.#net.call("revokeMember", request);
@@ -488,9 +493,7 @@ export class LocalNode implements NodeService, ReleasedService {
   }
 
   /** Signs again the decrees and revocations of former authorities. */
-  endorse(authority: Authority): Promise<void> {
-    return this.#net.call("endorse", authority);
-  }
+  readonly endorse = this.#ofNet("endorse");
 
   leave(force: boolean): Promise<readonly string[]> {
     return (this.#leaves ??= this.#leave(force).finally(() => (this.#leaves = null)));
@@ -515,7 +518,7 @@ export class LocalNode implements NodeService, ReleasedService {
     return done;
   }
 
-  readonly origins: NonNullable<NodeService["origins"]> = async (table, key) => {
+  readonly origins: NodeService["origins"] = async (table, key) => {
     if (this.#stopping) throw stopping();
     const origins = await this.#net.call("origins", table, key);
     if (origins === undefined)
@@ -606,7 +609,7 @@ export class LocalNode implements NodeService, ReleasedService {
   }
 
   /** Records in the live trace that the node is about to be rebuilt from this snapshot. */
-  acceptSnapshot({ from }: PeerSnapshot): void {
+  acceptSnapshot({ received: { from } }: PeerSnapshot): void {
     this.#trace.record({ k: "snapshot", from });
   }
 
@@ -615,9 +618,9 @@ export class LocalNode implements NodeService, ReleasedService {
     void rebuilt.joined.then(this.#joined);
   }
 
-  /** Rejects the last snapshot received from a peer, so that another is fetched. */
-  refuseSnapshot(why: string): void {
-    this.#net.send({ type: "refuseSnapshot", why });
+  /** Has another snapshot fetched. @param path where the last one is kept, if it is unconfirmed */
+  snapshotUnused(verdict: Unused, path: string): void {
+    this.#net.send({ type: "snapshotUnused", verdict, path });
   }
 
   // Operator requests
@@ -636,32 +639,17 @@ export class LocalNode implements NodeService, ReleasedService {
     await this.#carryAllWrites();
     return done;
   };
-  readonly changeSchema: ReleasedService["changeSchema"] = (schema, options) =>
-    this.operate({ type: "changeSchema", schema, options });
-  readonly undoSchema: ReleasedService["undoSchema"] = (options) =>
-    this.operate({ type: "undoSchema", options });
-  readonly adoptRows: ReleasedService["adoptRows"] = () => this.operate({ type: "adoptRows" });
-  readonly orderCanary: ReleasedService["orderCanary"] = (order) =>
-    this.operate({ type: "orderCanary", order });
 
-  check(): Promise<readonly { readonly where: string; readonly what: string }[]> {
-    return this.#net.call("check");
-  }
+  readonly check = this.#ofNet("check");
 
   /** @returns why the new certificates were refused; null if they are in use */
-  rotate(tls: TransportTls): Promise<string | null> {
-    return this.#net.call("rotate", tls);
-  }
+  readonly rotate = this.#ofNet("rotate");
 
   /** See `NetOptions.admitsPeers`. */
-  admitPeers(isAdmitting: boolean): Promise<void> {
-    return this.#net.call("admitPeers", isAdmitting);
-  }
+  readonly admitPeers = this.#ofNet("admitPeers");
 
   /** Whether a member of this name has ever signed a version. */
-  hasSigned(name: string): Promise<boolean> {
-    return this.#net.call("hasSigned", name);
-  }
+  readonly hasSigned = this.#ofNet("hasSigned");
 
   /** Whether a client is waiting for a write. */
   readonly isWriting = (): boolean => this.#transactions.isAsked;
@@ -726,6 +714,16 @@ export class LocalNode implements NodeService, ReleasedService {
 
   // Reports from the network thread
 
+  #answer(call: Call<CallsOfNet>): void {
+    const { name } = call;
+    let target: Partial<CallsOfNet> | undefined = this.#options.joining;
+    if (turnCalls.some((one) => one === name)) target = this.turn;
+    else if (name === "tellHolder") target = this.locks;
+    else if (name === "erase") target = this.live;
+    if (target === undefined) return;
+    answerCall(target as CallsOfNet, call, (reply) => this.#net.send(reply), String);
+  }
+
   #report(report: NetReport): void {
     switch (report.type) {
       case "started":
@@ -736,27 +734,7 @@ export class LocalNode implements NodeService, ReleasedService {
         this.#starting?.(report);
         break;
       case "call":
-        if (turnCalls.some((name) => name === report.name))
-          answerCall<TurnCalls, string>(
-            this.turn,
-            report as Call<TurnCalls>,
-            (reply) => this.#net.send(reply),
-            String,
-          );
-        else if (report.name === "tellHolder")
-          answerCall<LockCalls, string>(
-            this.locks,
-            report as Call<LockCalls>,
-            (reply) => this.#net.send(reply),
-            String,
-          );
-        else if (this.#options.joining !== undefined)
-          answerCall(
-            this.#options.joining,
-            report as Call<MainCalls>,
-            (reply) => this.#net.send(reply),
-            String,
-          );
+        this.#answer(report);
         break;
       case "agreement":
         this.agreement.take(report.output);
@@ -800,6 +778,9 @@ export class LocalNode implements NodeService, ReleasedService {
         break;
       case "schemaHint":
         this.#schemas.differences.compare(report.peer);
+        break;
+      case "incrementsDue":
+        if (this.#isComplete && !this.#stopping) void this.#schemas.addIncrements(report.ids);
         break;
       case "liveAsked":
         void this.#schemas.answerLive(report);

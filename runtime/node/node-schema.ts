@@ -40,11 +40,14 @@ export interface NodeSchemaOptions {
 
 /** How long a command waits for the turn. Longer than the turn waits for a member that is behind. */
 const turnMs = 90_000;
+/** The pause after listed increments could not be added. */
+const addAgainMs = 30_000;
 
 export class NodeSchema {
   readonly #options: NodeSchemaOptions;
   /** How the schemas of running peers differ from this node's. */
   readonly differences: SchemaWatch;
+  #addsAfterMs = 0;
 
   constructor(options: NodeSchemaOptions) {
     this.#options = options;
@@ -94,6 +97,8 @@ export class NodeSchema {
       return await this.#inTurn((claim) => this.#applyLeftOut(command, claim));
     if (command.type === "undoSchema")
       return await this.#inTurn((claim) => this.#change(command, claim));
+    if (command.type === "adoptRows")
+      return await this.#inTurn((claim) => this.#adopt(command, claim));
     if (command.type !== "changeSchema") return await this.#run(command, false);
     const schema = [...command.schema, ...this.#options.builtIn];
     return await this.#inTurn((claim) => this.#change({ ...command, schema }, claim));
@@ -105,7 +110,10 @@ export class NodeSchema {
   ): Promise<readonly string[]> {
     const { turn, members } = this.#options;
     const { foreign } = turn.history;
-    const { converted, uncounted, absent, isCutOff } = await this.#fence(given, claim);
+    const { converted, copied, uncounted, ...held } = await this.#fence(given, claim);
+    const { absent, isCutOff } = held;
+    const check = (now: HeldTurn): void => refuseMinority(`the rows of ${copied.join(", ")}`, now);
+    if (copied.length > 0) check(held);
     if (converted.length > 0 && absent.length > 0 && given.options.absent !== true)
       throw absentRefusal(converted, absent);
     const regions = new Set(
@@ -113,6 +121,7 @@ export class NodeSchema {
     );
     if (uncounted.length > 0 && regions.size > 1 && !given.options.destructive)
       throw uncountedRefusal(uncounted);
+    if (copied.length > 0) check(await this.#announceCommit(claim));
     const notes = absent.length > 0 && claim.tables.size > 0 ? [absentNote(absent)] : [];
     const command = turn.history.foreign === foreign ? given : overtaken(given);
     const news = await this.#run(command, isCutOff, notes);
@@ -132,9 +141,32 @@ export class NodeSchema {
       throw new ServiceError("schema_refused", `${why}; to go on without them, add --allow-absent`);
     };
     check(await this.#fence(command, claim));
-    claim.isCommitting = true;
-    check(await this.#options.turn.hold(claim, turnMs));
+    check(await this.#announceCommit(claim));
     return await this.#run(command, false);
+  }
+
+  /** Applies listed increments without an operator (CT40). The store reports them again if this fails. */
+  async addIncrements(ids: readonly number[]): Promise<void> {
+    if (performance.now() < this.#addsAfterMs) return;
+    this.#addsAfterMs = Infinity;
+    const options = { recreated: false, overwrite: false, absent: false };
+    const [why] = await this.operate({ type: "applyLeftOut", ids, options }).catch(
+      ({ message }: Error) => [message],
+    );
+    this.#addsAfterMs = why === undefined ? 0 : performance.now() + addAgainMs;
+    if (why !== undefined) this.#options.log.warn({ why }, "could not add listed increments yet");
+  }
+
+  async #adopt(command: OperatorCommand, claim: Claim): Promise<readonly string[]> {
+    refuseMinority("late rows", await this.#fence(command, claim));
+    refuseMinority("late rows", await this.#announceCommit(claim));
+    return await this.#run(command, false);
+  }
+
+  /** Asks all members again, and tells them that a commit follows (TU11). */
+  #announceCommit(claim: Claim): Promise<HeldTurn> {
+    claim.isCommitting = true;
+    return this.#options.turn.hold(claim, turnMs);
   }
 
   /** Resolves when this node has the members' writes to the tables that the command changes. */
@@ -202,6 +234,23 @@ export class NodeSchema {
       .map((query) => ({ id: query.id, sql: query.sql }));
     net.send({ type: "liveAnswer", peer, id, queries });
   }
+}
+
+/**
+ * If both sides of a partition copied the rows, a delete would end only the copy of its own side (TU10). Scripts pass
+ * --allow-absent wherever some host is always away, so that does not waive the majority.
+ * @throws ServiceError
+ */
+function refuseMinority(rows: string, held: HeldTurn): void {
+  const obstacle = obstacleTo({ converts: false, writes: true }, held, "minority");
+  if (obstacle === null) return;
+  const when =
+    obstacle.kind === "undecided"
+      ? "while members are absent that were committing a migration"
+      : "without a majority, while members are absent";
+  const why = `cannot copy ${rows} ${when}: ${describeAbsent(obstacle.members)}`;
+  const way = "wait for them, or run patina members forget for hosts that are gone for good";
+  throw new ServiceError("schema_refused", `${why}; ${way}`);
 }
 
 function absentRefusal(tables: readonly string[], absent: readonly Absentee[]): ServiceError {

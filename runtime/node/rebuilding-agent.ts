@@ -3,6 +3,7 @@
  * The snapshot is checked while the node still answers reads. Then the node stops, the snapshot replaces its database,
  * and the node starts again in the same process.
  */
+import { renameSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LoadedConfig } from "../engine/config/load-config.ts";
 import type { NodeConfig } from "../engine/config/node-config.ts";
@@ -13,8 +14,10 @@ import type { PeerSnapshot, Started } from "../engine/replication/net-messages.t
 import { removeDatabase } from "../engine/writer/rebuild/database-files.ts";
 import type { Installed } from "../engine/writer/rebuild/install-snapshot.ts";
 import type { RebuildStep } from "../engine/writer/rebuild/rebuild-worker.ts";
-import type { Proof, Trust } from "../engine/writer/rebuild/verify-snapshot.ts";
+import type { Expected, Trust, Unused, Verdict } from "../engine/writer/rebuild/verify-snapshot.ts";
 import { signingKeyOf } from "../engine/writer/signing-key.ts";
+import type { Sender } from "../../core/snapshot/confirmation.ts";
+import { problem } from "../engine/observe/problem.ts";
 import type { Agent } from "./agent.ts";
 import type { LocalNode } from "./local-node.ts";
 import { writePid } from "./pid-file.ts";
@@ -22,6 +25,8 @@ import { startThread } from "../base/process/clean-start.ts";
 
 /** A snapshot that did not fit the schema files is tried again after this long: the files may have changed. */
 const fitAgainMs = 10_000;
+/** How long a member whose snapshot two others have refuted is listed as a problem. */
+const refutedForMs = 86_400_000;
 
 /** One run of the node: from its start until it stops or is rebuilt. */
 export interface StartedAgent extends Agent {
@@ -47,6 +52,8 @@ export class RebuildingAgent implements Agent {
   #stopping = false;
   #stopped: Promise<void> | null = null;
   #rebuilds = 0;
+  /** Numbers the files of unconfirmed snapshots. */
+  #kept = 0;
 
   constructor(first: StartedAgent, options: RebuildOptions) {
     this.#options = options;
@@ -89,40 +96,68 @@ export class RebuildingAgent implements Agent {
 
   async #takeSnapshots(): Promise<void> {
     for await (const [snapshot] of this.#current.snapshots) {
-      const refused = await this.#untilItFits(snapshot);
-      if (this.#stopping) return;
-      if (refused !== null) {
-        removeDatabase(snapshot.path);
-        this.#current.node.refuseSnapshot(refused);
+      const verdict = await this.#untilItFits(snapshot);
+      if (verdict === null) return;
+      const { path } = snapshot.received;
+      if (verdict.type !== "proven") {
+        this.#setAside(path, verdict);
         continue;
       }
       this.#current.node.acceptSnapshot(snapshot);
-      this.#rebuilding = this.#rebuild(snapshot.path);
+      this.#rebuilding = this.#rebuild(path);
       await this.#rebuilding;
       this.#rebuilding = null;
+      for (const sender of verdict.refuted ?? []) this.#reportRefuted(sender);
       this.#watch();
       return;
     }
   }
 
+  #setAside(snapshot: string, verdict: Unused): void {
+    const kept = `${this.#current.loaded().config.db.path}.snapshot-kept${++this.#kept}`;
+    if (verdict.type === "unconfirmed") {
+      renameSync(snapshot, kept);
+      if (verdict.difference !== null) this.#options.log.error({}, verdict.difference);
+    }
+    removeDatabase(snapshot);
+    this.#current.node.snapshotUnused(verdict, kept);
+  }
+
+  #reportRefuted({ from, name }: Sender): void {
+    const message = `the snapshot of ${name} differed from those of two other members, which agree`;
+    this.#options.log.error({ member: name, from }, message);
+    const remedy = `run patina doctor --deep on ${name}, and revoke it if somebody has tampered with it`;
+    const untilMs = performance.now() + refutedForMs;
+    this.#current.node.problems.watch(() =>
+      performance.now() < untilMs ? [problem("snapshot_refuted", message, remedy)] : [],
+    );
+  }
+
   /**
    * The snapshot may have tables and columns that this node's schema files do not have yet.
-   * @returns why it is refused; null if it can be used
+   * @returns null if the node is stopping
    */
-  async #untilItFits({ path: snapshot, era, ...sent }: PeerSnapshot): Promise<string | null> {
-    let digest: string | null = sent.digest;
+  async #untilItFits(sent: PeerSnapshot): Promise<Exclude<Verdict, { type: "unfit" }> | null> {
+    const { received, earlier, expected } = sent;
+    let { digest } = sent;
     while (!this.#stopping) {
       const { db, gossip, catalog = null } = this.#current.loaded().config;
       const signing = signingOf(gossip);
-      const trust = signing === null ? null : { ...signing, era };
-      const schema = configuredSchema({ db, catalog });
-      const step = { type: "fit", path: db.path, snapshot, mergeModules: db.mergeModules } as const;
-      const proof = await runStep<Proof>({ ...step, digest, schema, trust });
+      const verdict = await runStep<Verdict>({
+        type: "fit",
+        path: db.path,
+        snapshot: received.path,
+        mergeModules: db.mergeModules,
+        schema: configuredSchema({ db, catalog }),
+        trust: signing === null ? null : { ...signing, ...expected },
+        digest,
+        received,
+        earlier,
+      });
       // Opening the file changes it, so the digest holds only for the first try.
       digest = null;
-      if (proof.type === "proven") return null;
-      if (proof.type === "refused") return proof.why;
-      this.#options.log.warn({ why: proof.why }, "a peer's snapshot cannot be used yet");
+      if (verdict.type !== "unfit") return this.#stopping ? null : verdict;
+      this.#options.log.warn({ why: verdict.why }, "a peer's snapshot cannot be used yet");
       await sleep(fitAgainMs, null, { ref: false });
     }
     return null;
@@ -153,7 +188,7 @@ export class RebuildingAgent implements Agent {
     }
     if (regionLeft !== null) {
       const why =
-        "the regional backup was skipped: the region already has rows from another backup";
+        "the regional backup was skipped: the region already has rows from another backup, or the schema lacks some of its columns";
       log.warn({ file: regionLeft }, why);
     }
     writePid(path);
@@ -174,8 +209,8 @@ function runStep<Answer>(step: RebuildStep): Promise<Answer> {
 }
 
 /** The key that signs this node's versions, and the authorities for the keys of others. Null if versions are not signed. */
-function signingOf(gossip: NodeConfig["gossip"]): Omit<Trust, "era"> | null {
+function signingOf(gossip: NodeConfig["gossip"]): Omit<Trust, keyof Expected> | null {
   const tls = gossip.tls === null ? null : checkedTls(gossip.tls);
-  const signing = signingKeyOf({ tls, sign: gossip.sign, gossip });
+  const signing = signingKeyOf({ tls, gossip });
   return signing === null || tls === null ? null : { signing, ca: tls.ca };
 }

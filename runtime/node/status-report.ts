@@ -3,12 +3,7 @@ import type { NetStatus } from "../engine/replication/net-messages.ts";
 import type { NodeStatus } from "../engine/service/node-service.ts";
 import type { TransportStats } from "../engine/transport/transport.ts";
 import { maxWaiting } from "../engine/writer/client/transaction-queue.ts";
-
-interface ReaderCounts {
-  readonly size: number;
-  readonly kills: number;
-  readonly queued: number;
-}
+import type { ReaderCounts } from "../front/workers/api-workers.ts";
 
 type Known =
   | "version"
@@ -78,7 +73,6 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
       failedVersions: store?.failedVersions ?? [],
       unacceptedWrites: store?.unacceptedWrites ?? [],
       quarantinedFor: store?.quarantinedFor ?? [],
-      namedLives: net.namedLives,
       stateHash: net.hash,
       rows: net.rows,
     },
@@ -86,7 +80,6 @@ export function statusReport(net: NetStatus, main: MainStatus): NodeStatus {
     counters: {
       ...net.counters,
       rebuilds_total: rebuilds,
-      begun_anew_total: rebuilds,
       net_loop_delay_p99_seconds: net.loopDelay.p99 / 1000,
       net_loop_delay_max_seconds: net.loopDelay.max / 1000,
       schema_differing_peers: schemaDifferingPeers,

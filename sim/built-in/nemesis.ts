@@ -1,6 +1,5 @@
 /** Scenarios with random faults of every kind, alone or combined with schema changes and tombstone collection. */
-import { nemesisKinds } from "../scenario/scenario.ts";
-import { defaultSchema, regionalTable } from "../scenario/scenario.ts";
+import { defaultSchema, nemesisKinds, regionalTable } from "../scenario/scenario.ts";
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, writes } from "./parts.ts";
 

@@ -3,8 +3,6 @@ import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, range } from "./parts.ts";
 
 const durationMs = 44_000;
-/** By now all members name the lives of rows. */
-const firstWriteMs = 2000;
 
 const schema = [
   "CREATE TABLE mixed (k TEXT NOT NULL PRIMARY KEY, a TEXT, b TEXT, hi INTEGER MAX, lo INTEGER MIN, n INTEGER COUNTER NOT NULL DEFAULT 0)",
@@ -16,7 +14,7 @@ const schema = [
 /** Later writes hide what went wrong with a row. So most keys are left alone once the three parts are about to meet. */
 function writers(table: string, ratePerSec: number): object[] {
   const mix = { insert: 5, update: 4, delete: 3, replace: 2, reset: 1 };
-  const often = { kind: "random", table, mix, fromMs: firstWriteMs, ratePerSec };
+  const often = { kind: "random", table, mix, ratePerSec };
   return [
     { ...often, keys: 4, toMs: durationMs - 3000 },
     { ...often, keys: 24, toMs: 20_000 },

@@ -2,6 +2,7 @@
 import { createRng, pick } from "../kernel/rng.ts";
 import { defineScenario } from "../scenario/parse.ts";
 import { maxNodes, type Scenario } from "../scenario/scenario.ts";
+import { callFaultsOf, clientAims, drawCallPlans } from "./fault-plans.ts";
 
 export const swarm = {
   name: "swarm",
@@ -43,4 +44,10 @@ export function swarmScenario(seed: string | number, nodes?: number): Scenario {
     lateSyncMs: pick(rng, [1, 10, 30]),
     faults: [{ kind: "swarm", toMs: faultsShare * durationMs }],
   });
+}
+
+/** Adds faults of calls, for the clients of Patina's own nodes, at whose requests and replies the nemesis cannot strike. */
+export function withCallFaults(scenario: Scenario, seed: string): Scenario {
+  const plans = drawCallPlans(createRng(seed).fork("calls"), clientAims);
+  return { ...scenario, faults: [...scenario.faults, ...callFaultsOf(plans, scenario.durationMs)] };
 }

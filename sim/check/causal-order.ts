@@ -39,29 +39,19 @@ export class CausalOrder implements Check {
     if (again) return;
     for (let i = 0; i < version.rows.length; i++) {
       const row = version.rows[i] as RowChange;
-      const { slots, purgedIn } = version.written[i] as WrittenRow;
-      const mayRestart = row.inserter === undefined && purgedIn.length > 0;
+      const { slots } = version.written[i] as WrittenRow;
       for (const [inserter, slot] of slots) {
-        if (inserter === row.inserter) this.#checkOwnSlot(node, version, row, slot, mayRestart);
+        if (inserter === row.inserter) this.#checkOwnSlot(node, version, row, slot);
         else if (row.cells.length > 0) this.#checkOtherSlot(node, version, row, slot);
       }
     }
   }
 
-  /** @param mayRestart whether a purge may have started the slot's causal lengths again */
-  #checkOwnSlot(
-    node: SimNode,
-    version: VersionRecord,
-    row: RowChange,
-    { writes }: Slot,
-    mayRestart: boolean,
-  ): void {
+  #checkOwnSlot(node: SimNode, version: VersionRecord, row: RowChange, { writes }: Slot): void {
     // The usual case: this write wins over every earlier write of the slot.
     if (writes.at(-1)?.onTop === true) return;
     for (const before of writes.slice(-writesCompared)) {
       if (before.version === version || winsOver(version, row, before)) continue;
-      // The delete that ended this life may have left the history with another side's purge.
-      if (mayRestart && before.row.causalLength > row.causalLength) continue;
       const isWholeRow = row.cells.length === 0 || row.causalLength !== before.row.causalLength;
       if (!isWholeRow && !shareStampedColumn(node, row, before.row)) continue;
       // Few writes get this far, so whether the node held them is checked last.
@@ -72,8 +62,6 @@ export class CausalOrder implements Check {
   /** The row shows the latest cell of all living slots (CR37), so a write must be later than those too. */
   #checkOtherSlot(node: SimNode, version: VersionRecord, row: RowChange, slot: Slot): void {
     if (slot.latest === null || !laterThan(slot.latest, version)) return;
-    // After a purge, the history no longer tells which common life a node has.
-    if (slot.writes[0]?.row.inserter === undefined && this.#context.history.era > 0) return;
     const seen = slot.writes.filter((one) => one.version === version || hasMerged(node, one));
     const length = seen.reduce((most, one) => Math.max(most, one.row.causalLength), 0);
     for (const before of seen)

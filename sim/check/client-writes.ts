@@ -3,19 +3,20 @@
  * that row its node had applied. Of a payload it takes the values, the kind of change and the life that an update goes to,
  * but never the lives that a delete ends.
  */
-import type { ActorId } from "../../core/base/ids.ts";
 import { normalise } from "../../core/crdt/affinity.ts";
 import { idOf, type TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { Op, Store } from "../../core/node/store.ts";
-import type { RowChange } from "../../core/wire/changes.ts";
-import { rowName, type VersionRecord, type WrittenRow } from "../host/history.ts";
+import type { Life, RowChange } from "../../core/wire/changes.ts";
+import { birthOf, rowName, type VersionRecord, type WrittenRow } from "../host/history.ts";
 import type { Cell, ClientWrite } from "./meaning.ts";
 
 export interface RecordedWrite extends ClientWrite {
   readonly version: VersionRecord;
   /** False for a delete that a returning node has passed on in place of a client's (CT24, CT25). */
   readonly isClients: boolean;
+  /** For an insert by an earlier release, the causal length of the life that it began without a name. */
+  readonly unnamed?: number | undefined;
 }
 
 export type IsApplied = (version: VersionRecord) => boolean;
@@ -32,17 +33,23 @@ export class ClientWrites {
    * @param ops the transaction, unless it was given in SQL
    */
   record(version: VersionRecord, store: Store, isApplied: IsApplied, ops?: readonly Op[]): void {
-    const named = version.rows.flatMap((change, i) =>
-      change.inserter === undefined ? [] : { change, row: version.written[i] as WrittenRow },
-    );
-    if (named.length === 0) return;
+    const all = version.rows.map((change, i) => ({
+      change,
+      row: version.written[i] as WrittenRow,
+    }));
     const tables = new Map(store.tables.map((table) => [idOf(table), table]));
     const opsByRow = ops && Map.groupBy(ops, (op) => rowOfOp(op, store.tables));
-    for (const [row, parts] of Map.groupBy(named, (one) => one.row)) {
-      const table = tables.get(row.table) as TableSchema;
+    for (const [row, parts] of Map.groupBy(all, (one) => one.row)) {
+      const table = tables.get(row.table);
+      if (table === undefined) continue;
       const changes = parts.map(({ change }) => change);
       const own = opsByRow?.get(row.name);
-      const action = actionOf(changes, own);
+      // A payload does not say which change began a life without a name. It is the one that has seen no other do so.
+      const last = changes.at(-1) as RowChange;
+      const isUnnamed = last.inserter === undefined && last.causalLength % 2 === 1;
+      const insert = isUnnamed ? this.#insertOf(row, last, isApplied) : undefined;
+      const unnamed = isUnnamed && insert === undefined ? last.causalLength : undefined;
+      const action = unnamed === undefined ? actionOf(changes, own) : "replace";
       const resets = (column: string): Value => {
         const at = table.columns.findIndex((one) => idOf(one) === column);
         return countAfter(store, table, row, at, own);
@@ -51,19 +58,28 @@ export class ClientWrites {
       const unseen = new Set<ClientWrite>(this.of(row).filter((one) => !isApplied(one.version)));
       const hasSeen = unseen.size === 0 ? always : (one: ClientWrite) => !unseen.has(one);
       const { actor, hlc } = version;
-      const inserter = changes.at(-1)?.inserter;
-      this.#add(row, { actor, hlc, action, cells, inserter, hasSeen, version, isClients: true });
+      const inserter = last.inserter ?? insert?.actor;
+      const write = { actor, hlc, action, cells, inserter, hasSeen };
+      this.#add(row, { ...write, version, isClients: true, unnamed });
     }
   }
 
-  /** Records that a version which no client wrote ends the life that `inserter` began in version `birth`. */
-  recordEnd(version: VersionRecord, row: WrittenRow, inserter: ActorId, birth: number): void {
-    const insert = this.of(row).findLast(
-      (one) => one.actor === inserter && one.version.version <= birth && isInsert(one),
-    );
+  /** Records a delete that no client wrote. It ends only the life that it names. */
+  recordEnd(version: VersionRecord, row: WrittenRow, end: Life): void {
+    const insert = this.#insertOf(row, end, always);
     const { actor, hlc } = version;
     const hasSeen = (one: ClientWrite): boolean => one === insert;
     this.#add(row, { actor, hlc, action: "delete", cells: [], hasSeen, version, isClients: false });
+  }
+
+  /** The insert of the life that a change writes or ends. */
+  #insertOf(row: WrittenRow, life: Life, isApplied: IsApplied): RecordedWrite | undefined {
+    const { inserter, causalLength } = life;
+    return this.of(row).findLast((one) =>
+      inserter === undefined
+        ? one.unnamed === 2 * birthOf(causalLength) - 1 && isApplied(one.version)
+        : one.actor === inserter && one.version.version <= birthOf(causalLength) && isInsert(one),
+    );
   }
 
   #add(row: WrittenRow, write: RecordedWrite): void {

@@ -3,7 +3,7 @@
  * the clients' writes. A write counts if the node has applied it, or if a rebuild has dropped it. So the writes that
  * were lost with a disk, or are beyond a lasting partition, do not count; `no-lost-write` and `converge` judge those.
  */
-import { encodeKeyText } from "../../core/crdt/key.ts";
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import { idOf } from "../../core/crdt/schema.ts";
 import type { StoreRequest } from "../../core/node/event.ts";
 import { isOfRegion, markOf } from "../../core/node/region.ts";
@@ -11,28 +11,20 @@ import type { Chunk, Op, Store } from "../../core/node/store.ts";
 import type { CarriedOver } from "../../core/rejoin/unseen.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { Check, CheckContext } from "../host/check.ts";
-import { birthOf, type VersionRecord, type WrittenRow, writesOf } from "../host/history.ts";
+import { type VersionRecord, type WrittenRow, writesOf } from "../host/history.ts";
 import type { SimNode } from "../host/node.ts";
 import type { SimStore } from "../store/store-factory.ts";
 import { ClientWrites, type IsApplied, type RecordedWrite } from "./client-writes.ts";
 import { survivingLives, visibleRow } from "./meaning.ts";
-import { lifeIn, storedRows } from "./model.ts";
-import { erasOf, firstDifference, isCommonLifeKnown, joinedRows } from "./whole-versions.ts";
+import { storedRows } from "./model.ts";
+import { firstDifference, joinedRows } from "./whole-versions.ts";
 
-/** Why a row is outside the function. */
+/** Why the history does not tell what a row means. */
 type Exclusion =
-  /** No write of it names a life. */
-  | "unnamed"
-  /** Its common life is unknown, after purges on two sides. */
-  | "common life"
-  /** A rebuild that could not copy versions unchanged has listed it as left out. */
-  | "listed"
   /** Two nodes may have written it under one version number. */
   | "shared author"
-  /** A node wrote it while it had only the marker of an earlier write, whose successor it held in quarantine. */
-  | "seen in part"
-  /** The node holds a write of it in quarantine. */
-  | "quarantined";
+  /** A node wrote it, or ends, with only the marker of an earlier write, whose successor it holds in quarantine. */
+  | "seen in part";
 
 export class FinalRows implements Check {
   /** How many rows were judged, and how many were not, summed over the nodes. */
@@ -41,7 +33,6 @@ export class FinalRows implements Check {
   readonly #writes = new ClientWrites();
   /** The versions that a rebuild has dropped, each with the versions that were written in its place. */
   readonly #dropped = new Map<VersionRecord, VersionRecord[]>();
-  readonly #listedKeys = new Set<string>();
   readonly #excluded = new Map<WrittenRow, Exclusion>();
   /** By node, the markers that it has taken since its quarantine was last empty. It may not show their effect. */
   readonly #markers = new Map<SimNode, VersionSet>();
@@ -59,29 +50,28 @@ export class FinalRows implements Check {
       for (const row of [...version.written, ...this.#context.history.rowsOf(chunks)])
         this.#excluded.set(row, "shared author");
     } else if (again) {
-      for (const [i, { inserter, causalLength }] of version.rows.entries())
-        if (inserter !== undefined && causalLength % 2 === 0) {
-          const row = version.written[i] as WrittenRow;
-          this.#writes.recordEnd(version, row, inserter, birthOf(causalLength));
-        }
+      for (const [i, change] of version.rows.entries())
+        if (change.causalLength % 2 === 0)
+          this.#writes.recordEnd(version, version.written[i] as WrittenRow, change);
     } else {
       const isHeld: IsApplied = (one) =>
         replica?.booksOf(one.actor)?.held.has(one.version) === true;
       const isApplied = this.#appliedIn(store, isHeld);
       this.#writes.record(version, store, isApplied, ops);
-      const markers = store.quarantined > 0 ? this.#markers.get(node) : undefined;
-      if (markers === undefined) return;
-      for (const row of version.written) {
-        const earlier = writesOf(row).flatMap((one) =>
-          one.version === version ? [] : one.version,
-        );
-        if (
-          earlier.some((one) => markers.has(one.actor, one.version)) &&
-          earlier.some((one) => isHeld(one) && !isApplied(one))
-        )
+      for (const row of version.written)
+        if (this.#showsInPart(node, row, isHeld, isApplied))
           this.#excluded.set(row, "seen in part");
-      }
     }
+  }
+
+  #showsInPart(node: SimNode, row: WrittenRow, isHeld: IsApplied, isApplied: IsApplied): boolean {
+    const markers = node.store?.quarantined === 0 ? undefined : this.#markers.get(node);
+    if (markers === undefined) return false;
+    const versions = writesOf(row).map(({ version }) => version);
+    return (
+      versions.some((one) => markers.has(one.actor, one.version)) &&
+      versions.some((one) => isHeld(one) && !isApplied(one))
+    );
   }
 
   stored(node: SimNode, request: StoreRequest): void {
@@ -96,14 +86,12 @@ export class FinalRows implements Check {
   }
 
   #markersOf(node: SimNode): VersionSet {
-    const markers = this.#markers.get(node) ?? new VersionSet();
-    this.#markers.set(node, markers);
-    return markers;
+    return getOrAdd(this.#markers, node, () => new VersionSet());
   }
 
   rebuilding(_node: SimNode, former: Store, rebuilt: Store): (carried: CarriedOver) => void {
     this.#isRebuilding = true;
-    return ({ versions, leftOut }) => {
+    return ({ versions }) => {
       this.#isRebuilding = false;
       const { history } = this.#context;
       const written = versions.flatMap(({ chunks }) => this.#versionOf(chunks) ?? []);
@@ -116,9 +104,6 @@ export class FinalRows implements Check {
           const first = written.find((one) => isRegional(one) === isRegional(version)) ?? [];
           this.#dropped.set(version, (this.#dropped.get(version) ?? []).concat(first));
         }
-      // Among named lives alone, a rebuild has no reason to leave anything out.
-      if (!history.hasCommonWrites) return;
-      for (const { key } of leftOut) this.#listedKeys.add(encodeKeyText([...key.values()]));
     };
   }
 
@@ -126,52 +111,43 @@ export class FinalRows implements Check {
     if (this.#context.rotted) return;
     // Equal holdings and hashes mean equal rows, or else `converge` reports it.
     const judged = new Set<string>();
-    for (const { store, n } of this.#context.nodes) {
+    for (const node of this.#context.nodes) {
+      const { store } = node;
       if (store === null) continue;
       const state = JSON.stringify([store.summary(), store.holdings(), store.quarantined]);
-      if (!judged.has(state)) this.#judge(n, store);
+      if (!judged.has(state)) this.#judge(node, store);
       judged.add(state);
     }
   }
 
-  #judge(n: number, store: SimStore): void {
+  #judge(node: SimNode, store: SimStore): void {
     const { history, sides } = this.#context;
     const held = heldIn(store);
     const isHeld: IsApplied = ({ actor, version }) => held.has(actor, version);
     const isApplied = this.#appliedIn(store, isHeld);
     const tables = new Map(store.tables.map((table) => [idOf(table), table]));
-    const eras = erasOf(history, store);
     const shown = storedRows(store.tables, (table) => store.rows(table));
     const [expected, found] = [new Map(), new Map()];
     for (const row of history.rows) {
       const table = tables.get(row.table);
       if (table === undefined) continue;
-      const writes = this.#writes.of(row);
-      let why: Exclusion | null = null;
-      if (writes.length === 0) why = "unnamed";
-      else if (this.#excluded.has(row)) why = this.#excluded.get(row) as Exclusion;
-      else if (this.#listedKeys.has(encodeKeyText(row.key))) why = "listed";
-      else if (writesOf(row).some(({ version }) => isHeld(version) && !isApplied(version)))
-        why = "quarantined";
-      else if (!isCommonLifeKnown(row, eras, isHeld)) why = "common life";
+      const isInPart = this.#showsInPart(node, row, isHeld, isApplied);
+      const why = this.#excluded.get(row) ?? (isInPart ? "seen in part" : null);
       this.counts.set(why ?? "judged", (this.counts.get(why ?? "judged") ?? 0) + 1);
       if (why !== null) continue;
       const mayHave = ({ actor }: VersionRecord): boolean =>
         !sides && (table.regional !== true || isOfRegion(actor, markOf(store.region)));
       const counts = ({ version, isClients }: RecordedWrite): boolean =>
         isClients && (isApplied(version) || (this.#isGone(version) && mayHave(version)));
-      const lives = survivingLives(writes, (write) => counts(write as RecordedWrite));
-      const values = visibleRow(table, row.key, [
-        ...lives,
-        ...lifeIn(table, row.slots.get(undefined), isHeld),
-      ]);
+      const lives = survivingLives(this.#writes.of(row), (write) => counts(write as RecordedWrite));
+      const values = visibleRow(table, row.key, lives);
       if (values !== null) expected.set(row.name, values);
       if (shown.has(row.name)) found.set(row.name, shown.get(row.name));
     }
     const difference = firstDifference(expected, found, joinedRows(history, store));
     if (difference === null) return;
     const detail = difference.replace("the versions held", "the clients' writes");
-    this.#context.report("final-rows", n, detail);
+    this.#context.report("final-rows", node.n, detail);
   }
 
   /** Whether the store shows a version, or what was written in its place. */

@@ -72,7 +72,7 @@ function valueText(value: Value): string {
 }
 
 /** The cells of the life in a slot; none if the slot is dead. */
-export function lifeIn(table: TableSchema, slot: Slot | undefined, isHeld: IsHeld): Entry[][] {
+function lifeIn(table: TableSchema, slot: Slot | undefined, isHeld: IsHeld): Entry[][] {
   const writes = slot?.writes ?? [];
   let causalLength = 0;
   const life: Write[] = [];

@@ -72,17 +72,13 @@ export class NoLostWrite implements Check {
     }
   }
 
-  /**
-   * A rebuild has counted as the loss of the disk. That is no excuse for the versions that it has copied (CT24), nor for
-   * any version in a run with only named lives, where it must copy them all.
-   */
+  /** A rebuild has counted as the loss of the disk. That is no excuse, since it must copy all versions (CT24). */
   rebuilding(node: SimNode, former: Store, rebuilt: Store): () => void {
-    const unseen = heldIn(former).without(heldIn(rebuilt));
+    const kept = VersionSet.heldIn(rebuilt.holdings());
+    const unseen = VersionSet.heldIn(former.holdings()).without(kept);
     return () => {
-      const copied = unseen.common(heldIn(rebuilt));
-      this.#unsafeOf(node).push(...copied.ranges());
-      const owed = this.#context.history.hasCommonWrites ? copied : unseen;
-      for (const { actor, from, to } of owed.ranges())
+      this.#unsafeOf(node).push(...unseen.common(kept).ranges());
+      for (const { actor, from, to } of unseen.ranges())
         for (let version = from; version <= to; version++)
           this.#wentWithDisk.delete(key(actor, version));
     };
@@ -121,10 +117,6 @@ export class NoLostWrite implements Check {
 
 function heldBy(node: SimNode): VersionSet {
   return VersionSet.heldIn(node.store?.holdings() ?? []);
-}
-
-function heldIn(store: Store): VersionSet {
-  return VersionSet.heldIn(store.holdings());
 }
 
 function key(actor: ActorId, version: number): string {

@@ -59,7 +59,7 @@ export class Silences implements Check {
   #checkVerdict(observer: SimNode, about: Address): void {
     if (this.#allowed === undefined) return;
     const awayMs = this.#awayMs(observer, about);
-    if (awayMs > (this.#config.silentAfterMs ?? 0) || ++this.#falseCount <= this.#allowed) return;
+    if (awayMs > this.#config.silentAfterMs || ++this.#falseCount <= this.#allowed) return;
     this.#report(observer, `takes ${about} for silent after an outage of ${Math.round(awayMs)} ms`);
   }
 

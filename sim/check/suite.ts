@@ -12,7 +12,6 @@ import { MembershipCheck } from "./membership.ts";
 import { NoLostWrite } from "./no-lost-write.ts";
 import { replicaConfig } from "../host/replica-config.ts";
 import { Pacing } from "./pacing.ts";
-import { Rebuilds } from "./rebuilds.ts";
 import { RegionDetours } from "./region-detours.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -37,7 +36,6 @@ export function createSuite(
   const { falseDeaths } = scenario.expect;
   const makers: Partial<Record<BuiltInCheck, () => Check>> = {
     "no-lost-write": () => new NoLostWrite(context),
-    ...(scenario.collect == null ? {} : { rebuilds: () => new Rebuilds(context) }),
     "version-reuse": () => new VersionReuse(context),
     "causal-order": () => new CausalOrder(context),
     "member-history": () => new MemberHistory(context),

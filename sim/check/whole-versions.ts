@@ -4,12 +4,10 @@
  * markers are counted as held, and when a disk is reopened.
  */
 import type { StoreRequest } from "../../core/node/event.ts";
-import { ownAgreed, ownEra } from "../../core/node/collection.ts";
-import { markOf } from "../../core/node/region.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "../host/check.ts";
-import type { History, VersionRecord, WrittenRow } from "../host/history.ts";
+import type { History, VersionRecord } from "../host/history.ts";
 import { modelRows, type Rows, rowText, sameRow, storedRows } from "./model.ts";
 import type { Store } from "../../core/node/store.ts";
 import { sameState, shownIn } from "../../core/crdt/custom-policy.ts";
@@ -65,8 +63,6 @@ export class WholeVersions implements Check {
     // Quarantined versions count as held, but do not show in the tables.
     if (store === null || store.quarantined > 0 || this.#context.rotted) return;
     const { history } = this.#context;
-    const eras = erasOf(history, store);
-    if (eras === null && !history.hasNamedWrites) return;
     const holdings = store.holdings();
     const holdingsText = JSON.stringify(holdings);
     const { hash } = store.summary();
@@ -75,17 +71,13 @@ export class WholeVersions implements Check {
     }
     const held = VersionSet.heldIn(holdings);
     const isHeld = (v: VersionRecord): boolean => held.has(v.actor, v.version);
-    const model = new Map(modelRows(store.tables, this.#context.history.rows, isHeld));
-    const stored = new Map(storedRows(store.tables, (table) => store.rows(table)));
-    for (const row of history.rows)
-      if (!isCommonLifeKnown(row, eras, isHeld))
-        for (const rows of [model, stored]) rows.delete(row.name);
+    const model = modelRows(store.tables, history.rows, isHeld);
+    const stored = storedRows(store.tables, (table) => store.rows(table));
     const difference = firstDifference(model, stored, joinedRows(history, store));
     if (difference !== null) {
       this.#context.report("whole-versions", node.n, difference);
       return;
     }
-    if (eras === null) return;
     if (this.#known?.holdings === holdingsText) {
       this.#context.report(
         "whole-versions",
@@ -95,27 +87,6 @@ export class WholeVersions implements Check {
     }
     this.#known = { holdings: holdingsText, hash };
   }
-}
-
-/** The eras that a store has been through. Null if a round has left it behind, which it may not know yet. */
-export function erasOf(history: History, { collection, region }: Store): Set<number> | null {
-  const { era, agreed } = collection;
-  if (era < history.era && agreed?.round !== history.era) return null;
-  const mark = markOf(region);
-  const regionEra = history.regionEras.get(mark) ?? 0;
-  if (ownEra(collection, mark) < regionEra && ownAgreed(collection, mark) !== regionEra)
-    return null;
-  return history.erasUpTo(agreed?.round ?? era);
-}
-
-/** False if a purge on another side may have taken writes that a node holds out of the row's common slot. */
-export function isCommonLifeKnown(
-  { slots, purgedIn, purged }: WrittenRow,
-  eras: ReadonlySet<number> | null,
-  isHeld: (version: VersionRecord) => boolean,
-): boolean {
-  if (eras === null) return !slots.has(undefined);
-  return purgedIn.every((era, i) => eras.has(era) || purged[i]?.some(isHeld) !== true);
 }
 
 type ColumnsByRow = ReadonlyMap<string, readonly ColumnSchema[]>;

@@ -6,6 +6,7 @@
  *
  * No author may have a transaction of the second kind before one of the first, nor both kinds in one migration.
  */
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import { normalise } from "../../core/crdt/affinity.ts";
 import {
@@ -24,7 +25,7 @@ import { laterThan, type VersionRecord, type Write, writesOf } from "../host/his
 import type { SimNode } from "../host/node.ts";
 import type { SimStore } from "../store/store-factory.ts";
 import { rowText, storedRows } from "./model.ts";
-import { erasOf, isCommonLifeKnown } from "./whole-versions.ts";
+
 import { waitingProblem } from "./waiting.ts";
 
 /** A look costs about one step for each write so far. Every merge earns this many steps, so long runs look less often. */
@@ -98,9 +99,7 @@ export class WriteOrder implements Check {
 
   #look({ store, n }: SimNode): void {
     const { history, rotted } = this.#context;
-    if (store?.gate === undefined || rotted) return;
-    const eras = erasOf(history, store);
-    if (eras === null && !history.hasNamedWrites) return;
+    if (store === null || rotted) return;
     const tables = this.#orderedTables(store);
     const rows = storedRows([...tables.values()], (table) => store.rows(table));
     const mark = markOf(store.region);
@@ -108,7 +107,7 @@ export class WriteOrder implements Check {
     for (const row of history.rows) {
       const { name } = row;
       const table = tables.get(row.table);
-      if (table === undefined || !isCommonLifeKnown(row, eras, () => true)) continue;
+      if (table === undefined) continue;
       const writes = table.regional
         ? writesOf(row).filter(({ version }) => isOfRegion(version.actor, mark))
         : writesOf(row);
@@ -207,9 +206,7 @@ function noteLacking(all: Map<ActorId, Evidence>, row: string, { version }: Writ
 }
 
 function evidenceOf(all: Map<ActorId, Evidence>, { actor }: VersionRecord): Evidence {
-  const evidence = all.get(actor) ?? {};
-  all.set(actor, evidence);
-  return evidence;
+  return getOrAdd(all, actor, () => ({}));
 }
 
 /** Whether a node that has merged both writes of a slot no longer shows the value that `other` left in the column. */

@@ -11,6 +11,7 @@ import { Hostile } from "../world/hostile.ts";
 import { createLatencyModel } from "../network/latency.ts";
 import type { Fault, FaultKind, Swarm } from "../scenario/scenario.ts";
 import { endedBy } from "../scenario/timeline.ts";
+import { CallFaults } from "./call-faults.ts";
 import type { Partitions } from "./partitions.ts";
 import { SwarmNemesis } from "./swarm.ts";
 import type { Tactician } from "./tactic.ts";
@@ -41,6 +42,7 @@ export class Faults {
   /** The nodes that a starting node is told of, if not those of the scenario. */
   bootstrap: ReadonlySet<SimNode> | null = null;
   readonly triggers: Triggers;
+  readonly calls: CallFaults;
   readonly #world: SimWorld;
   readonly #rng: Rng;
   readonly #active = new Map<number, ActiveFault>();
@@ -59,6 +61,12 @@ export class Faults {
       lift: (id) => this.lift(id),
       mayCrash: (node) => !this.#endsStaying({ kind: "crash", atMs: 0, node, disk: "kept" }),
       struck: () => this.#count("trigger"),
+    });
+    this.calls = new CallFaults(world, {
+      inject: (fault) => this.inject(fault),
+      begin: (fault, lifted) => this.#begin(fault, lifted),
+      lift: (id) => this.lift(id),
+      struck: () => this.#count("call"),
     });
     this.#reserved = world.scenario.faults.filter((fault) => fault.kind === "join").length;
   }
@@ -125,6 +133,9 @@ export class Faults {
         return true;
       case "join":
         this.#join(fault);
+        return true;
+      case "call":
+        this.calls.arm(this.#nextId++, fault);
         return true;
       case "trigger":
         this.triggers.messages.keepsCopies ||= fault.action === "replay";
@@ -313,6 +324,7 @@ export class Faults {
 
   lift(id: number): void {
     this.triggers.disarm(id);
+    this.calls.disarm(id);
     const active = this.#active.get(id);
     if (active === undefined) return;
     const { fault, fromUs } = active;
@@ -336,6 +348,7 @@ export class Faults {
   /** Lifts all faults except the permanent ones. */
   liftAll(): void {
     this.triggers.stop();
+    this.calls.stop();
     for (const { id, fault } of this.active) if (fault.stays !== true) this.lift(id);
   }
 

@@ -1,4 +1,5 @@
 /** The messages that a trigger can deliver late: those that are held, and copies of those that have arrived. */
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { Packet } from "../network/packet.ts";
 import type { Trigger } from "../scenario/scenario.ts";
 
@@ -12,9 +13,9 @@ export class LateMessages {
 
   /** @returns the message that has to make room, if any */
   add(packet: Packet): Packet | undefined {
-    const byKind = entryOf(this.#kept, packet.to, () => new Map());
-    const bySender = entryOf(byKind, packet.kind, () => new Map());
-    const line = entryOf(bySender, packet.from, () => []);
+    const byKind = getOrAdd(this.#kept, packet.to, () => new Map());
+    const bySender = getOrAdd(byKind, packet.kind, () => new Map());
+    const line = getOrAdd(bySender, packet.from, () => []);
     return line.push(packet) > maxKeptMessages ? line.shift() : undefined;
   }
 
@@ -45,10 +46,4 @@ export class LateMessages {
     this.#kept.clear();
     return all;
   }
-}
-
-function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, make: () => NoInfer<Value>): Value {
-  let value = map.get(key);
-  if (value === undefined) map.set(key, (value = make()));
-  return value;
 }

@@ -1,6 +1,5 @@
 /** The seeded nemesis of the fault kind `random`: starts and ends faults of the listed kinds at random. */
-import type { Rng } from "../../core/base/rng.ts";
-import { shuffle } from "../../core/base/rng.ts";
+import { type Rng, shuffle } from "../../core/base/rng.ts";
 import type { Faults } from "./faults.ts";
 import type { SimNode } from "../host/node.ts";
 import { defaultRegion } from "../scenario/parse-network.ts";

@@ -29,6 +29,8 @@ const leadMs = 200;
 /** If no client has been served for this long, the nemesis rests until some are, or as long again: unseen damage proves nothing. */
 const outageMs = 1800;
 const repliesPerRest = 10;
+/** Without clients nothing shows an outage, so the nemesis rests after each period of this length, and its faults end. */
+const periodMs = 3000;
 
 export class SwarmNemesis {
   readonly #plan: Swarm;
@@ -45,6 +47,7 @@ export class SwarmNemesis {
     untilMs: 0,
   };
   #hasStruck = false;
+  #hasClients = false;
   /** When the first request came since one was served. */
   #askedMs = Infinity;
   #rest = { untilMs: 0, replies: 0 };
@@ -102,7 +105,8 @@ export class SwarmNemesis {
       this.#suffered.set(step.n, blow.action);
     const { action, longestMs, latestMs = 0, heals, lags, nodes, message, back } = blow;
     const disk = blow.disk && disks.includes(blow.disk) ? blow.disk : pick(this.#rng, disks);
-    const forMs = Math.min(toMs - nowMs, Math.ceil(longestMs * (0.3 + 0.7 * this.#rng.unit())));
+    const leftMs = Math.min(toMs - nowMs, this.#leftOfPeriodMs(nowMs));
+    const forMs = Math.min(leftMs, Math.ceil(longestMs * (0.3 + 0.7 * this.#rng.unit())));
     if (heals === true) this.#outside = { nodes: nodes ?? [step.n], untilMs: nowMs + forMs };
     return {
       kind: "trigger",
@@ -125,6 +129,8 @@ export class SwarmNemesis {
   }
 
   #rests({ on, name }: NodeStep, nowMs: number): boolean {
+    this.#hasClients ||= on === "request";
+    if (this.#leftOfPeriodMs(nowMs) <= 0) return true;
     if (on === "request") this.#askedMs = Math.min(this.#askedMs, nowMs);
     if (nowMs > this.#askedMs + outageMs && nowMs > this.#rest.untilMs + outageMs) {
       this.#rest = { untilMs: nowMs + outageMs, replies: repliesPerRest };
@@ -134,6 +140,11 @@ export class SwarmNemesis {
       this.#rest.replies--;
     }
     return nowMs < this.#rest.untilMs && this.#rest.replies > 0;
+  }
+
+  #leftOfPeriodMs(nowMs: number): number {
+    if (this.#hasClients) return Infinity;
+    return periodMs - ((nowMs - this.#plan.atMs) % (periodMs + outageMs));
   }
 
   #sortOf(step: NodeStep): Sort | null {

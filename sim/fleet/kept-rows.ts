@@ -1,11 +1,10 @@
 /**
  * Clients that insert rows, and the verdict on them: whatever an operator does, a row that a surviving disk holds is not
- * lost in silence. No client updates a row or inserts a key again, so no write has a rival to lose to.
+ * lost. No client updates a row or inserts a key again, so no write has a rival to lose to.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import type { Notice } from "../../core/node/event.ts";
 import type { Op } from "../../core/node/store.ts";
-import type { CarriedOver } from "../../core/rejoin/unseen.ts";
 import type { Check } from "../host/check.ts";
 import type { SimNode } from "../host/node.ts";
 import { pick } from "../kernel/rng.ts";
@@ -164,12 +163,6 @@ export class KeptRows implements Check {
       row.wasOnLostDisk = true;
       if (!disks.some((held) => held.has(value))) this.#rows.delete(value);
     }
-  }
-
-  rebuilding(): (carried: CarriedOver) => void {
-    return ({ leftOut }) => {
-      for (const { values } of leftOut) this.#rows.delete(values.get("v") as string);
-    };
   }
 
   atEnd(): void {

@@ -1,11 +1,9 @@
 /**
  * Judges the final rows by the clients' history: an acknowledged write is everywhere in the end, or lost to a write
- * that was concurrent or later, or listed as left out, or its only copy crashed. It knows nothing of stamps, causal
+ * that was concurrent or later, or its only copy crashed. It knows nothing of stamps, causal
  * lengths or rounds; only what clients have read, and which hosts have the version that a write was answered with.
  */
-import type { LeftOut } from "../../core/node/left-out.ts";
 import type { Store, VersionRange } from "../../core/node/store.ts";
-import type { CarriedOver } from "../../core/rejoin/unseen.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { Check } from "../host/check.ts";
 import type { SimNode } from "../host/node.ts";
@@ -29,8 +27,7 @@ interface Write extends Request {
   readonly text: string;
   /** The writes of the same row that happened before it. */
   readonly past: ReadonlySet<Write>;
-  /** A host has the write if it holds one of these: its version, or all that a host held once it was rebuilt. */
-  readonly carriers: (readonly VersionRange[])[];
+  readonly version: VersionRange;
   isExcused: boolean;
 }
 
@@ -61,7 +58,7 @@ export class WriteHistory implements Check {
     const passesOn = (one: Write) => kind !== "delete" || one.kind === "delete";
     const past = new Set(seen.flatMap((one) => (passesOn(one) ? [one, ...one.past] : one)));
     const text = `${kind} ${id} at ${node.name} (${Math.round(this.#fleet.nowMs)} ms)`;
-    this.#writes.push({ ...request, text, past, carriers: [[version]], isExcused: false });
+    this.#writes.push({ ...request, text, past, version, isExcused: false });
   }
 
   /** Call before the host is among the fleet's. */
@@ -102,18 +99,6 @@ export class WriteHistory implements Check {
     if (this.#disks.has(node)) this.lost(node, this.#disks.get(node));
   }
 
-  rebuilding(_node: SimNode, former: Store, snapshot: Store): (carried: CarriedOver) => void {
-    const [ours, theirs] = [heldIn(former), heldIn(snapshot)];
-    const shown = rowsOf(former);
-    return ({ leftOut }) => {
-      const carrier = heldIn(snapshot).ranges();
-      for (const one of this.#writes.filter((write) => has(ours, write) && !has(theirs, write))) {
-        one.isExcused ||= leftOut.some((entry) => accountsFor(entry, one, shown.get(one.key)));
-        one.carriers.push(carrier);
-      }
-    };
-  }
-
   atEnd(): void {
     for (const { store, name } of this.#fleet.running) {
       const rows = rowsOf(store as Store);
@@ -131,27 +116,18 @@ export class WriteHistory implements Check {
   }
 
   #heldBy(node: SimNode): VersionSet {
-    return node.store === null ? (this.#disks.get(node) ?? new VersionSet()) : heldIn(node.store);
+    return node.store === null
+      ? (this.#disks.get(node) ?? new VersionSet())
+      : VersionSet.heldIn(node.store.holdings());
   }
-}
-
-/** Whether the entry lists this write, or what had overwritten it in the row that the host showed. */
-function accountsFor(
-  { key, action, values }: LeftOut,
-  write: Write,
-  row?: readonly number[],
-): boolean {
-  if (key.get("k") !== write.key) return false;
-  if (row === undefined) return action === "delete";
-  return !row.includes(write.id) || values.values().some((value) => Number(value) === write.id);
 }
 
 /** Whether the row shows this write, or others that did not happen before it. */
 function explains(writes: readonly Write[], write: Write, row?: readonly number[]): boolean {
   const rivals = writes.filter((one) => !write.past.has(one));
   if (row === undefined) return rivals.some(({ kind }) => kind === "delete");
-  // A delete beats a concurrent update, unless a rebuild has written one of them again.
-  const mayOutlive = (one: Write) => one.read.length === 0 || one.carriers.length > 1;
+  // A delete beats a concurrent update.
+  const mayOutlive = (one: Write) => one.read.length === 0;
   if (write.kind === "delete" && !rivals.some(mayOutlive)) return false;
   const values = write.kind === "update" ? row.slice(0, 1) : row;
   if (values.every((value) => rivals.some(({ id }) => id === value))) return true;
@@ -168,10 +144,6 @@ function rowsOf(store: Store): Map<unknown, number[]> {
   return new Map(Array.from(store.rows("kv"), ([key, ...values]) => [key, values.map(Number)]));
 }
 
-function heldIn(store: Store): VersionSet {
-  return VersionSet.heldIn(store.holdings());
-}
-
-function has(held: VersionSet, { carriers }: Write): boolean {
-  return carriers.some((ranges) => ranges.every((range) => held.hasAll(range)));
+function has(held: VersionSet, { version }: Write): boolean {
+  return held.hasAll(version);
 }

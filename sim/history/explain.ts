@@ -3,6 +3,7 @@
  * that lacks its write. Instead the others lose their results, and may or may not take effect within their times. That
  * only allows more orders, so the calls that remain conflict whatever the others did.
  */
+import { countBefore } from "../../core/base/bisect.ts";
 import type { Interval } from "./model.ts";
 import {
   brief,
@@ -12,7 +13,6 @@ import {
   type Verdict,
   violation,
 } from "./operation.ts";
-import { countBefore } from "./simplify.ts";
 
 const maxNamed = 12;
 

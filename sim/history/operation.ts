@@ -86,10 +86,5 @@ export function violation(kind: string, reason: string, named: readonly Operatio
 }
 
 export function groupBy<T>(items: readonly T[], by: (item: T) => unknown): Map<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const name = textOf(by(item));
-    if (groups.get(name)?.push(item) === undefined) groups.set(name, [item]);
-  }
-  return groups;
+  return Map.groupBy(items, (item) => textOf(by(item)));
 }

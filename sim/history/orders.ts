@@ -1,8 +1,8 @@
 /** The partial orders of a history's calls, and the ways to extend each by one call. `search.ts` walks them. */
+import { countBefore } from "../../core/base/bisect.ts";
 import { describeError } from "../protocol/user-code.ts";
 import { CallError, type Interval, type Model, type Problem, type Transition } from "./model.ts";
 import { brief, groupBy, isEqual, textOf } from "./operation.ts";
-import { countBefore } from "./simplify.ts";
 
 /** Counts work and estimates memory, so that a verdict does not depend on the machine. */
 export class Meter {

@@ -2,6 +2,7 @@
  * Rewrites the history of a built-in model into an easier one with the same verdict. What was read later tells which
  * calls of unknown outcome took effect, and which states no call can tell apart.
  */
+import { countBefore } from "../../core/base/bisect.ts";
 import type { Interval, Model, Problem, Transition } from "./model.ts";
 import { groupBy, isEqual, textOf } from "./operation.ts";
 
@@ -20,17 +21,6 @@ const isOk = ({ outcome }: Interval): boolean => outcome === "ok";
 
 function earliest(calls: readonly Interval[], time: "start" | "end"): number {
   return calls.reduce((least, call) => Math.min(least, call[time]), Infinity);
-}
-
-/** The length of the leading part of a list for which `isBefore` is true. */
-export function countBefore<T>(sorted: readonly T[], isBefore: (item: T) => boolean): number {
-  let low = 0;
-  for (let high = sorted.length; low < high; ) {
-    const middle = (low + high) >> 1;
-    if (isBefore(sorted[middle] as T)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** A call of unknown outcome that must have taken effect between two times. */

@@ -18,7 +18,6 @@ export const builtInChecks = [
   "converge",
   "equal-tables",
   "no-lost-write",
-  "rebuilds",
   "whole-versions",
   "causal-order",
   "bookkeeping",
@@ -41,8 +40,18 @@ export const builtInChecks = [
   "discovery",
   "problems",
   "migrations",
+  "agreed-keys",
+  "locks",
+  "session-locks",
+  "expressions",
   "operations",
   "final-rows",
+  "live-queries",
+  "idempotency",
+  "forgery",
+  "omissions",
+  "access",
+  "erasure",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];
@@ -51,7 +60,7 @@ export type BuiltInCheck = (typeof builtInChecks)[number];
 export type CheckName =
   | BuiltInCheck
   | "module"
-  | `${"always" | "eventually" | "finally"}:${string}`;
+  | `${"always" | "eventually" | "finally" | "program"}:${string}`;
 
 export interface CheckContext {
   readonly kernel: Kernel;

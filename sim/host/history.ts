@@ -3,8 +3,7 @@ import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
 import type { Value } from "../../core/crdt/value.ts";
-import type { Collection } from "../../core/node/collection.ts";
-import type { Chunk, VersionRange } from "../../core/node/store.ts";
+import type { Chunk } from "../../core/node/store.ts";
 import { tagValue } from "../../core/trace/tagged-value.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { decodeCensus, isCensus } from "../../core/wire/census.ts";
@@ -42,10 +41,6 @@ export interface WrittenRow {
   readonly key: readonly Value[];
   /** The row's slots, by inserter. That of the common slot is undefined. */
   readonly slots: Map<ActorId | undefined, Slot>;
-  /** The eras that have purged the common slot. Its writes are incomplete for a side that has not had them all. */
-  readonly purgedIn: number[];
-  /** The versions whose writes each of those eras has taken out of the common slot. */
-  readonly purged: VersionRecord[][];
 }
 
 export interface Slot {
@@ -58,13 +53,6 @@ export interface Slot {
 export class History {
   /** The last tombstone collection round that started an era. */
   era = 0;
-  /** Whether some change has named a life, and whether some change has not. */
-  hasNamedWrites = false;
-  hasCommonWrites = false;
-  readonly #eras = new Set([0]);
-  readonly #eraBefore = new Map<number, number>();
-  /** The last round that started an era in each region, by region mark. */
-  readonly regionEras = new Map<string, number>();
   /** All versions, in commit order. */
   readonly all: VersionRecord[] = [];
   /** Each actor's versions, indexed by version number, which begins at 1. */
@@ -91,59 +79,10 @@ export class History {
     this.all.push(record);
     for (let i = 0; i < rows.length; i++) {
       const row = rows[i] as RowChange;
-      if (row.inserter === undefined) this.hasCommonWrites = true;
-      else this.hasNamedWrites = true;
       const inserts = endsLives ? this.#byActor.get(row.inserter as ActorId) : undefined;
       addWrite(written[i] as WrittenRow, record, row, inserts?.[birthOf(row.causalLength)]);
     }
     return null;
-  }
-
-  /**
-   * Drops the history of the common lives that the `stable` versions deleted. All members may forget those, and use
-   * their causal lengths again. Named lives need no such care.
-   * @param held the versions of the node that keeps this collection
-   */
-  collected({ era, stable, region, agreed }: Collection, held: () => VersionSet): void {
-    if (agreed !== null) this.#eraBefore.set(agreed.round, era);
-    if (!this.#eras.has(era)) {
-      this.#eras.add(era);
-      this.era = Math.max(this.era, era);
-      this.#forget(era, stable, held());
-    }
-    if (region === undefined || region.era <= (this.regionEras.get(region.mark) ?? 0)) return;
-    this.regionEras.set(region.mark, region.era);
-    this.#forget(region.era, region.stable, held());
-  }
-
-  /** Only writes in `known` go: other regions have rows with the same keys, and so may nodes that began empty. */
-  #forget(era: number, stable: readonly VersionRange[], known: VersionSet): void {
-    const versions = VersionSet.of(stable);
-    for (const row of this.#rows.values()) {
-      const writes = row.slots.get(undefined)?.writes ?? [];
-      let life = 0;
-      for (const { version, row: change } of writes) {
-        if (!versions.has(version.actor, version.version)) continue;
-        life = Math.max(life, change.causalLength);
-      }
-      if (life === 0 || life % 2 === 1) continue;
-      row.purgedIn.push(era);
-      const later = writes.filter(
-        ({ version, row: change }) =>
-          change.causalLength > life || !known.has(version.actor, version.version),
-      );
-      const kept = new Set(later);
-      row.purged.push(writes.flatMap((write) => (kept.has(write) ? [] : write.version)));
-      row.slots.set(undefined, { writes: [], latest: null });
-      for (const { version, row: change } of later) addWrite(row, version, change);
-    }
-  }
-
-  /** This round and the eras that led to it. */
-  erasUpTo(round: number): Set<number> {
-    const eras = new Set([round]);
-    for (const era of eras) eras.add(this.#eraBefore.get(era) ?? 0);
-    return eras;
   }
 
   get(actor: ActorId, version: number): VersionRecord | undefined {
@@ -180,7 +119,7 @@ export class History {
     const name = rowName(row.table, row.key);
     let found = this.#rows.get(name);
     if (found === undefined) {
-      found = { name, table: row.table, key: row.key, slots: new Map(), purgedIn: [], purged: [] };
+      found = { name, table: row.table, key: row.key, slots: new Map() };
       this.#rows.set(name, found);
     }
     return found;

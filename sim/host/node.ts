@@ -26,8 +26,7 @@ import type { Kernel } from "../kernel/kernel.ts";
 import type { Packet } from "../network/packet.ts";
 import { randomHexId } from "../kernel/rng.ts";
 import type { DiskFate, NodeSpec } from "../scenario/scenario.ts";
-import type { GivenDisk, SchemaEdit, SimStore } from "../store/store-factory.ts";
-import { completeStore, missing } from "./complete-store.ts";
+import type { Disk, SchemaEdit, SimStore } from "../store/store-factory.ts";
 import * as cost from "./costs.ts";
 import { nextCheckpointUs } from "./checkpoint-schedule.ts";
 import { answers, now } from "./handler.ts";
@@ -52,7 +51,7 @@ export class SimNode extends Host {
   /** The configured region. `identity.region` is the region whose regional tables the node holds now. */
   region: string;
   address: Address;
-  readonly disk: GivenDisk;
+  readonly disk: Disk;
   leaving = false;
   /** Whether the disk may be a copy of another node's. Survives restarts until the doubt is resolved. */
   doubt: AuthorDoubt = "none";
@@ -97,7 +96,6 @@ export class SimNode extends Host {
   #held: Task[] | null = null;
   /** Whether the next boot opens a snapshot. */
   #isRebuilt = false;
-  #canNameLives = false;
   #freshAuthors = 0;
   #checkpointScheduled = false;
 
@@ -106,7 +104,7 @@ export class SimNode extends Host {
     n: number,
     at: Address,
     spec: NodeSpec,
-    disk: GivenDisk,
+    disk: Disk,
     clock: WallClock,
     schema: readonly string[],
     rng: Rng,
@@ -130,7 +128,6 @@ export class SimNode extends Host {
   }
 
   get identity(): Identity {
-    const defers = this.#world.scenario?.allowDowngrade === true;
     return {
       address: this.address,
       nodeId: this.nodeId,
@@ -138,15 +135,11 @@ export class SimNode extends Host {
       actor: this.actor,
       name: this.name,
       region: this.store?.region ?? this.region,
-      ...(this.#canNameLives && { namedLives: defers ? "defers" : "reads" }),
     };
   }
 
-  /**
-   * Opens the disk and takes a new identity. `begin` then starts the replica.
-   * @param canCopy whether disks can be copied, which rebuilding a node after a collection takes
-   */
-  boots(profile: ReplicaProfile, shared: SharedByReplicas, canCopy = true): void {
+  /** Opens the disk and takes a new identity. `begin` then starts the replica. */
+  boots(profile: ReplicaProfile, shared: SharedByReplicas): void {
     assert(this.replica === null, "only a node that is down can boot");
     const wallMs = this.clock.read(this.#kernel.nowUs);
     const freshId = randomHexId(this.#rng.fork(`id/${this.boot}`)) as NodeId;
@@ -158,18 +151,16 @@ export class SimNode extends Host {
       region: this.region,
       name: this.name,
     });
-    const store = completeStore(opened.store, this.region);
+    const { store, aside } = opened;
     // As `patina restore` does (CT18).
     if (this.#isRebuilt && this.isRestored && store.collection.agreed !== null)
       store.keepCollection({ ...store.collection, agreed: null });
     this.countBoot();
     this.#isRebuilt = false;
-    this.#canNameLives = opened.store.nameLives !== undefined;
     this.store = store;
     this.actor = store.actor;
     this.nodeId = opened.nodeId;
-    if (opened.aside != null) {
-      const aside = completeStore(opened.aside, this.region);
+    if (aside !== null) {
       this.#world.carryOver(this, aside, store, wallMs);
       aside.close();
     }
@@ -183,10 +174,7 @@ export class SimNode extends Host {
     // The next checkpoint saves whatever a crash left unsaved.
     this.#scheduleCheckpoint();
     const rng = this.#rng.fork(`replica/${this.boot}`);
-    const collects = canCopy && this.disk.adopt !== undefined && "keepCollection" in opened.store;
-    if (!collects && profile.collect != null) missing("copy(), adopt() and keepCollection");
-    const { collect, ...config } = replicaConfig(profile);
-    this.replica = replicaOf(this, store, collects ? { ...config, collect } : config, rng, shared);
+    this.replica = replicaOf(this, store, replicaConfig(profile), rng, shared);
     if (!this.#world.hasClients) this.replica.catchUp.end();
     const { replica } = this;
     this.launch(
@@ -246,11 +234,10 @@ export class SimNode extends Host {
   }
 
   /** Ends the process; the next boot starts from `image`, a copy of another node's disk. */
-  adopt(image: GivenDisk): void {
+  adopt(image: Disk): void {
     this.life = "crashed";
     this.#stop();
     this.disk.crash("kept");
-    if (this.disk.adopt === undefined) missing("adopt");
     this.disk.adopt(image);
     this.#isRebuilt = true;
   }

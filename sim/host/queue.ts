@@ -5,10 +5,6 @@ export class Queue<T> {
   #items: (T | undefined)[] = [];
   #head = 0;
 
-  get length(): number {
-    return this.#items.length - this.#head;
-  }
-
   push(item: T): void {
     this.#items.push(item);
   }
@@ -29,10 +25,5 @@ export class Queue<T> {
       this.#head = 0;
     }
     return item;
-  }
-
-  clear(): void {
-    this.#items.length = 0;
-    this.#head = 0;
   }
 }

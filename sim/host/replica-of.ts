@@ -1,7 +1,7 @@
 /** Creates the replica of a simulated process that has opened its disk, and keeps it informed of schema changes. */
 import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import type { GivenConfig } from "../../core/node/config.ts";
+import type { ReplicaConfig } from "../../core/node/config.ts";
 import { Replica } from "../../core/node/replica.ts";
 import type { SimStore } from "../store/store-factory.ts";
 import type { SimNode } from "./node.ts";
@@ -11,7 +11,7 @@ import { schemaHash } from "./schema-hash.ts";
 export function replicaOf(
   node: SimNode,
   store: SimStore,
-  config: GivenConfig,
+  config: ReplicaConfig,
   rng: Rng,
   shared: SharedByReplicas,
 ): Replica {
@@ -19,7 +19,7 @@ export function replicaOf(
     self: node.identity,
     actor: node.actor,
     holdings: store.holdings(),
-    staged: store.gate?.staged() ?? [],
+    staged: store.gate.staged(),
     summary: node.summary,
     config,
     schema: schemaHash(store.tables),
@@ -30,7 +30,7 @@ export function replicaOf(
     moves: store.region !== node.region,
     ...shared,
   });
-  if (store.quarantined > 0 || (store.regionalDrops ?? []).length > 0) tellSchema(replica, store);
+  if (store.quarantined > 0 || store.regionalDrops.length > 0) tellSchema(replica, store);
   return replica;
 }
 

@@ -40,7 +40,7 @@ export interface World extends HostWorld {
   readonly checks: readonly Check[];
   /** Whether there may be clients, who can wait for peers and ask whether a node is ready. */
   readonly hasClients: boolean;
-  readonly scenario?: Pick<Scenario, "seeds" | "nodes" | "fleet" | "allowDowngrade">;
+  readonly scenario?: Pick<Scenario, "seeds" | "nodes" | "fleet">;
   /** Calls `work` in an event of its own. */
   after(us: number, work: () => void): void;
   /** The number of the node at this address; −1 if there is none. */

@@ -58,6 +58,13 @@ export interface RunResult {
    * Each side converges by itself.
    */
   readonly sides?: number;
+  /** The names of the nodes of each side, if there are several. A side of one node is compared with nothing. */
+  readonly apart?: readonly (readonly string[])[];
+  /** The nodes that did not run at the end, whose data may differ; absent if all ran. */
+  readonly stopped?: readonly {
+    readonly name: string;
+    readonly why: "down" | "left" | "removed";
+  }[];
   /** The CPU time that all nodes used. Present if the scenario has `cpu`. */
   readonly cpuMs?: number;
   /** Present if the scenario has a `window`. */
@@ -82,6 +89,8 @@ export interface RunResult {
   readonly metrics?: Readonly<Record<string, number | null>>;
   /** Whether each `sometimes` condition was true at least once in this run. */
   readonly sometimes?: Readonly<Record<string, boolean>>;
+  /** For each documented outcome that the module's calls could have had, such as status 202, whether one had it. */
+  readonly outcomes?: Readonly<Record<string, boolean>>;
 }
 
 /** The measurements within a scenario's `window`. */

@@ -10,10 +10,14 @@ import type { Ledger } from "../../core/sync/ledger.ts";
 import { messageKinds } from "../../core/wire/kinds.ts";
 import { traceCensus, traceChanges } from "../../core/trace/changes.ts";
 import { RunningHash } from "../../core/trace/running-hash.ts";
-import type { DropReason, TraceEvent, TraceHeader } from "../../core/trace/trace-event.ts";
+import type {
+  DropReason,
+  TraceEvent,
+  TraceHeader,
+  TraceResult,
+} from "../../core/trace/trace-event.ts";
 import { traceLine } from "../../core/trace/trace-event.ts";
-import type { Packet } from "../network/packet.ts";
-import { Payload, planes } from "../network/packet.ts";
+import { type Packet, Payload, planes } from "../network/packet.ts";
 import { shortened, traced } from "../scenario/json-values.ts";
 
 /** First word of each kind of event in the hash. */
@@ -277,6 +281,13 @@ export class SimTrace {
   /** Writes any other event. These are rare enough to be hashed as text. */
   write(event: TraceEvent): void {
     this.#line(traceLine(event));
+  }
+
+  /** Writes the last line. Its `result` stays out of the hash, since it depends on who watches the run. */
+  end(event: Extract<TraceEvent, { k: "end" }>, result: () => TraceResult): void {
+    this.hash.word(codes.other);
+    this.hash.text(traceLine(event));
+    this.#sink?.(traceLine({ ...event, result: result() }));
   }
 
   #line(line: string): void {

@@ -2,6 +2,7 @@
  * The types of what a module provides to a run, and of its view of the run. `docs/reference/modules.md` is
  * the reference.
  */
+import type { Program, ProgramExit, ProgramLine } from "./programs.ts";
 import type { Tolerance } from "./tolerance.ts";
 import type { Detector, DetectorNode } from "../../core/swim/detector.ts";
 import type { Plane } from "../../core/node/event.ts";
@@ -38,6 +39,12 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
   /** The permanent faults under which the `protocol` must go on serving. */
   readonly tolerates?: Tolerance;
   readonly clients?: Named<Script<Params, State, Local> | Copies<Params, State, Local>>;
+  /** Ordinary code that runs as processes on the hosts, by name. A module with programs runs on whole nodes. */
+  readonly programs?: Named<Program<Params, State>>;
+  /** Values of whole nodes' configuration, such as `api.max_concurrent`. A scenario's override them. */
+  readonly nodeSettings?: Named<unknown>;
+  /** Whether the first three whole nodes are voters, and for which prefixes. Default: with `programs`, for `locks/`. */
+  readonly voters?: boolean | { readonly prefixes: readonly string[] };
   /** Scripts that begin and lift faults. */
   readonly faults?: Named<Script<Params, State, Local>>;
   /**
@@ -148,6 +155,10 @@ export interface Sim<Params = Any, State = Any, Local = Any> {
   readonly live: readonly NodeView<Local>[];
   /** The calls of all clients, in the order in which they began. */
   readonly history: readonly Call[];
+  /** The lines that the module's programs have printed, in order. */
+  readonly output: readonly ProgramLine[];
+  /** How the processes of the module's programs have ended, in order. */
+  readonly exits: readonly ProgramExit[];
   /** Writes a `note` to the trace. */
   log(text: string): void;
 }
@@ -310,7 +321,15 @@ export interface Call {
   readonly id: number;
   readonly client: string;
   readonly node: number;
+  /** A program's call without SQL, such as for a lock, is a `request`. */
   readonly op: "execute" | "query" | "request";
+  /** For a program's call: the interface that it has used. */
+  readonly via?: "http" | "consul" | "postgres";
+  /** The number of the program's host. */
+  readonly host?: number;
+  /** The method and path of a program's HTTP request, such as `POST /v1/locks/acquire`. */
+  readonly route?: string;
+  readonly idempotencyKey?: string;
   /** The data of a `request`, which has no statements. */
   readonly data?: Any;
   readonly statements: readonly { readonly sql: string; readonly params?: SqlParams }[];
@@ -319,6 +338,8 @@ export interface Call {
   /** When the call ended. Null, like `answer`, while the client is still waiting. */
   readonly endMs: number | null;
   readonly answer: Answer | null;
+  /** If the answer has `mayHaveRun`: whether the write had committed. Absent if the simulator cannot tell either. */
+  readonly committed?: boolean;
 }
 
 /** The argument of `Client.fault`: a fault as in a scenario file, without `atMs`. */

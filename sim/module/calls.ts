@@ -1,16 +1,15 @@
-/** The calls of clients: hands each to its node, answers as the HTTP API would, and keeps the history. */
+/** The calls of clients: hands each to its node, answers as the HTTP API would, and lets faults strike meanwhile. */
 import type { ActorId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { holdWritesMs } from "../../core/life/life-cycle.ts";
 import type { CommitOutcome } from "../../core/node/store.ts";
-import type { TraceEvent } from "../../core/trace/trace-event.ts";
+import type { CallFaults, CallMoment } from "../faults/call-faults.ts";
 import { commitUs } from "../host/costs.ts";
 import type { SimNode } from "../host/node.ts";
 import type { TaskFailure } from "../host/task.ts";
-import { exactJson, parseExact, traced } from "../scenario/json-values.ts";
+import { exactJson, parseExact } from "../scenario/json-values.ts";
 import { OwnNode } from "../protocol/node.ts";
 import { Unserved } from "../protocol/replies.ts";
-import type { CallCounts } from "../measure/result.ts";
 import {
   at,
   readBoolean,
@@ -23,25 +22,23 @@ import {
 import { isMistake } from "../measure/sql-errors.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { Answer, Call, Failure, StatementResult, Success } from "./api.ts";
-import { timesOf } from "../measure/times.ts";
-import { frozenCopy, type GrowingList } from "./read-only.ts";
-import { objectsOf, storeForm, tagged } from "./statements.ts";
+import { type CallLog, momentOf, type Request, success } from "./call-log.ts";
+import { objectsOf, storeForm } from "./statements.ts";
 import type { UserCode } from "../protocol/user-code.ts";
 import { nodeOf, sqlStoreOf } from "./views.ts";
 import { WholeNode } from "./whole-node.ts";
 
-export type Request = Pick<Call, "client" | "op" | "data" | "statements" | "options">;
-
 interface Pending {
-  readonly call: { -readonly [Key in keyof Call]: Call[Key] };
+  readonly call: Call;
   readonly node: SimNode;
+  /** Whether the node has committed the call's write. */
+  hasCommitted: boolean;
   readonly deliver: (answer: Answer) => void;
 }
 
 const defaultWaitMs = 5000;
 /** A refused connection takes time too, so that a client that retries at once does not stop the clock. */
 const refusalUs = 1000;
-const tracedRows = 20;
 const dayMs = 86_400_000;
 
 /** Matches errors that depend on the data, although SQLite gives them the code of a syntax error. */
@@ -55,36 +52,39 @@ export class Calls {
   mistake: { readonly call: Call; readonly error: string } | null = null;
   readonly #world: SimWorld;
   readonly #code: UserCode;
-  readonly #history: GrowingList<Call>;
+  readonly #log: CallLog;
+  readonly #faults: CallFaults;
   readonly #pending = new Set<Pending>();
 
-  constructor(world: SimWorld, code: UserCode, history: GrowingList<Call>) {
+  constructor(world: SimWorld, code: UserCode, log: CallLog, faults: CallFaults) {
     this.#world = world;
     this.#code = code;
-    this.#history = history;
+    this.#log = log;
+    this.#faults = faults;
   }
 
   /** Starts a call. `deliver` is called once, in a later event. */
   begin(node: SimNode, request: Request, deliver: (answer: Answer) => void): void {
-    const { kernel, trace } = this.#world;
-    const id = this.#history.items.length;
-    const startMs = kernel.nowUs / 1000;
-    const call = { id, node: node.n, ...frozenCopy(request), startMs, endMs: null, answer: null };
-    const pending: Pending = { call, node, deliver };
-    this.#history.add(call);
+    const call = this.#log.begin(node.n, request);
+    const pending: Pending = { call, node, hasCommitted: false, deliver };
     this.#pending.add(pending);
-    trace.write(callLine(kernel.nowUs, call));
     const { timeoutMs } = call.options;
     if (timeoutMs !== undefined) {
       const late = failure(0, "timeout", `no answer from ${node.name} in ${timeoutMs} ms`, call);
-      this.#world.after(timeoutMs * 1000, () => this.#deliver(pending, late));
+      this.#world.after(timeoutMs * 1000, () =>
+        this.#deliver(pending, late, pending.hasCommitted || undefined),
+      );
     }
     const refusal = this.#refusal(node);
-    if (refusal !== null) this.#answer(pending, refusal, refusalUs);
-    else if (node instanceof OwnNode) this.#request(pending, node);
-    else if (node instanceof WholeNode) this.#send(pending, node);
-    else if (call.op === "query") this.#read(pending);
-    else this.#write(pending);
+    if (refusal !== null) return this.#answer(pending, refusal, refusalUs);
+    const { boot } = node;
+    this.#underFaults(pending, "request", () => {
+      if (node.boot !== boot || !node.up) return;
+      if (node instanceof OwnNode) this.#request(pending, node);
+      else if (node instanceof WholeNode) this.#send(pending, node);
+      else if (call.op === "query") this.#read(pending);
+      else this.#write(pending);
+    });
   }
 
   /** Call when the node's process ends, which closes its clients' connections. */
@@ -92,19 +92,21 @@ export class Calls {
     for (const pending of this.#pending) {
       if (pending.node !== node) continue;
       const lost = failure(0, "unreachable", `${node.name} went down`, pending.call);
-      this.#world.after(0, () => this.#deliver(pending, lost));
+      // What a whole node has done shows only in its answer.
+      const committed = pending.hasCommitted || (node instanceof WholeNode ? undefined : false);
+      this.#world.after(0, () => this.#deliver(pending, lost, committed));
     }
   }
 
-  counts(): CallCounts {
-    const history = this.#history.items;
-    const times = history
-      .filter(({ answer }) => answer?.ok === true)
-      .map(({ startMs, endMs }) => Math.round(((endMs as number) - startMs) * 1000));
-    const { medianMs, p99Ms } = timesOf(times);
-    const [made, ok, unanswered] = [history.length, times.length, this.#pending.size];
-    const failed = made - ok - unanswered;
-    return { made, ok, failed, unanswered, medianMs, p99Ms };
+  /** Calls `pass`, now or later, unless a fault breaks the connection. */
+  #underFaults(pending: Pending, on: CallMoment["on"], pass: () => void): void {
+    if (!this.#faults.isWaiting) return pass();
+    const { call, node } = pending;
+    const lose = (): void => {
+      const lost = failure(0, "unreachable", `the connection to ${node.name} broke`, call);
+      this.#world.after(refusalUs, () => this.#deliver(pending, lost, pending.hasCommitted));
+    };
+    this.#faults.reach(momentOf(call, on), { pass, lose });
   }
 
   /** Why the node refuses requests now; null if it accepts them. */
@@ -132,7 +134,8 @@ export class Calls {
   #send(pending: Pending, node: WholeNode): void {
     node.call(pending.call, (answer) => {
       if (!answer.ok) this.#noteMistake(pending, taskFailureOf(answer));
-      this.#deliver(pending, answer);
+      pending.hasCommitted = answer.ok;
+      this.#arrive(pending, answer);
     });
   }
 
@@ -151,6 +154,7 @@ export class Calls {
         this.#fail(pending, outcome);
         return;
       }
+      pending.hasCommitted = true;
       const { actor = node.actor, version = null } = outcome.chunks[0] ?? {};
       const written = success(results, actor, version);
       if (wait === undefined) {
@@ -228,7 +232,7 @@ export class Calls {
   #answer(pending: Pending, answer: Answer, afterUs = commitUs * pending.node.slowFactor): void {
     if (!pending.node.up && !answer.ok) {
       this.#world.after(afterUs, () => this.#deliver(pending, answer));
-    } else this.#later(pending, afterUs, () => this.#deliver(pending, answer));
+    } else this.#later(pending, afterUs, () => this.#arrive(pending, answer));
   }
 
   /** Runs `work` in a later event, if the node's process is still the same. */
@@ -239,14 +243,15 @@ export class Calls {
     });
   }
 
-  #deliver(pending: Pending, answer: Answer): void {
+  #arrive(pending: Pending, answer: Answer): void {
+    const pass = (): void => this.#deliver(pending, answer);
+    if (answer.ok && this.#pending.has(pending)) this.#underFaults(pending, "answer", pass);
+    else pass();
+  }
+
+  #deliver(pending: Pending, answer: Answer, committed?: boolean): void {
     if (!this.#pending.delete(pending)) return;
-    const { kernel, trace } = this.#world;
-    pending.call.endMs = kernel.nowUs / 1000;
-    // The client may change the answer that it gets.
-    pending.call.answer = frozenCopy(answer);
-    Object.freeze(pending.call);
-    trace.write(answerLine(kernel.nowUs, pending.call, answer));
+    this.#log.end(pending.call, answer, committed);
     pending.deliver(answer);
   }
 }
@@ -273,15 +278,6 @@ export function readOptions(given: unknown, op: Call["op"], path: string): Call[
     throw new ScenarioError(at(path, "minVersion"), "must be the result of a successful write");
   }
   return { ...o };
-}
-
-export function success(
-  results: StatementResult[],
-  actor: string,
-  version: number | null,
-): Success {
-  const last = results.at(-1) as StatementResult;
-  return { ok: true, status: 200, ...last, results, actor, version };
 }
 
 /** @param lost the call, if it has reached the node and its answer is lost */
@@ -316,44 +312,4 @@ export function taskFailureOf({ status, code, error, sqlite }: Failure): TaskFai
   const known = Object.keys(httpErrors).find((key) => httpErrors[key]?.[1] === code);
   const other = status === 400 ? "SQLITE_MISUSE" : code;
   return { type: "failed", code: sqlite ?? known ?? other, error };
-}
-
-function callLine(
-  t: number,
-  { node, id, client, op, data, statements, options }: Call,
-): TraceEvent {
-  const { mustChange, wait, minVersion: { actor = "", version = null } = {} } = options;
-  return {
-    t,
-    k: "call",
-    n: node,
-    id,
-    client,
-    op,
-    statements: statements.map(({ sql, params }) =>
-      params === undefined ? { sql } : { sql, params: tagged(params) },
-    ),
-    ...(op === "request" ? { data: traced(exactJson(data, "request")) } : {}),
-    ...(mustChange === true ? { mustChange } : {}),
-    ...(wait === undefined ? {} : { wait }),
-    ...(version === null ? {} : { minVersion: { actor, version } }),
-  };
-}
-
-function answerLine(t: number, { node, id, client, op }: Call, answer: Answer): TraceEvent {
-  const line = { t, k: "answer", n: node, id, client, status: answer.status } as const;
-  if (!answer.ok) {
-    const { code, error, redirect } = answer;
-    return { ...line, code, error, ...(redirect !== undefined && { redirect }) };
-  }
-  if (op === "request") return { ...line, value: traced(exactJson(answer.value, "reply")) };
-  const { rows, rowsAffected, actor, version } = answer;
-  return {
-    ...line,
-    ...(op === "query" || rows.length > 0
-      ? { rows: rows.slice(0, tracedRows).map(tagged), rowCount: rows.length }
-      : {}),
-    ...(op === "query" ? {} : { rowsAffected }),
-    ...(version === null ? {} : { actor, version }),
-  };
 }

@@ -15,13 +15,16 @@ import type { RunResult } from "../measure/result.ts";
 import { ScenarioError, show } from "../scenario/json-reader.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { Call, Script, SimModule } from "./api.ts";
+import type { CallLog } from "./call-log.ts";
 import { Calls } from "./calls.ts";
 import { OwnSpreading } from "./dissemination.ts";
 import { type Filter, Filters } from "./filters.ts";
 import { ObserverView } from "./injection.ts";
+import { outcomesOf } from "./outcomes.ts";
 import { Properties } from "./properties.ts";
 import { failedCalls } from "./failed-calls.ts";
-import { GrowingList } from "./read-only.ts";
+import type { ProgramStage } from "./programs.ts";
+import { frozenCopy, GrowingList } from "./read-only.ts";
 import { reasonTexts, type Untested } from "../measure/untested.ts";
 import { RunningScript, type Stage } from "./scripts.ts";
 import { readStatements, storeForm } from "./statements.ts";
@@ -41,17 +44,20 @@ export class ModuleRun implements Check {
   readonly #world: SimWorld;
   readonly #sim: ObserverView;
   readonly #stage: Stage;
+  readonly #log: CallLog;
   readonly #properties: Properties;
   readonly #scripts: (readonly [RunningScript, Script])[] = [];
   readonly #clientNames: string[] = [];
   readonly #metrics: Record<string, number | null> = {};
   readonly #timers = new TimerCounts();
+  readonly #programWarnings = new Set<string>();
   #isStarted = false;
 
   constructor(
     module: SimModule,
     world: SimWorld,
     faults: Faults,
+    log: CallLog,
     rng: Rng,
     makeNode?: MakeOwnNode,
   ) {
@@ -60,7 +66,9 @@ export class ModuleRun implements Check {
     const seen: Seen = {
       world,
       views: new GrowingList("sim.nodes"),
-      history: new GrowingList("sim.history"),
+      output: new GrowingList("sim.output"),
+      exits: new GrowingList("sim.exits"),
+      history: log.history,
       state: undefined,
     };
     const isOn = ([path]: readonly [string, unknown]): boolean => !off.includes(path);
@@ -73,13 +81,15 @@ export class ModuleRun implements Check {
     this.filters = new Filters(world, code, filters.filter(isOn));
     this.#module = module;
     this.#world = world;
+    this.#log = log;
+    log.answered = (n) => this.changed(n);
     this.#sim = new ObserverView(seen, rng.fork("sim"), faults, true);
     this.#properties = new Properties(world, code, this.#sim, module);
     this.#stage = {
       seen,
       code,
       faults,
-      calls: new Calls(world, code, seen.history),
+      calls: new Calls(world, code, log, faults.calls),
       filters: this.filters,
       over: false,
       answered: (n) => this.changed(n),
@@ -145,6 +155,29 @@ export class ModuleRun implements Check {
     return this.#stage.seen.history.shown;
   }
 
+  get seen(): Seen {
+    return this.#stage.seen;
+  }
+
+  /** Call once the module has its `state`. */
+  get programStage(): ProgramStage {
+    const { state, history, output, exits } = this.#stage.seen;
+    const record = <T extends { readonly node: number }>(list: GrowingList<T>, item: T): void => {
+      list.add(frozenCopy(item));
+      // Properties are evaluated on a node, and a program may outlive its own.
+      const isUp = this.#world.nodes[item.node]?.live === true;
+      this.changed(isUp ? item.node : (this.#sim.live[0]?.n ?? item.node));
+    };
+    return {
+      state,
+      hasOpenCalls: () => history.items.some(({ answer }) => answer === null),
+      wouldPass: () => this.#properties.wouldPass(),
+      warn: (text) => void this.#programWarnings.add(text),
+      printed: (line) => record(output, line),
+      exited: (exit) => record(exits, exit),
+    };
+  }
+
   get hasActiveScripts(): boolean {
     if (this.settling === null && this.workload?.isDone === false) return true;
     return this.#scripts.some(([{ isActive }]) => isActive);
@@ -196,6 +229,10 @@ export class ModuleRun implements Check {
   changed(n: number, maySettle = true): void {
     if (!this.#isStarted) return;
     this.#properties.look(n);
+    // Programs would go on for up to a minute, which every step of shrinking would pay for.
+    const { violations, scenario } = this.#world;
+    if (this.#module.programs !== undefined && violations.length > scenario.expect.violations)
+      this.#world.broken = true;
     if (maySettle) this.settling?.look();
   }
 
@@ -240,8 +277,9 @@ export class ModuleRun implements Check {
         this.#metrics[name] = Number.isNaN(value) ? null : value;
       });
     }
-    const { history, views } = this.#stage.seen;
-    for (const list of [history, views]) this.code.attempt("module", () => list.verify());
+    const { history, views, output, exits } = this.#stage.seen;
+    for (const list of [history, views, output, exits])
+      this.code.attempt("module", () => list.verify());
   }
 
   /** Whether fault scripts are on, and have no filtered messages to look after. */
@@ -292,11 +330,13 @@ export class ModuleRun implements Check {
   }
 
   #warnings(): string[] {
-    if (this.#world.violations.length > 0) return [];
+    // A refusal that a program has caught may be why it has failed.
+    if (this.#world.violations.length > 0) return [...this.#programWarnings];
     const { allow = [] } = this.#world.scenario.expect;
     const isUnchecked =
       !this.#hasProperties && this.settling !== null && !allow.includes("no-properties");
     return [
+      ...this.#programWarnings,
       ...(this.workload?.warnings ?? []),
       ...Array.from(this.code.missed, (what) => `${what} is not simulated: its callback never ran`),
       ...(isUnchecked ? [reasonTexts["no-properties"]] : []),
@@ -314,17 +354,20 @@ export class ModuleRun implements Check {
     | "filteredBy"
     | "metrics"
     | "sometimes"
+    | "outcomes"
     | "ownProtocol"
   > {
     const { clients, filters, metrics, sometimes } = this.#module;
     const values = Object.keys(metrics ?? {}).map((name) => [name, this.#metrics[name] ?? null]);
     const warnings = this.#warnings();
+    const outcomes = outcomesOf(this.history);
     const hasCalls = clients !== undefined || this.history.length > 0;
     return {
       ...(this.settling === null ? {} : { ownProtocol: true }),
       ...(warnings.length > 0 && { warnings }),
       ...this.#timers.report(),
-      ...(hasCalls ? { calls: this.#stage.calls.counts() } : {}),
+      ...(hasCalls ? { calls: this.#log.counts() } : {}),
+      ...(Object.keys(outcomes).length > 0 && { outcomes }),
       ...(this.workload && { workload: this.workload.result() }),
       ...(filters === undefined
         ? {}

@@ -74,6 +74,21 @@ export class Properties {
     return null;
   }
 
+  /** Whether `atEnd` would find nothing now. */
+  wouldPass(): boolean {
+    const holds = ([name, property]: [string, (sim: Sim) => unknown]): boolean | undefined =>
+      this.#code.attempt(`finally.${name}`, () => {
+        // As in `unsettled`, it may throw until the end.
+        try {
+          return this.#finding(property(this.#sim)) === null;
+        } catch {
+          return false;
+        }
+      });
+    const isSettled = this.#sim.live.every(({ n }) => this.unsettled(n) === null);
+    return isSettled && Object.entries(this.#finally).every(holds);
+  }
+
   atEnd(): void {
     for (const node of this.#sim.live) this.#judge("eventually", this.#eventually, node);
     for (const [name, property] of Object.entries(this.#finally)) {

@@ -12,7 +12,7 @@ import {
   show,
 } from "../scenario/json-reader.ts";
 import { readSchema } from "../scenario/parse-schemas.ts";
-import { mergeSettings, readSettings } from "../scenario/parse-settings.ts";
+import { mergeSettings, protocolSettings } from "../scenario/parse-settings.ts";
 import { maxCopies, type Scenario } from "../scenario/scenario.ts";
 import { workloadTable } from "../workloads/in-sql.ts";
 import { readWorkloadOptions } from "../workloads/read-workload.ts";
@@ -22,7 +22,8 @@ import { readStatements } from "./statements.ts";
 import { readTolerance } from "./tolerance.ts";
 import { whyNotPolicies } from "../../core/crdt/custom-policy.ts";
 import { policyWorkloads } from "./policies.ts";
-import { fitNodes } from "../scenario/whole-nodes.ts";
+import { checkProgram, checkProgramsFit } from "./programs.ts";
+import { fitNodes, wholeDefaultsOf } from "../scenario/whole-nodes.ts";
 
 const namedFunctions = [
   "filters",
@@ -42,6 +43,9 @@ export const moduleKeys = [
   "workload",
   "tolerates",
   "clients",
+  "programs",
+  "nodeSettings",
+  "voters",
   "faults",
   ...namedFunctions,
   ...singleFunctions,
@@ -75,8 +79,11 @@ export function readModule(given: unknown): SimModule {
       checkScript(run, at(path, "run"));
     }
   }
+  for (const [name, program] of namedIn(o["programs"], "programs"))
+    checkProgram(program, at("programs", name));
+  wholeDefaultsOf(o);
   for (const [name, value] of namedIn(o["params"], "params")) checkJson(value, at("params", name));
-  if (o["settings"] !== undefined) readSettings(o["settings"]);
+  if (o["settings"] !== undefined) protocolSettings.read(o["settings"], "settings", null);
   if (o["setup"] !== undefined) readStatements(o["setup"], "setup");
   readArray(o["schema"] ?? [], "schema").forEach((sql, i) => readString(sql, `schema[${i}]`));
   if (o["workload"] !== undefined) readWorkloadOptions(o["workload"], o["params"] ?? {});
@@ -137,7 +144,7 @@ export function readScript(made: unknown): Steps<unknown> {
 }
 
 const scriptForm =
-  "must be a generator that waits with yield*, not await: *name(client) { yield* client.sleep(10); }";
+  "must be a generator that waits with yield*, not await: *name(client) { yield* client.sleep(10); }; async code belongs under programs";
 
 /**
  * The scenario with the module's schema, and with its defaults for what the scenario leaves open. The result has
@@ -157,6 +164,7 @@ export function withModule(written: Scenario, module: SimModule | undefined): Sc
     throw new ScenarioError(key, "requires a module, but none was given: add --use FILE");
   }
   const scenario = module.protocol === undefined ? given : forOwnProtocol(given);
+  checkProgramsFit(scenario, module.programs ?? {});
   const clients: Record<string, number> = {};
   for (const [name, client] of Object.entries(module.clients ?? {})) {
     clients[name] = typeof client === "function" ? 1 : client.count;

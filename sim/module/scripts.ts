@@ -23,7 +23,8 @@ import type {
   Steps,
   WriteOptions,
 } from "./api.ts";
-import { type Calls, readOptions, type Request } from "./calls.ts";
+import type { Request } from "./call-log.ts";
+import { type Calls, readOptions } from "./calls.ts";
 import type { Filters } from "./filters.ts";
 import { readScript } from "./read-module.ts";
 import { readStatement, readStatements } from "./statements.ts";

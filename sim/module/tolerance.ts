@@ -1,6 +1,6 @@
 /** The permanent faults under which a module's protocol claims to go on serving. */
+import { choice, nonEmptyList } from "../scenario/format.ts";
 import { readInteger, readObject, readOneOf } from "../scenario/json-reader.ts";
-import { readChoices } from "../scenario/parse-triggers.ts";
 
 /** The values of `LastingFault`. */
 export const lastingFaults = ["crash", "pause", "isolate", "mute", "deafen", "unlink"] as const;
@@ -36,7 +36,7 @@ export function readTolerance(given: unknown, size: number): Tolerated {
   ]);
   return {
     nodes: Math.min(size - 1, readInteger(nodes, "tolerates.nodes", 0, 1e9)),
-    faults: readChoices(faults, "tolerates.faults", lastingFaults),
+    faults: nonEmptyList(choice(lastingFaults)).read(faults, "tolerates.faults", null),
   };
 }
 

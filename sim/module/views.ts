@@ -10,6 +10,7 @@ import type { SimWorld } from "../world/world.ts";
 import type { Call, NodeRef, NodeView, Sim, SqlParams } from "./api.ts";
 import type { Random } from "../protocol/api.ts";
 import { randomOf } from "../protocol/random.ts";
+import type { ProgramExit, ProgramLine } from "./programs.ts";
 import { frozenCopy, type GrowingList } from "./read-only.ts";
 import { objectsOf, readStatement, storeForm } from "./statements.ts";
 import { WholeNode } from "./whole-node.ts";
@@ -19,6 +20,8 @@ export interface Seen {
   readonly world: SimWorld;
   readonly views: GrowingList<NodeView>;
   readonly history: GrowingList<Call>;
+  readonly output: GrowingList<ProgramLine>;
+  readonly exits: GrowingList<ProgramExit>;
   /** A frozen copy, made when it is first asked for. */
   scenario?: Scenario;
   state: unknown;
@@ -66,6 +69,14 @@ export class SimView implements Sim {
 
   get history(): readonly Call[] {
     return this.#seen.history.shown;
+  }
+
+  get output(): readonly ProgramLine[] {
+    return this.#seen.output.shown;
+  }
+
+  get exits(): readonly ProgramExit[] {
+    return this.#seen.exits.shown;
   }
 
   log(text: string): void {

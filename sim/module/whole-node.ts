@@ -5,6 +5,8 @@ import type { Answer, Call } from "./api.ts";
 
 export abstract class WholeNode extends SimNode {
   abstract readonly isReady: boolean;
+  /** Whether an operator has begun to take it out of the cluster. */
+  abstract readonly isRemoved: boolean;
 
   /** Sends a call to the node's HTTP API. `answered` is called in a later event. */
   abstract call(

@@ -16,6 +16,7 @@ import type { LatencyModel } from "./latency.ts";
 import { Links } from "./links.ts";
 import { Packet, packetBytes } from "./packet.ts";
 import { QuicConnections, quicLimits } from "./quic-connections.ts";
+import { attemptsAfter, Retransmissions } from "./retransmissions.ts";
 
 export interface NetworkConfig {
   readonly loss: number;
@@ -45,10 +46,6 @@ export interface NetworkPort {
 export const unreachableAfterUs = 2_000_000;
 /** The first retransmission waits a round trip and the 25 ms for which an ack may be held back (RFC 9002, section 6.2). */
 const ackDelayUs = 25_000;
-/** The retransmission delay doubles (RFC 9002, section 6.2.1), up to this limit. */
-const maxRetransmissionWaitUs = 2_000_000;
-/** A connection on which nothing gets through for this long is closed. */
-const idleTimeoutUs = 10_000_000;
 /** How often a connection reports its round-trip time. */
 const rttEveryUs = 5_000_000;
 
@@ -65,6 +62,7 @@ export class Network {
   readonly #rngs: Rng[] = [];
   readonly #links = new Links();
   readonly #quic: QuicConnections | null;
+  readonly #retransmissions: Retransmissions;
   /** By number of packets: the chance that a stream message needs a retransmission. */
   readonly #retransmitChance: number[] = [0];
 
@@ -81,6 +79,14 @@ export class Network {
     this.#rng = rng;
     this.#port = port;
     this.#quic = config.quic === true ? this.#quicConnections() : null;
+    this.#retransmissions = new Retransmissions(kernel, {
+      attempt: ({ from, to }) => {
+        const rng = this.#rngOf(from);
+        return rng.unit() < this.#lossNow(from, to) ? null : this.#delayUs(from, to, rng);
+      },
+      arrived: (packet) => this.#deliver(packet),
+      gaveUp: (packet) => this.lose(packet, "loss"),
+    });
     this.bandwidth = new Bandwidth(kernel, config.bytesPerSec, {
       slowStartUs: (a, b) =>
         config.quic === true ? this.#typicalUs(a, b) + this.#typicalUs(b, a) : undefined,
@@ -147,6 +153,11 @@ export class Network {
 
   /** Delivers or drops a packet that is due. */
   arrive(packet: Packet): void {
+    if (packet.isUndecided) this.#meetLinkFaults(packet, this.#kernel.nowUs);
+    if (!packet.reliable || !this.#retransmissions.holds(packet)) this.#deliver(packet);
+  }
+
+  #deliver(packet: Packet): void {
     const port = this.#port;
     const why = this.cutFor(packet);
     if (why !== null) {
@@ -254,10 +265,13 @@ export class Network {
 
   /** Carries a message whose last byte leaves the sender at `leaves`. */
   #travel(packet: Packet, leaves: number): void {
-    const worse = this.cuts.active ? this.cuts.loss(packet.from, packet.to) : 0;
-    const loss = worse > 0 ? 1 - (1 - this.#config.loss) * (1 - worse) : this.#config.loss;
-    if (packet.reliable) this.#carryReliable(packet, leaves, loss);
-    else this.#carryDatagram(packet, leaves, loss);
+    if (packet.reliable) this.#carryReliable(packet, leaves);
+    else this.#carryDatagram(packet, leaves, this.#lossNow(packet.from, packet.to));
+  }
+
+  #lossNow(from: number, to: number): number {
+    const worse = this.cuts.active ? this.cuts.loss(from, to) : 0;
+    return worse > 0 ? 1 - (1 - this.#config.loss) * (1 - worse) : this.#config.loss;
   }
 
   #carryDatagram(packet: Packet, leaves: number, loss: number): void {
@@ -275,37 +289,48 @@ export class Network {
     }
   }
 
-  #carryReliable(packet: Packet, leaves: number, loss: number): void {
+  #carryReliable(packet: Packet, leaves: number): void {
     const { from, to, link, plane } = packet;
     const rng = this.#rngOf(from);
-    const retransmissionUs = loss > 0 ? this.#retransmissionUs(packet, loss, rng) : 0;
+    const retransmissionUs = this.#config.loss > 0 ? this.#retransmissionUs(packet, rng) : 0;
     if (retransmissionUs < 0) {
       this.lose(packet, "loss");
       return;
     }
-    if (retransmissionUs > 0) packet.retransmitted = true;
+    if (retransmissionUs === 0) this.#meetLinkFaults(packet, leaves);
+    else packet.retransmitted = packet.isUndecided = true;
     const soonest = leaves + retransmissionUs + this.#delayUs(from, to, rng);
     const at = this.#links.arriveInOrder(link, plane, soonest);
     this.#kernel.schedule(at, evArrive, to, 0, 0, packet);
   }
 
-  /** The extra delay that packet loss adds to a stream message; −1 if the connection gives up. */
-  #retransmissionUs(packet: Packet, loss: number, rng: Rng): number {
-    const packets = Math.ceil(packet.bytes.length / packetBytes);
-    if (rng.unit() >= this.#chanceOfLoss(packets, loss)) return 0;
-    const { from, to } = packet;
-    let waitUs = this.#typicalUs(from, to) + this.#typicalUs(to, from) + ackDelayUs;
-    // On a very slow link the first delay may exceed the limit; later ones must not be shorter.
-    const longestUs = Math.max(waitUs, maxRetransmissionWaitUs);
-    for (let totalUs = waitUs; totalUs <= idleTimeoutUs; totalUs += waitUs) {
-      if (rng.unit() >= loss) return totalUs;
-      waitUs = Math.min(waitUs * 2, longestUs);
-    }
+  /**
+   * The delay that the network's own loss adds to a stream message; −1 if the connection gives up. That loss never
+   * changes, so all attempts can be drawn at once.
+   */
+  #retransmissionUs(packet: Packet, rng: Rng): number {
+    const { loss } = this.#config;
+    if (rng.unit() >= this.#chanceOfLoss(packet, loss)) return 0;
+    for (const afterUs of attemptsAfter(this.#firstWaitUs(packet)))
+      if (rng.unit() >= loss) return afterUs;
     return -1;
   }
 
+  /** Lets the link faults that are now in force lose a transmission that the network's own loss has spared. */
+  #meetLinkFaults(packet: Packet, sentUs: number): void {
+    packet.isUndecided = false;
+    const loss = this.cuts.active ? this.cuts.loss(packet.from, packet.to) : 0;
+    if (loss > 0 && this.#rngOf(packet.from).unit() < this.#chanceOfLoss(packet, loss))
+      this.#retransmissions.lost(packet, sentUs, this.#firstWaitUs(packet));
+  }
+
+  #firstWaitUs({ from, to }: Packet): number {
+    return this.#typicalUs(from, to) + this.#typicalUs(to, from) + ackDelayUs;
+  }
+
   /** 1 − (1 − loss)^packets. Cached for the network's base loss rate. */
-  #chanceOfLoss(packets: number, loss: number): number {
+  #chanceOfLoss({ bytes }: Packet, loss: number): number {
+    const packets = Math.ceil(bytes.length / packetBytes);
     const own = loss === this.#config.loss;
     const known = own ? this.#retransmitChance[packets] : undefined;
     if (known !== undefined) return known;

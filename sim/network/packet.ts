@@ -34,6 +34,8 @@ export class Packet {
   bulk = false;
   /** Whether the sender had to retransmit it. */
   retransmitted = false;
+  /** Whether a retransmission was drawn in advance, and a link fault may yet lose it. */
+  isUndecided = false;
   /** Whether bits were flipped in transit. */
   corrupt = false;
 

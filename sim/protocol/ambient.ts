@@ -2,6 +2,7 @@
  * What the simulator shares with the JavaScript engine around it. Promises, `Date` and `Math.random` are global to a
  * thread, and so is this. `runtime/lab/run` has the other side; in a browser there is none.
  */
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import { epochWallMs } from "../host/wall-clock.ts";
 import type { Kernel } from "../kernel/kernel.ts";
@@ -31,9 +32,7 @@ export class Sources {
   }
 
   stream(purpose: string): Rng {
-    const stream = this.#streams.get(purpose) ?? this.#rng.fork(purpose);
-    this.#streams.set(purpose, stream);
-    return stream;
+    return getOrAdd(this.#streams, purpose, () => this.#rng.fork(purpose));
   }
 }
 

@@ -79,6 +79,12 @@ export function placeOf(stack: string): string | null {
   return frame === undefined ? null : shortPlace(frame);
 }
 
+/** The folder of the innermost frame that belongs to neither Patina nor a library. */
+export function callersFolder(stack: string): string | undefined {
+  const file = framesOf(stack).find(([one]) => !isOwn(one) && !isLibrary(one))?.[0];
+  return file?.replaceAll("%20", " ").replace(/[/\\][^/\\]*$/, "");
+}
+
 /** As `placeOf`, but null if Patina itself made the call on the module's behalf. */
 export function callerOf(stack: string): string | null {
   const frame = framesOf(stack).find(([file]) => isOwn(file) || !isLibrary(file));
@@ -90,8 +96,12 @@ export function isOwnCall(stack: string): boolean {
   return isOwn(framesOf(stack)[0]?.[0] ?? "");
 }
 
+export function isOwnFile(url: string): boolean {
+  return isOwn(url.replace(/^file:\/\//, ""));
+}
+
 export function isUsersFile(url: string): boolean {
-  return !isOwn(url.replace(/^file:\/\//, "")) && !isLibrary(url);
+  return !isOwnFile(url) && !isLibrary(url);
 }
 
 type Frame = readonly [file: string, line: string];

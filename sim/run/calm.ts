@@ -19,7 +19,8 @@ export function isCalm(world: SimWorld): boolean {
 
 /** Since when the live nodes of each side have held the same data; −1 if they do not, or a version is still on its way. */
 export function sameDataSinceUs({ agreement, nodes, sides }: SimWorld): number {
-  if (sides !== null && sides.length > 1) {
+  // A node that cannot store is in no side, so even a single side may not be all nodes.
+  if (sides !== null && nodes.some((node) => node.live && sides[0]?.includes(node) !== true)) {
     const isEqual = (side: readonly SimNode[]): boolean =>
       new Set(side.map(({ summary }) => summary.hash)).size === 1 && holdSameVersions(side);
     return sides.every(isEqual) ? Math.max(agreement.changedUs, agreement.regionalUs) : -1;

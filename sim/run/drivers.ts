@@ -74,7 +74,9 @@ export class Drivers {
   }
 
   faultDue(index: number): void {
-    if (!this.stopped) this.#faults.carryOut(this.#world.scenario.faults[index] as Fault);
+    const { kernel, scenario } = this.#world;
+    const isLate = kernel.nowUs <= (scenario.lateUntilMs ?? 0) * 1000;
+    if (!this.stopped || isLate) this.#faults.carryOut(scenario.faults[index] as Fault);
   }
 
   nemesisDue(index: number): void {

@@ -7,7 +7,7 @@ import type { Scenario } from "../scenario/scenario.ts";
 /** The store that a run takes unless it is given one. Clients and properties are expected to use SQL. */
 export function storeFor(scenario: Scenario, module: SimModule = {}): "memory" | "sqlite" {
   if (module.protocol !== undefined) return "memory";
-  if (module.workload !== undefined) return "sqlite";
+  if ((module.workload ?? module.programs) !== undefined) return "sqlite";
   const { schema, setup, clients, always, eventually, sometimes } = module;
   // The random edits of a merge policy need no SQL.
   const isPlain =

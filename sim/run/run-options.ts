@@ -21,17 +21,10 @@ export const runOptionKeys = Object.keys({
   command: true,
 } satisfies Record<keyof RunOptions, true>);
 
-/**
- * @param isStrict if false, accepts unknown keys that do not look like typos: programs written for
- * earlier releases may pass an object that also holds options of their own
- * @throws ScenarioError
- */
-export function checkOptions(options: object, keys: readonly string[], isStrict: boolean): void {
+/** @throws ScenarioError */
+export function checkOptions(options: object, keys: readonly string[]): void {
   for (const key of Object.keys(options).filter((one) => !keys.includes(one))) {
     const near = key === "module" ? "use" : nearest(key, keys);
-    const isMistake =
-      /^(module|params|clients|off)$/.test(key) || (near !== null && !(near in options));
-    if (!isStrict && !isMistake) continue;
     let hint = near === null ? `the options are ${keys.join(", ")}` : `did you mean "${near}"?`;
     if (isScenarioKey(key)) hint = `it belongs in the scenario: { ...scenario, ${key}: … }`;
     throw new ScenarioError(key, `unknown option; ${hint}`);

@@ -12,6 +12,7 @@ import { forgetPushes } from "../../core/gossip/push-memo.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { traceFormat } from "../../core/trace/trace-event.ts";
 import { isCalm, sameDataSinceUs } from "./calm.ts";
+import { notCompared } from "./compared.ts";
 import { CatalogRun } from "../catalog/catalog-run.ts";
 import type { CheckName } from "../host/check.ts";
 import {
@@ -35,7 +36,9 @@ import type { Hostile } from "../world/hostile.ts";
 import type { SimNode } from "../host/node.ts";
 import { Kernel } from "../kernel/kernel.ts";
 import type { Call, SimModule } from "../module/api.ts";
+import { CallLog } from "../module/call-log.ts";
 import { ModuleRun } from "../module/module-run.ts";
+import type { ProgramExit, ProgramLine } from "../module/programs.ts";
 import { readModule, withModule } from "../module/read-module.ts";
 import { firstSqlEntry } from "./needs-sql.ts";
 import type { Packet } from "../network/packet.ts";
@@ -55,11 +58,12 @@ import { readSeed } from "../scenario/parse.ts";
 import { isForSql } from "../scenario/parse-schemas.ts";
 import type { Fault, Scenario } from "../scenario/scenario.ts";
 import { sidesOf } from "./sides.ts";
-import type { GivenStoreFactory } from "../store/store-factory.ts";
+import type { StoreFactory } from "../store/store-factory.ts";
 import { memoryStores } from "../store/memory-disk.ts";
 import { forgetPrepared } from "../store/prepared.ts";
 import { SimTrace } from "../measure/trace.ts";
 import { judged, reasonTexts, type Untested } from "../measure/untested.ts";
+import { traceResultOf } from "../measure/verdict.ts";
 import { WindowMeter } from "./window.ts";
 import { type RanTask, SimWorld } from "../world/world.ts";
 import {
@@ -80,10 +84,16 @@ export interface RunOptions {
   readonly strategy?: Strategy;
   /**
    * With a module, the run does its work in short steps through this wrapper, so that a host can abort a function that
-   * never returns. `running` names the module's function that is being called, if any.
+   * never returns. `running` names the module's function that is being called, if any. The work returns
+   * between two events once `isDue` is true, so that a time limit concerns one event. `isBrief` says that no event
+   * of this work starts a cluster.
    */
-  readonly guard?: <T>(work: () => T, running: () => string | null) => T;
-  readonly storeFactory?: GivenStoreFactory;
+  readonly guard?: <T>(
+    work: (isDue?: () => boolean) => T,
+    running: () => string | null,
+    isBrief?: boolean,
+  ) => T;
+  readonly storeFactory?: StoreFactory;
   /** Called with each line of the trace, newline included. */
   readonly trace?: (line: string) => void;
   readonly progress?: (progress: Progress) => void;
@@ -123,8 +133,6 @@ const quietWindowUs = { lan: 5_000_000, wan: 15_000_000, fast: 5_000_000 } as co
 const samplesPerRun = 12;
 const minSampleUs = 1_000_000;
 const progressUs = 250_000;
-/** How many events are handled in one call of `guard`. */
-const guardedEvents = 1000;
 
 /** Runs a scenario to its end. */
 export function runScenario(scenario: Scenario, options: RunOptions): RunResult {
@@ -163,6 +171,7 @@ export class Run {
   #quietWindows = 0;
   #notQuietReason = "";
   #converged = false;
+  #awaitsLateFaults = false;
   #nextProgressUs = 0;
   #nextPollUs = 0;
 
@@ -170,7 +179,7 @@ export class Run {
   constructor(given: Scenario, options: RunOptions, makeNode?: MakeOwnNode) {
     const module = options.use === undefined ? undefined : readModule(options.use);
     const scenario = withModule(given, module);
-    checkOptions(options, runOptionKeys, module !== undefined);
+    checkOptions(options, runOptionKeys);
     if (scenario.fleet !== undefined && module?.protocol !== undefined)
       throw new ScenarioError("fleet", "needs Patina's own protocol; choose another scenario");
     this.#seed = readSeed(options.seed ?? scenario.seed ?? undefined);
@@ -208,15 +217,17 @@ export class Run {
             this.faults,
             rng.fork("whole"),
             options.checks,
+            module,
           )
         : null;
     // The usual checks look into replicas and stores.
     const checks = module?.protocol === undefined && this.#whole === null ? options.checks : [];
     this.#suite = createSuite(this.world, scenario, checks);
+    const calls = this.#whole?.calls ?? new CallLog(this.world);
     this.#module =
       module === undefined
         ? null
-        : new ModuleRun(module, this.world, this.faults, rng.fork("module"), makeNode);
+        : new ModuleRun(module, this.world, this.faults, calls, rng.fork("module"), makeNode);
     const whole = options.measure === true ? { fromMs: 0, toMs: scenario.durationMs } : undefined;
     const span = scenario.window ?? whole;
     this.#meter = span === undefined ? null : new WindowMeter(this.world, span);
@@ -250,6 +261,16 @@ export class Run {
     return this.#module?.history ?? [];
   }
 
+  /** The lines that a module's programs have printed so far. */
+  get output(): readonly ProgramLine[] {
+    return this.#module?.seen.output.shown ?? [];
+  }
+
+  /** How the processes of a module's programs have ended so far. */
+  get exits(): readonly ProgramExit[] {
+    return this.#module?.seen.exits.shown ?? [];
+  }
+
   get nowUs(): number {
     return this.#kernel.nowUs;
   }
@@ -274,10 +295,11 @@ export class Run {
 
   /** Runs on until `untilUs` of virtual time, or to the end; true when the run is over. */
   step(untilUs: number): boolean {
-    if (this.#module === null) return this.#step(untilUs, Infinity) === true;
+    if (this.#module === null) return this.#step(untilUs) === true;
+    const hasPrograms = this.#options.use?.programs !== undefined;
     for (;;) {
       try {
-        const done = this.#guarded(() => this.#step(untilUs, this.#kernel.taken + guardedEvents));
+        const done = this.#guarded((isDue) => this.#step(untilUs, isDue), hasPrograms);
         if (done !== null) return done;
       } catch (error) {
         if (!(error instanceof PolicyError)) throw error;
@@ -294,13 +316,13 @@ export class Run {
     return this.#module?.settling ?? null;
   }
 
-  #guarded<T>(work: () => T): T {
+  #guarded<T>(work: (isDue?: () => boolean) => T, isBrief = false): T {
     // Runs with different modules may take turns on one thread.
     installPolicies(this.#policies);
     const [module, { guard }] = [this.#module, this.#options];
     if (module === null || guard === undefined) return work();
     try {
-      return guard(work, () => module.code.running);
+      return guard(work, () => this.#whole?.aborted() ?? module.code.running, isBrief);
     } catch (error) {
       // The guard may abort a handler halfway; discard its effects, or the next run would carry
       // them out.
@@ -310,8 +332,8 @@ export class Run {
     }
   }
 
-  /** As `step`, but null if it stops because the kernel has taken `untilEvents` events. */
-  #step(untilUs: number, untilEvents: number): boolean | null {
+  /** As `step`, but null if it stops because of `isDue`. */
+  #step(untilUs: number, isDue?: () => boolean): boolean | null {
     const kernel = this.#kernel;
     while (this.#phase !== "done") {
       const turnUs = this.#nextPhaseCheckUs();
@@ -322,7 +344,7 @@ export class Run {
           this.#finish(false);
           return true;
         }
-        if (kernel.taken >= untilEvents) return null;
+        if (isDue?.() === true) return null;
       }
       kernel.advance(targetUs);
       if (kernel.nowUs >= turnUs) this.#advancePhase();
@@ -367,9 +389,6 @@ export class Run {
     // A warm start uses no seeds: otherwise ten thousand nodes would each fetch a list of ten thousand members.
     const warm = scenario.start === "warm";
     const known: Identity[] = warm ? world.nodes.map((node) => node.identity) : [];
-    // A module's setup writes before the replicas start, and they would allow the same (CR39).
-    if (known.length > 1 && known.every(({ namedLives }) => namedLives === "reads"))
-      for (const { store } of world.nodes) store?.nameLives?.(true);
     this.#module?.prepare();
     for (const node of world.nodes) {
       world.begin(node, warm ? [] : this.faults.seedsOf(node), known);
@@ -378,6 +397,7 @@ export class Run {
     this.#drivers.plan();
     this.#scheduleSample();
     this.#module?.start();
+    this.#whole?.beginPrograms(this.#module?.programStage);
   }
 
   #scheduleSample(): void {
@@ -489,7 +509,10 @@ export class Run {
         return;
       case "healing":
         this.#nextPollUs = nowUs + pollUs;
-        if (
+        if (this.#awaitsLateFaults) {
+          this.#awaitsLateFaults = nowUs < (this.scenario.lateUntilMs ?? 0) * 1000;
+          if (!this.#awaitsLateFaults) this.#liftFaults();
+        } else if (
           this.#module?.hasActiveScripts === true ||
           this.world.awaited.size > 0 ||
           (this.#fleet ?? this.#whole)?.isOver === false
@@ -514,13 +537,18 @@ export class Run {
   #heal(): void {
     this.#drivers.stop();
     this.#module?.stop();
+    this.#liftFaults();
+    this.#phase = "healing";
+    this.#nextPollUs = this.#kernel.nowUs + pollUs;
+    this.#awaitsLateFaults = (this.scenario.lateUntilMs ?? 0) > this.scenario.durationMs;
+  }
+
+  #liftFaults(): void {
     this.world.deployAll();
     this.faults.liftAll();
     const staying = this.faults.active.map(({ fault }) => fault);
     if (staying.length === 0) this.world.network.cuts.assertNone();
     this.world.sides = sidesOf(this.world, staying);
-    this.#phase = "healing";
-    this.#nextPollUs = this.#kernel.nowUs + pollUs;
     this.#deadlineUs = this.#kernel.nowUs + this.scenario.expect.convergeWithinMs * 1000;
     for (const node of this.world.nodes) {
       if (!node.leaving) continue;
@@ -593,13 +621,10 @@ export class Run {
     const sinceUs = this.#settling?.sinceUs ?? sameDataSinceUs(world);
     this.#converged =
       !world.broken && sinceUs >= 0 && (calm || (this.#whole === null && isCalm(this.world)));
-    const hash = this.#stateHash();
-    world.trace.write({
-      t: this.#kernel.nowUs,
-      k: "end",
-      converged: this.#converged,
-      hash,
-    });
+    world.trace.end(
+      { t: this.#kernel.nowUs, k: "end", converged: this.#converged, hash: this.#stateHash() },
+      () => traceResultOf(this.result()),
+    );
     this.abandon();
     this.#wallMs = (this.#options.wallClock?.() ?? 0) - this.#startedMs;
     this.#options.progress?.(this.progress());
@@ -648,6 +673,7 @@ export class Run {
     const errors = world.errors.reports;
     const ofModule = this.#module?.result();
     const window = this.#meter?.report(ofModule?.calls === undefined ? null : this.history);
+    const compared = this.#settling === null ? notCompared(world) : {};
     const sides = world.sides?.length ?? 1;
     const result: RunResult = {
       scenario: scenario.name,
@@ -679,6 +705,7 @@ export class Run {
       faults: { ...this.faults.begun },
       partitions: this.#partitions.reports,
       ...(sides > 1 && { sides }),
+      ...compared,
       ...(scenario.cpu && { cpuMs: Math.round(world.cpuUs / 1000) }),
       ...(window && { window }),
       ...(this.#detection && { detection: this.#detection.report() }),
@@ -692,7 +719,11 @@ export class Run {
   #untested({ writes, calls, faults, errors }: RunResult): Untested {
     // A program may have shortened a scenario to end before its faults.
     const isDue = (fault: Fault) => !("atMs" in fault) || fault.atMs <= this.scenario.durationMs;
-    const wantsFaults = this.scenario.faults.some(isDue) || this.#module?.wantsFaults === true;
+    // One that takes any call that comes may have been drawn for a run without calls.
+    const isMeant = (fault: Fault) =>
+      fault.kind !== "call" || (fault.match ?? fault.client) !== undefined;
+    const wantsFaults =
+      this.scenario.faults.filter(isMeant).some(isDue) || this.#module?.wantsFaults === true;
     // A program that takes the trace may check it by itself. The command line only writes it to a file.
     const { trace, command } = this.#options;
     const isWatched = this.#meter !== null || (trace !== undefined && command === undefined);

@@ -5,11 +5,11 @@
 import type { SimNode } from "../host/node.ts";
 import type { Fault } from "../scenario/scenario.ts";
 import type { SimWorld } from "../world/world.ts";
-import { isHostFault, isSickness } from "../scenario/host-faults.ts";
+import { isHostFault, stopsStore } from "../scenario/host-faults.ts";
 
 /**
  * Null if no fault blocks messages between live nodes. Nodes that reach each other through others
- * are one side.
+ * are one side. A node that cannot store is in none: it takes no part in any agreement.
  */
 export function sidesOf(world: SimWorld, faults: readonly Fault[]): SimNode[][] | null {
   if (!faults.some(separates)) return null;
@@ -21,10 +21,9 @@ export function sidesOf(world: SimWorld, faults: readonly Fault[]): SimNode[][] 
   const passes = (from: SimNode, to: SimNode): boolean =>
     from.life === "running" &&
     !from.blocked &&
-    !sick.includes(from.n) &&
     cuts.between(from.n, to.n) === null &&
     cuts.loss(from.n, to.n) < 1;
-  const left = new Set(world.nodes.filter((node) => node.live));
+  const left = new Set(world.nodes.filter((node) => node.live && !sick.includes(node.n)));
   const sides: SimNode[][] = [];
   for (const first of left) {
     left.delete(first);
@@ -40,7 +39,6 @@ export function sidesOf(world: SimWorld, faults: readonly Fault[]): SimNode[][] 
   return sides;
 }
 
-/** A node that cannot store is a side of its own. */
 function separates(fault: Fault): boolean {
-  return isHostFault(fault) ? isSickness(fault.kind) : !["crash", "clock"].includes(fault.kind);
+  return isHostFault(fault) ? stopsStore(fault.kind) : !["crash", "clock"].includes(fault.kind);
 }

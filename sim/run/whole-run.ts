@@ -3,13 +3,17 @@ import type { Rng } from "../../core/base/rng.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { Check, CheckName } from "../host/check.ts";
 import type { SimModule } from "../module/api.ts";
+import type { ProgramStage } from "../module/programs.ts";
+import type { CallLog } from "../module/call-log.ts";
 import { ScenarioError } from "../scenario/json-reader.ts";
-import type { GivenStoreFactory } from "../store/store-factory.ts";
+import type { StoreFactory } from "../store/store-factory.ts";
 import type { SimWorld } from "../world/world.ts";
 
 export interface WholeRun extends Check {
   /** The tables that the nodes have besides the scenario's. */
   readonly tables: readonly string[];
+  /** Records the calls of its programs and workloads. */
+  readonly calls: CallLog;
   /** Whether the clients and judges have finished. */
   readonly isOver: boolean;
   /** Whether the nodes that should be ready are, and hold the same versions. */
@@ -19,17 +23,27 @@ export interface WholeRun extends Check {
   readonly lostWithDisk: number;
   /** Forms a cluster of the world's nodes. That happens before the run's time begins. */
   found(setup: SimModule["setup"]): void;
+  /** Starts the programs. @param stage that of the module, if there is one */
+  beginPrograms(stage?: ProgramStage): void;
+  /** Call when the run's guard has aborted it. @returns the name of the program that was running, if any */
+  aborted(): string | null;
   /** Ends all processes. The files stay until the stores are cleared. */
   halt(): void;
 }
 
-export interface WholeStores extends GivenStoreFactory {
+export interface WholeStores extends StoreFactory {
   /** Sets `world.makeNode`. @param checks those that may report; all by default */
-  host(world: SimWorld, faults: Faults, rng: Rng, checks?: readonly CheckName[]): WholeRun;
+  host(
+    world: SimWorld,
+    faults: Faults,
+    rng: Rng,
+    checks?: readonly CheckName[],
+    module?: SimModule,
+  ): WholeRun;
 }
 
 /** @throws ScenarioError */
-export function wholeStoresOf(stores: GivenStoreFactory | undefined): WholeStores {
+export function wholeStoresOf(stores: StoreFactory | undefined): WholeStores {
   if (stores !== undefined && "host" in stores) return stores as WholeStores;
   throw new ScenarioError("wholeNodes", "such nodes run only in patina sim and patina/testing");
 }

@@ -1,4 +1,5 @@
 /** The faults that only whole nodes can have, since they concern what the light simulator does not run. */
+import { workloadTasks } from "./workloads.ts";
 
 /** The faults under which a node runs, and answers pings, but works badly or not at all. */
 export const sicknesses = [
@@ -9,23 +10,26 @@ export const sicknesses = [
   "file-lock",
 ] as const;
 
+/** What an operator may do, whatever the workloads are. */
+export const commonTasks = [
+  "inspect",
+  "voters",
+  "token",
+  "authority",
+  "backup",
+  "schema",
+  "canary",
+  "purge",
+  "leave",
+  "revoke",
+] as const;
+
 /** What happens to the scenario's `application`, with the variants of each. The first is the default. */
 export const applicationEvents = {
   "service-down": [],
   load: ["steady", "burst", "sessions", "live-queries"],
   release: ["add-column", "two-tables", "type-change", "backfill", "seed-row", "new-table"],
-  operator: [
-    "inspect",
-    "voters",
-    "token",
-    "authority",
-    "backup",
-    "schema",
-    "canary",
-    "purge",
-    "leave",
-    "revoke",
-  ],
+  operator: [...commonTasks, ...Object.values(workloadTasks).flat()],
 } as const;
 
 /** The variants of each kind of `HostFault`. */
@@ -36,7 +40,10 @@ export const hostFaultVariants = {
   "long-write": [],
   "file-lock": [],
   "idle-migration": ["table", "catalog"],
+  "interrupted-sync": ["any", "database", "file"],
   kill: ["writer", "readers", "live"],
+  "kill-program": [],
+  "pause-program": [],
   ...applicationEvents,
 } as const;
 
@@ -49,6 +56,8 @@ export interface HostFault {
   readonly atMs: number;
   readonly node: number;
   readonly variant?: string;
+  /** For `kill-program` and `pause-program`: its name. Default: all of the module's programs on the host. */
+  readonly program?: string;
   /** Absent for the kinds that take no time. */
   readonly untilMs?: number | null;
 }
@@ -63,22 +72,20 @@ export function isHostFault(fault: { readonly kind: string }): fault is HostFaul
   return isHostFaultKind(fault.kind);
 }
 
+export function isProgramFault(kind: string): boolean {
+  return kind === "kill-program" || kind === "pause-program";
+}
+
 export function isSickness(kind: string): boolean {
   return sicknesses.some((one) => one === kind);
 }
 
-/** Whether a fault of this kind is in force until it is lifted. */
-export function lasts(kind: string): boolean {
-  return !["kill", "release", "operator"].includes(kind);
+/** A slow writer is a sickness too, but it stores everything in the end. */
+export function stopsStore(kind: string): boolean {
+  return isSickness(kind) && kind !== "slow-writer";
 }
 
-/** The keys that each kind allows besides `kind`. */
-export const hostFaultKeys = Object.fromEntries(
-  Object.entries(hostFaultVariants).map(([kind, variants]) => [
-    kind,
-    ["atMs", "node"].concat(
-      variants.length > 0 ? ["variant"] : [],
-      lasts(kind) ? ["untilMs", "stays"] : [],
-    ),
-  ]),
-) as Record<HostFaultKind, string[]>;
+/** Whether a fault of this kind is in force until it is lifted. */
+export function lasts(kind: string): boolean {
+  return !["kill", "kill-program", "release", "operator"].includes(kind);
+}

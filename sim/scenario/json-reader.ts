@@ -16,9 +16,6 @@ export class ScenarioError extends Error {
   }
 }
 
-/** A wrong key or type, as opposed to a value that is out of range or does not fit another. */
-export class ShapeError extends ScenarioError {}
-
 export type JsonObject = Readonly<Record<string, unknown>>;
 
 export function show(value: unknown): string {
@@ -40,13 +37,13 @@ function jsonOf(value: unknown): string | undefined {
 /** Reads an object, rejecting any key not in `keys`. */
 export function readObject(value: unknown, path: string, keys: readonly string[]): JsonObject {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    throw new ShapeError(path, `must be an object, not ${show(value)}`);
+    throw new ScenarioError(path, `must be an object, not ${show(value)}`);
   }
   for (const key of Object.keys(value)) {
     if (keys.includes(key)) continue;
     const near = nearest(key, keys);
     const hint = near === null ? `valid keys are ${keys.join(", ")}` : `did you mean "${near}"?`;
-    throw new ShapeError(at(path, key), `unknown key; ${hint}`);
+    throw new ScenarioError(at(path, key), `unknown key; ${hint}`);
   }
   return value as JsonObject;
 }
@@ -56,18 +53,18 @@ export function at(path: string, key: string): string {
 }
 
 export function readArray(value: unknown, path: string): readonly unknown[] {
-  if (!Array.isArray(value)) throw new ShapeError(path, `must be a list, not ${show(value)}`);
+  if (!Array.isArray(value)) throw new ScenarioError(path, `must be a list, not ${show(value)}`);
   return value;
 }
 
 export function readString(value: unknown, path: string): string {
-  if (typeof value !== "string") throw new ShapeError(path, `must be text, not ${show(value)}`);
+  if (typeof value !== "string") throw new ScenarioError(path, `must be text, not ${show(value)}`);
   return value;
 }
 
 export function readBoolean(value: unknown, path: string): boolean {
   if (typeof value !== "boolean") {
-    throw new ShapeError(path, `must be true or false, not ${show(value)}`);
+    throw new ScenarioError(path, `must be true or false, not ${show(value)}`);
   }
   return value;
 }
@@ -80,7 +77,7 @@ export function readNumber(
   what = "a number",
 ): number {
   if (typeof value !== "number" || !Number.isFinite(value)) {
-    throw new ShapeError(path, `must be ${what}, not ${show(value)}`);
+    throw new ScenarioError(path, `must be ${what}, not ${show(value)}`);
   }
   if (value < min || value > max) {
     const range = max === Infinity ? `at least ${min}` : `from ${min} to ${max}`;
@@ -106,10 +103,10 @@ export function readOneOf<T extends string>(
   const near = typeof value === "string" ? nearest(value, choices) : null;
   const hint =
     near === null ? `it must be one of ${choices.join(", ")}` : `did you mean "${near}"?`;
-  throw new ShapeError(path, `${show(value)} is not known; ${hint}`);
+  throw new ScenarioError(path, `${show(value)} is not known; ${hint}`);
 }
 
 export function required(value: unknown, path: string): unknown {
-  if (value === undefined) throw new ShapeError(path, "is required");
+  if (value === undefined) throw new ScenarioError(path, "is required");
   return value;
 }

@@ -1,406 +1,287 @@
-/** Parses each entry of a scenario file's `faults`; `timeline.ts` checks that they are consistent with each other. */
+/** Each entry of a scenario file's `faults`; `timeline.ts` checks that they are consistent with each other. */
 import {
-  at,
-  type JsonObject,
-  readArray,
-  readBoolean,
-  readInteger,
-  readNumber,
-  readObject,
-  readOneOf,
-  required,
-  ScenarioError,
-} from "./json-reader.ts";
-import { readLatency, readName, readProbability, readRegion } from "./parse-network.ts";
-import { readChoices, readSpare, readSwarm, readTrigger } from "./parse-triggers.ts";
-import { readSchema } from "./parse-schemas.ts";
-import { readNodeNumber, readSpan, readTime } from "./parse-workload.ts";
-import type { Fault, NetworkSpec, Scenario } from "./scenario.ts";
-import { diskFates, nemesisKinds, usualKinds } from "./scenario.ts";
+  annotate,
+  anyObject,
+  byKind,
+  choice,
+  defaulted,
+  either,
+  flag,
+  type Format,
+  integer,
+  key,
+  list,
+  nonEmptyList,
+  nullable,
+  number,
+  object,
+  optional,
+  orNull,
+  refine,
+  text,
+  trueOrAbsent,
+} from "./format.ts";
+import {
+  type HostFault,
+  type HostFaultKind,
+  hostFaultVariants,
+  isProgramFault,
+  lasts,
+} from "./host-faults.ts";
+import { callFault } from "./call-fault.ts";
+import { at, type JsonObject, readArray, readOneOf, ScenarioError } from "./json-reader.ts";
+import {
+  defaultRegion,
+  linkLatency,
+  loss,
+  nameAndRegion,
+  type NetworkContext,
+  type NewNodeContext,
+  region,
+} from "./parse-network.ts";
+import { statements } from "./parse-schemas.ts";
+import { disks, spare, swarm, trigger } from "./parse-triggers.ts";
+import {
+  checkSpan,
+  node,
+  type NodesContext,
+  readNodeNumber,
+  span,
+  time,
+  type TimeContext,
+  timeAndNode,
+} from "./parse-workload.ts";
+import { diskFates, type Fault, nemesisKinds, type Scenario, usualKinds } from "./scenario.ts";
 import { groupsOfShares } from "./shares.ts";
-import { hostFaultKeys, hostFaultVariants, isHostFaultKind, lasts } from "./host-faults.ts";
 
-export interface FaultContext {
-  readonly durationMs: number;
-  readonly initialNodes: number;
-  /** The number of nodes, including those that join later. */
-  readonly nodeCount: number;
-  readonly network: NetworkSpec;
+interface FaultContext extends TimeContext, NodesContext, NewNodeContext {
+  /** The number of nodes when the fault begins. */
+  readonly countNodes: () => number;
 }
 
-/** The keys that each kind allows besides `kind`. */
-export const faultKeys: Readonly<Record<Fault["kind"], readonly string[]>> = {
-  partition: ["atMs", "groups", "oneway", "untilMs", "stays"],
-  link: ["atMs", "from", "to", "loss", "latencyMs", "cut", "untilMs", "stays"],
-  heal: ["atMs"],
-  crash: ["atMs", "node", "disk", "stays"],
-  restart: ["atMs", "node"],
-  move: ["atMs", "node", "region"],
-  pause: ["atMs", "node", "stays"],
-  resume: ["atMs", "node"],
-  clock: ["atMs", "node", "jumpMs", "untilMs", "stays"],
-  slow: ["atMs", "node", "factor", "stays"],
-  block: ["atMs", "node", "stays"],
-  unblock: ["atMs", "node"],
-  leave: ["atMs", "node"],
-  join: ["atMs", "name", "region", "bootstrap", "address", "copyOf", "unnoticed"],
-  hostile: ["atMs", "toMs", "node", "ratePerSec"],
-  schema: ["atMs", "node", "schema"],
-  alter: ["atMs", "node", "change"],
-  canary: ["atMs", "node", "seconds"],
-  forget: ["atMs", "node"],
-  bitrot: ["atMs", "node"],
-  random: ["fromMs", "toMs", "everyMs", "kinds", "disks", "spare"],
-  trigger: [
-    "atMs",
-    "on",
-    "name",
-    "action",
-    "forMs",
-    "afterMs",
-    "nodes",
-    "message",
-    "back",
-    "skip",
-    "times",
-    "disk",
-    "heals",
-    "lags",
-    "spare",
-  ],
-  swarm: ["atMs", "toMs", "actions", "disks", "spare"],
-  ...hostFaultKeys,
-};
+const { atMs } = timeAndNode;
+const untilMs = nullable("when the fault is lifted; default: durationMs", time);
+const stays = trueOrAbsent("the fault is never lifted");
 
-const faultKinds = Object.keys(faultKeys) as Fault["kind"][];
-
-/** Counts the joins before validation, because they determine which node numbers are valid. */
-export function countJoins(json: unknown): number {
-  if (!Array.isArray(json)) return 0;
-  return json.filter((item) => (item as { kind?: unknown } | null)?.kind === "join").length;
-}
-
-export function readFaults(json: unknown, context: FaultContext): Fault[] {
-  let joins = 0;
-  const items = readArray(json ?? [], "faults") as readonly (JsonObject | null)[];
-  const joinsMs = items.map((item) => (item?.["kind"] === "join" ? item["atMs"] : NaN) as number);
-  return items.map((item, i) => {
-    const nodesAt = (atMs: number): number =>
-      context.initialNodes + joinsMs.filter((ms) => ms <= atMs).length;
-    const fault = readFault(item, `faults[${i}]`, context, context.initialNodes + joins, nodesAt);
-    if (fault.kind === "join") joins++;
-    return fault;
-  });
-}
-
-/**
- * A fault that a module begins at `atMs`. It may end after the run does, since the end time is
- * computed.
- */
-export function readFaultNow(
-  json: unknown,
-  atMs: number,
-  { network, nodes, durationMs }: Scenario,
-  nodeCount: number,
-): Fault {
-  const kinds = faultKinds.filter((kind) => kind !== "random" && kind !== "swarm");
-  const every = Object.values(faultKeys).flat();
-  const o = readObject(json, "fault", ["kind", ...every.filter((key) => key !== "atMs")]);
-  readOneOf(required(o["kind"], "fault.kind"), "fault.kind", kinds);
-  const timed: Record<string, unknown> = { ...o, atMs };
-  for (const key of ["untilMs", "toMs"]) {
-    const endMs = o[key];
-    if (typeof endMs !== "number") continue;
-    if (endMs < atMs) {
-      throw new ScenarioError(
-        at("fault", key),
-        `${endMs} is in the past, as it is now ${atMs} ms; for a duration write sim.nowMs + ${endMs}`,
-      );
-    }
-    timed[key] = Math.min(endMs, durationMs);
-  }
-  const context = { durationMs, initialNodes: nodes.length, nodeCount, network };
-  return readFault(timed, "fault", context, nodeCount, () => nodeCount);
-}
-
-/** @param next the number that a joiner gets @param nodesAt the number of nodes at a given time */
-function readFault(
-  json: unknown,
-  path: string,
-  context: FaultContext,
-  next: number,
-  nodesAt: (atMs: number) => number,
-): Fault {
-  const fault = readOfKind(json, path, context, next, nodesAt);
-  if (!readBoolean((json as JsonObject)["stays"] ?? false, at(path, "stays"))) return fault;
-  if ("untilMs" in fault && fault.untilMs !== null) {
-    throw new ScenarioError(
-      at(path, "untilMs"),
-      "a fault that stays cannot have an end time; remove one of them",
-    );
-  }
-  return { ...fault, stays: true };
-}
-
-function readOfKind(
-  json: unknown,
-  path: string,
-  context: FaultContext,
-  next: number,
-  nodesAt: (atMs: number) => number,
-): Fault {
-  // Once the kind is known, only its own keys are suggested for a wrong one.
-  const hasKind = (json as JsonObject | null)?.["kind"] !== undefined;
-  const every = hasKind
-    ? Object.keys(json as JsonObject)
-    : new Set(Object.values(faultKeys).flat());
-  const kindOnly = readObject(json, path, ["kind", ...every]);
-  const kind = readOneOf(
-    required(kindOnly["kind"], at(path, "kind")),
-    at(path, "kind"),
-    faultKinds,
-  );
-  const o = readObject(json, path, ["kind", ...faultKeys[kind]]);
-  if (kind === "random") return readNemesis(o, path, context);
-  const atMs = readTime(
-    kind === "trigger" || kind === "swarm"
-      ? (o["atMs"] ?? 0)
-      : required(o["atMs"], at(path, "atMs")),
-    at(path, "atMs"),
-    context.durationMs,
-  );
-  const node = (): number =>
-    readNodeNumber(required(o["node"], at(path, "node")), at(path, "node"), context.nodeCount);
-  if (isHostFaultKind(kind)) {
-    const variants: readonly string[] = hostFaultVariants[kind];
-    const variant = o["variant"] ?? variants[0];
-    const untilMs = readUntil(o["untilMs"], at(path, "untilMs"), atMs, context.durationMs);
-    return {
-      kind,
-      atMs,
-      node: node(),
-      ...(variant !== undefined && { variant: readOneOf(variant, at(path, "variant"), variants) }),
-      ...(lasts(kind) && { untilMs }),
-    };
-  }
-  switch (kind) {
-    case "partition":
-      return {
-        kind,
-        atMs,
-        groups: readGroups(
-          required(o["groups"], at(path, "groups")),
-          at(path, "groups"),
-          context,
-          nodesAt(atMs),
-        ),
-        oneway: readBoolean(o["oneway"] ?? false, at(path, "oneway")),
-        untilMs: readUntil(o["untilMs"], at(path, "untilMs"), atMs, context.durationMs),
-      };
-    case "link":
-      return readLink(o, path, atMs, context);
-    case "trigger":
-      return readTrigger(o, path, atMs, context.nodeCount);
-    case "swarm": {
-      const toMs = readEnd(o["toMs"], at(path, "toMs"), atMs, context.durationMs);
-      return { kind, atMs, toMs, ...readSwarm(o, path, context.nodeCount) };
-    }
-    case "heal":
-      return { kind, atMs };
-    case "crash":
-      return {
-        kind,
-        atMs,
-        node: node(),
-        disk: readOneOf(o["disk"] ?? "kept", at(path, "disk"), diskFates),
-      };
-    case "move": {
-      const [n, to] = [node(), at(path, "region")];
-      return {
-        kind,
-        atMs,
-        node: n,
-        region: readRegion(required(o["region"], to), to, n, context.network),
-      };
-    }
-    case "restart":
-    case "pause":
-    case "resume":
-    case "block":
-    case "unblock":
-    case "leave":
-    case "forget":
-    case "bitrot":
-      return { kind, atMs, node: node() };
-    case "schema":
-      return {
-        kind,
-        atMs,
-        node: node(),
-        schema: readSchema(required(o["schema"], at(path, "schema")), at(path, "schema")).schema,
-      };
-    case "canary":
-      return {
-        kind,
-        atMs,
-        node: node(),
-        seconds: readInteger(
-          required(o["seconds"], at(path, "seconds")),
-          at(path, "seconds"),
-          0,
-          3600,
-        ),
-      };
-    case "alter":
-      return {
-        kind,
-        atMs,
-        node: node(),
-        change: readInteger(required(o["change"], at(path, "change")), at(path, "change"), 0, 1e9),
-      };
-    case "clock":
-      return {
-        kind,
-        atMs,
-        node: node(),
-        // Stamps have 48 bits of milliseconds, so a jump of three thousand years fits easily.
-        jumpMs: readNumber(
-          required(o["jumpMs"], at(path, "jumpMs")),
-          at(path, "jumpMs"),
-          -1e12,
-          1e14,
-        ),
-        untilMs: readUntil(o["untilMs"], at(path, "untilMs"), atMs, context.durationMs),
-      };
-    case "slow":
-      return {
-        kind,
-        atMs,
-        node: node(),
-        factor: readNumber(required(o["factor"], at(path, "factor")), at(path, "factor"), 1, 1e6),
-      };
-    case "join":
-      return readJoin(o, path, atMs, context, next);
-    case "hostile":
-      return {
-        kind,
-        atMs,
-        toMs: readEnd(o["toMs"], at(path, "toMs"), atMs, context.durationMs),
-        node: node(),
-        ratePerSec: readNumber(o["ratePerSec"] ?? 20, at(path, "ratePerSec"), 0.001, 10_000),
-      };
-  }
-}
-
-function readEnd(json: unknown, path: string, atMs: number, durationMs: number): number {
-  const toMs = readTime(json ?? durationMs, path, durationMs);
-  if (toMs < atMs) throw new ScenarioError(path, `${toMs} is before atMs ${atMs}; swap them`);
-  return toMs;
-}
-
-function readUntil(json: unknown, path: string, atMs: number, durationMs: number): number | null {
-  return (json ?? null) === null ? null : readEnd(json, path, atMs, durationMs);
-}
-
-function readGroups(json: unknown, path: string, context: FaultContext, nodes: number): number[][] {
-  const given = readArray(json, path);
-  if (given.length > 1 && !given.some(Array.isArray)) return groupsOfShares(given, path, nodes);
-  const groups = given.map((group, g) =>
-    readArray(group, `${path}[${g}]`).map((node, i) =>
-      readNodeNumber(node, `${path}[${g}][${i}]`, context.nodeCount),
-    ),
-  );
+const lists = refine(list(annotate(list(node), { minItems: 1 })), (groups, path) => {
   if (groups.length < 2) throw new ScenarioError(path, "a partition needs at least two groups");
   const groupOf = new Map<number, number>();
   groups.forEach((group, g) => {
     if (group.length === 0) throw new ScenarioError(`${path}[${g}]`, "a group must not be empty");
-    for (const node of group) {
-      if (groupOf.has(node)) {
+    for (const n of group) {
+      if (groupOf.has(n)) {
         throw new ScenarioError(
           `${path}[${g}]`,
-          `node ${node} is already in group ${groupOf.get(node)}; a node can be in only one group`,
+          `node ${n} is already in group ${groupOf.get(n)}; a node can be in only one group`,
         );
       }
-      groupOf.set(node, g);
+      groupOf.set(n, g);
     }
   });
   return groups;
-}
+});
 
-function readLink(
-  o: Readonly<Record<string, unknown>>,
-  path: string,
-  atMs: number,
-  context: FaultContext,
-): Fault {
-  const end = (key: string): number =>
-    readNodeNumber(required(o[key], at(path, key)), at(path, key), context.nodeCount);
-  const from = end("from");
-  const to = end("to");
-  if (from === to)
-    throw new ScenarioError(at(path, "to"), `a link needs two different nodes, not ${to} twice`);
-  const latency = o["latencyMs"] ?? null;
-  if ((o["loss"] ?? o["cut"] ?? latency) === null) {
+const shares: Format<number[][], FaultContext> = {
+  schema: { type: "array", items: { anyOf: [number(0, 1).schema, { const: "rest" }] } },
+  read: (json, path, { countNodes }) => groupsOfShares(readArray(json, path), path, countNodes()),
+};
+
+const groups = either({ lists, shares }, (json) =>
+  Array.isArray(json) && json.length > 1 && !json.some(Array.isArray) ? "shares" : "lists",
+);
+
+const partition = object({
+  atMs,
+  groups: key(
+    'lists of nodes that are cut off from each other, or shares such as [0.1, "rest"]',
+    annotate(groups, { minItems: 2 }),
+  ),
+  oneway: defaulted("only the first group cannot reach the others", flag, false),
+  untilMs,
+  stays,
+});
+
+const link = refine(
+  object({
+    atMs,
+    from: key("the sending node", node),
+    to: key("the receiving node", node),
+    loss,
+    latencyMs: nullable("one-way delay of the link", linkLatency),
+    cut: defaulted("nothing gets through", flag, false),
+    untilMs,
+    stays,
+  }),
+  (fault, path, _, json) => {
+    const { from, to } = fault;
+    if (from === to)
+      throw new ScenarioError(at(path, "to"), `a link needs two different nodes, not ${to} twice`);
+    if (["loss", "latencyMs", "cut"].some((name) => (json as JsonObject)[name] != null))
+      return fault;
     throw new ScenarioError(path, "a link fault needs one of loss, latencyMs and cut");
-  }
-  const spec = latency === null ? null : readLatency(latency, at(path, "latencyMs"));
-  if (spec !== null && "geo" in spec) {
-    throw new ScenarioError(
-      at(path, "latencyMs"),
-      'a link takes {"min","max"} or {"median","p99"}',
-    );
-  }
-  return {
-    kind: "link",
-    atMs,
-    from,
-    to,
-    loss: readProbability(o["loss"], at(path, "loss")),
-    latencyMs: spec,
-    cut: readBoolean(o["cut"] ?? false, at(path, "cut")),
-    untilMs: readUntil(o["untilMs"], at(path, "untilMs"), atMs, context.durationMs),
-  };
-}
+  },
+);
 
-function readJoin(
-  o: Readonly<Record<string, unknown>>,
-  path: string,
-  atMs: number,
-  context: FaultContext,
-  next: number,
-): Fault {
-  const numberOf = (key: string): number | null =>
-    (o[key] ?? null) === null ? null : readNodeNumber(o[key], at(path, key), next);
-  const copyOf = numberOf("copyOf");
-  const unnoticed = readBoolean(o["unnoticed"] ?? false, at(path, "unnoticed"));
-  if (unnoticed && copyOf === null) {
+const earlierNode: Format<number, NewNodeContext> = {
+  schema: node.schema,
+  read: (json, path, { next }) => readNodeNumber(json, path, next),
+};
+
+const join = refine(
+  object({
+    atMs,
+    ...nameAndRegion,
+    bootstrap: nullable("the node that it joins through", earlierNode),
+    address: nullable("the node whose address it takes by mistake", earlierNode),
+    copyOf: optional("the node whose disk it clones", orNull(earlierNode, undefined)),
+    unnoticed: trueOrAbsent("the clone cannot be detected; requires copyOf"),
+  }),
+  (fault, path) => {
+    if (fault.unnoticed !== true || fault.copyOf !== undefined) return fault;
     throw new ScenarioError(at(path, "unnoticed"), "requires copyOf");
-  }
-  return {
-    kind: "join",
+  },
+);
+
+const move = refine(
+  object({ ...timeAndNode, region: key("the node's new region", orNull(region, null)) }),
+  (fault, _, { network }: NetworkContext) => ({
+    ...fault,
+    region: fault.region ?? defaultRegion(fault.node, network),
+  }),
+);
+
+const nemesis = object({
+  ...span,
+  everyMs: defaulted("interval between faults", integer(1, 1e9), 1000),
+  kinds: defaulted("the kinds of faults to start", nonEmptyList(choice(nemesisKinds)), usualKinds),
+  disks: optional("what crashes may do to a disk", orNull(disks, undefined)),
+  spare,
+});
+
+const hostFaults = Object.fromEntries(
+  Object.entries<readonly string[]>(hostFaultVariants).map(([kind, variants]) => {
+    const [usual] = variants;
+    const keys = {
+      ...timeAndNode,
+      ...(usual && { variant: defaulted("which form it takes", choice(variants), usual) }),
+      ...(isProgramFault(kind) && { program: optional("its name; default: all", text) }),
+      ...(lasts(kind) && { untilMs, stays }),
+    };
+    return [kind, object(keys as typeof timeAndNode)];
+  }),
+) as unknown as Record<HostFaultKind, Format<Omit<HostFault, "kind">, FaultContext>>;
+
+const kinds = {
+  partition,
+  link,
+  heal: object({ atMs }),
+  crash: object({
+    ...timeAndNode,
+    disk: defaulted("torn: the last commits are lost", choice(diskFates), "kept"),
+    stays,
+  }),
+  restart: object(timeAndNode),
+  move,
+  pause: object({ ...timeAndNode, stays }),
+  resume: object(timeAndNode),
+  clock: object({
+    ...timeAndNode,
+    // Stamps have 48 bits of milliseconds, so a jump of three thousand years fits easily.
+    jumpMs: key("how far the wall clock jumps", number(-1e12, 1e14)),
+    untilMs,
+    stays,
+  }),
+  slow: object({
+    ...timeAndNode,
+    factor: key("everything takes this much longer; 1 ends it", number(1, 1e6)),
+    stays,
+  }),
+  block: object({ ...timeAndNode, stays }),
+  unblock: object(timeAndNode),
+  leave: object(timeAndNode),
+  join,
+  hostile: object({
     atMs,
-    name: readName(o["name"], at(path, "name"), next),
-    region: readRegion(o["region"], at(path, "region"), next, context.network),
-    bootstrap: numberOf("bootstrap"),
-    address: numberOf("address"),
-    ...(copyOf === null ? {} : { copyOf }),
-    ...(unnoticed ? { unnoticed } : {}),
-  };
+    toMs: span.toMs,
+    node: timeAndNode.node,
+    ratePerSec: defaulted("damaged messages a second", number(0.001, 10_000), 20),
+  }),
+  schema: object({ ...timeAndNode, schema: key("CREATE statements, one per entry", statements) }),
+  alter: object({ ...timeAndNode, change: key("selects the schema change", integer(0, 1e9)) }),
+  canary: object({
+    ...timeAndNode,
+    seconds: key("how much later the other nodes apply changes", integer(0, 3600)),
+  }),
+  forget: object(timeAndNode),
+  bitrot: object(timeAndNode),
+  random: refine(nemesis, checkSpan),
+  call: callFault,
+  trigger,
+  swarm,
+  ...hostFaults,
+};
+
+const anyFault = refine(byKind(kinds), (fault: Fault, path): Fault => {
+  if (fault.kind === "random") return fault;
+  const [name, endMs] =
+    "toMs" in fault ? ["toMs", fault.toMs] : ["untilMs", "untilMs" in fault ? fault.untilMs : null];
+  if (endMs == null) return fault;
+  if (endMs < fault.atMs)
+    throw new ScenarioError(at(path, name), `${endMs} is before atMs ${fault.atMs}; swap them`);
+  if (fault.stays !== true) return fault;
+  const problem = "a fault that stays cannot have an end time; remove one of them";
+  throw new ScenarioError(at(path, name), problem);
+});
+
+/** The times of the joins. They are needed before validation, because they determine which node numbers are valid. */
+export function joinTimes(json: unknown): number[] {
+  if (!Array.isArray(json)) return [];
+  return json.filter((item) => item?.kind === "join").map((item) => item.atMs);
 }
 
-function readNemesis(
-  o: Readonly<Record<string, unknown>>,
-  path: string,
-  context: FaultContext,
+export const faults: Format<Fault[], TimeContext & NodesContext & NetworkContext> = {
+  schema: list(anyFault).schema,
+  read(json, path, context) {
+    const joinsMs = joinTimes(json);
+    const initialNodes = context.nodeCount - joinsMs.length;
+    let next = initialNodes;
+    return readArray(json, path).map((item, i) => {
+      const countNodes = (): number =>
+        initialNodes + joinsMs.filter((ms) => ms <= (item as { atMs: number }).atMs).length;
+      const fault = anyFault.read(item, `${path}[${i}]`, { ...context, next, countNodes });
+      if (fault.kind === "join") next++;
+      return fault;
+    });
+  },
+};
+
+/**
+ * A fault that a module begins at `nowMs`. It may end after the run does, since the end time is
+ * computed.
+ */
+export function readFaultNow(
+  json: unknown,
+  nowMs: number,
+  { network, durationMs }: Scenario,
+  nodeCount: number,
 ): Fault {
-  const kinds = readChoices(o["kinds"] ?? usualKinds, at(path, "kinds"), nemesisKinds);
-  const disks = readChoices(o["disks"] ?? diskFates, at(path, "disks"), diskFates);
-  return {
-    kind: "random",
-    ...readSpan(o, path, context.durationMs),
-    everyMs: readInteger(o["everyMs"] ?? 1000, at(path, "everyMs"), 1, 1e9),
-    kinds,
-    ...((o["disks"] ?? null) === null ? {} : { disks }),
-    ...readSpare(o, path, context.nodeCount),
-  };
+  const given = anyObject.read(json, "fault", null);
+  if ("atMs" in given)
+    throw new ScenarioError("fault.atMs", "unknown key; the fault begins now, so remove it");
+  const single = Object.keys(kinds).filter((kind) => kind !== "random" && kind !== "swarm");
+  if (given["kind"] !== undefined) readOneOf(given["kind"], "fault.kind", single);
+  const timed: Record<string, unknown> = { ...given, atMs: nowMs };
+  for (const name of ["untilMs", "toMs"]) {
+    const endMs = given[name];
+    if (typeof endMs !== "number") continue;
+    if (endMs < nowMs) {
+      throw new ScenarioError(
+        at("fault", name),
+        `${endMs} is in the past, as it is now ${nowMs} ms; for a duration write sim.nowMs + ${endMs}`,
+      );
+    }
+    timed[name] = Math.min(endMs, durationMs);
+  }
+  const context = { durationMs, nodeCount, network, next: nodeCount, countNodes: () => nodeCount };
+  return anyFault.read(timed, "fault", context);
 }

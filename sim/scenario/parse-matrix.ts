@@ -1,52 +1,61 @@
 /** The `network.latencyMatrix` of a scenario file. */
 import {
-  at,
-  readArray,
-  readBoolean,
-  readNumber,
-  readObject,
-  readString,
-  required,
-  ScenarioError,
-} from "./json-reader.ts";
+  defaulted,
+  either,
+  flag,
+  type Format,
+  key,
+  list,
+  nonEmptyList,
+  number,
+  object,
+  optional,
+  refine,
+  text,
+} from "./format.ts";
+import { at, type JsonObject, ScenarioError } from "./json-reader.ts";
 import type { LatencyMatrix } from "./scenario.ts";
 
-const path = "network.latencyMatrix";
+/** At most one hour: a longer latency is probably in the wrong unit. */
+export const delay = number(0, 3_600_000);
 
-export function readMatrix(json: unknown, maxMs: number): LatencyMatrix {
-  const given = Array.isArray(json)
-    ? { ms: json }
-    : typeof json === "string"
-      ? { file: json }
-      : json;
-  const o = readObject(given, path, ["ms", "regions", "roundTrip", "file"]);
-  if (o["file"] !== undefined) {
+const square = refine(nonEmptyList(list(delay)), (rows, path) => {
+  const i = rows.findIndex((row) => row.length !== rows.length);
+  if (i < 0) return rows;
+  throw new ScenarioError(
+    `${path}[${i}]`,
+    `has ${rows[i]?.length} delays; it needs one for each of the ${rows.length} rows`,
+  );
+});
+
+const roundTrip = defaulted("the delays are those of round trips", flag, false);
+const regions = optional("the region of each row", list(text));
+
+const inline = refine(
+  object({ ms: key("the delays", square), regions, roundTrip }),
+  ({ ms: given, regions: names, roundTrip: isRoundTrip }, path): LatencyMatrix => {
+    const ms = given.map((row) => row.map((cell) => (isRoundTrip ? cell / 2 : cell)));
+    if (names === undefined) return { ms };
+    if (names.length === ms.length && new Set(names).size === ms.length)
+      return { regions: names, ms };
+    const problem = `must be ${ms.length} different names, one for each row`;
+    throw new ScenarioError(at(path, "regions"), problem);
+  },
+);
+
+/** A file is replaced by its delays before the scenario is parsed. */
+const inFile: Format<never> = {
+  schema: { anyOf: [text.schema, object({ file: key("CSV", text), regions, roundTrip }).schema] },
+  read(_, path) {
     throw new ScenarioError(
       path,
       "names a file, which only patina sim and runStudy read; write latencyMatrix: readLatencyMatrix(FILE)",
     );
-  }
-  const msPath = Array.isArray(json) ? path : at(path, "ms");
-  const rows = readArray(required(o["ms"], msPath), msPath);
-  if (rows.length === 0) throw new ScenarioError(msPath, "must not be empty");
-  const ways = readBoolean(o["roundTrip"] ?? false, at(path, "roundTrip")) ? 2 : 1;
-  const ms = rows.map((row, i) => {
-    const cells = readArray(row, `${msPath}[${i}]`);
-    if (cells.length !== rows.length) {
-      throw new ScenarioError(
-        `${msPath}[${i}]`,
-        `has ${cells.length} delays; it needs one for each of the ${rows.length} rows`,
-      );
-    }
-    return cells.map((cell, j) => readNumber(cell, `${msPath}[${i}][${j}]`, 0, maxMs) / ways);
-  });
-  if (o["regions"] === undefined) return { ms };
-  const regionsPath = at(path, "regions");
-  const regions = readArray(o["regions"], regionsPath).map((name, i) =>
-    readString(name, `${regionsPath}[${i}]`),
-  );
-  if (regions.length !== ms.length || new Set(regions).size !== ms.length) {
-    throw new ScenarioError(regionsPath, `must be ${ms.length} different names, one for each row`);
-  }
-  return { regions, ms };
-}
+  },
+};
+
+export const matrix = either({ rows: refine(square, (ms) => ({ ms })), inline, inFile }, (json) => {
+  if (Array.isArray(json)) return "rows";
+  const namesFile = typeof json === "string" || (json as JsonObject)["file"] !== undefined;
+  return namesFile ? "inFile" : "inline";
+});

@@ -1,190 +1,160 @@
 /** The `nodes`, `network` and `clocks` of a scenario file. */
-import type { LatencySpec } from "../network/latency.ts";
+import { nearest } from "../../core/base/nearest.ts";
 import { regionNames } from "../network/regions.ts";
 import {
-  at,
-  type JsonObject,
-  readArray,
-  readInteger,
-  readNumber,
-  readObject,
-  readOneOf,
-  readString,
-  required,
-  ScenarioError,
-  show,
-} from "./json-reader.ts";
-import { nearest } from "../../core/base/nearest.ts";
-import { readMatrix } from "./parse-matrix.ts";
-import type { NetworkSpec, NodeSpec, Scenario } from "./scenario.ts";
-import { maxNodes } from "./scenario.ts";
+  annotate,
+  choice,
+  defaulted,
+  either,
+  type Format,
+  integer,
+  key,
+  nonEmptyList,
+  nullable,
+  number,
+  object,
+  optional,
+  orNull,
+  refine,
+  text,
+} from "./format.ts";
+import { at, type JsonObject, readObject, ScenarioError, show } from "./json-reader.ts";
+import { delay, matrix } from "./parse-matrix.ts";
+import { maxNodes, type NetworkSpec, type NodeSpec } from "./scenario.ts";
 
-/** The largest latency, one hour: a longer one is probably in the wrong unit. */
-export const maxLatencyMs = 3_600_000;
+export const loss = probability("a datagram is lost");
 
-export function readNetwork(json: unknown): NetworkSpec {
-  const path = "network";
-  const o = readObject(json ?? {}, path, [
-    "latencyMs",
-    "latencyMatrix",
-    "loss",
-    "duplicate",
-    "corrupt",
-    "bandwidthBytesPerSec",
-    "nodeBandwidthBytesPerSec",
-    "connections",
-  ]);
-  const matrix = o["latencyMatrix"] ?? null;
-  const usual = matrix === null ? { min: 1, max: 5 } : { min: 0, max: 0 };
-  const latencyMs = readLatency(o["latencyMs"] ?? usual, at(path, "latencyMs"));
-  if (matrix !== null && "geo" in latencyMs) {
-    throw new ScenarioError(path, 'takes either a latencyMatrix or {"geo":"world"}; remove one');
-  }
-  return {
-    latencyMs,
-    ...(matrix === null ? {} : { latencyMatrix: readMatrix(matrix, maxLatencyMs) }),
-    loss: readProbability(o["loss"], at(path, "loss")),
-    duplicate: readProbability(o["duplicate"], at(path, "duplicate")),
-    corrupt: readProbability(o["corrupt"], at(path, "corrupt")),
-    bandwidthBytesPerSec: null,
-    ...readBandwidth(o, path, "bandwidthBytesPerSec"),
-    ...readBandwidth(o, path, "nodeBandwidthBytesPerSec"),
-    ...(o["connections"] === undefined
-      ? {}
-      : {
-          connections: readOneOf(o["connections"], at(path, "connections"), [
-            "simple",
-            "quic",
-          ] as const),
-        }),
-  };
+function probability(event: string): Format<number> {
+  return defaulted(`probability that ${event}`, number(0, 1, "a probability"), 0);
 }
 
-/** The key with its value, or nothing if the bandwidth is unlimited. */
-function readBandwidth(o: JsonObject, path: string, key: string): Record<string, number> {
-  return (o[key] ?? null) === null ? {} : { [key]: readNumber(o[key], at(path, key), 1000, 1e12) };
-}
+const delays = {
+  fixed: refine(delay, (ms) => ({ min: ms, max: ms })),
+  uniform: refine(
+    object({ min: key("the shortest delay", delay), max: key("the longest delay", delay) }),
+    ({ min, max }, path) => {
+      if (min > max) throw new ScenarioError(path, `min ${min} is above max ${max}; swap them`);
+      return { min, max };
+    },
+  ),
+  tailed: refine(
+    object({ median: key("the usual delay", delay), p99: key("1 in 100 is longer", delay) }),
+    ({ median, p99 }, path) => {
+      if (median <= 0) throw new ScenarioError(at(path, "median"), "must be above 0");
+      if (median <= p99) return { median, p99 };
+      throw new ScenarioError(path, `median ${median} is above p99 ${p99}; swap them`);
+    },
+  ),
+};
 
-export function readProbability(json: unknown, path: string): number {
-  return readNumber(json ?? 0, path, 0, 1, "a probability");
-}
+const world: Format<"world"> = {
+  schema: { enum: ["world"] },
+  read(json, path) {
+    if (json === "world") return json;
+    throw new ScenarioError(path, `the only supported model is "world", not ${show(json)}`);
+  },
+};
 
-/** A fixed delay, `{min,max}`, `{median,p99}` or `{geo:"world"}`. */
-export function readLatency(json: unknown, path: string): LatencySpec {
-  if (typeof json === "number") {
-    const fixed = readNumber(json, path, 0, maxLatencyMs);
-    return { min: fixed, max: fixed };
-  }
+function formOfLatency(json: unknown, path: string): keyof typeof delays | "geo" {
+  if (typeof json === "number") return "fixed";
   if (typeof json === "string" || Array.isArray(json) || (json as JsonObject | null)?.["matrix"]) {
     throw new ScenarioError(
       path,
       `must be a number or an object such as {"min": 1, "max": 5}, not ${show(json)}; a matrix goes in network.latencyMatrix`,
     );
   }
-  const o = readObject(json, path, ["min", "max", "median", "p99", "geo"]);
-  const number = (key: string): number =>
-    readNumber(required(o[key], at(path, key)), at(path, key), 0, maxLatencyMs);
-  const forms = [["min", "max"], ["median", "p99"], ["geo"]].filter((form) =>
-    form.some((key) => o[key] !== undefined),
+  const forms = { min: "uniform", max: "uniform", median: "tailed", p99: "tailed", geo: "geo" };
+  const given = readObject(json, path, Object.keys(forms));
+  const used = new Set(
+    Object.entries(forms).flatMap(([name, form]) => (given[name] === undefined ? [] : form)),
   );
-  if (forms.length !== 1) {
-    throw new ScenarioError(
-      path,
-      `must be {"min","max"}, {"median","p99"} or {"geo":"world"}, not ${show(json)}`,
-    );
-  }
-  if (o["geo"] !== undefined) {
-    if (o["geo"] !== "world") {
-      throw new ScenarioError(
-        at(path, "geo"),
-        `the only supported model is "world", not ${show(o["geo"])}`,
-      );
+  if (used.size === 1) return [...used][0] as "uniform" | "tailed" | "geo";
+  throw new ScenarioError(
+    path,
+    `must be {"min","max"}, {"median","p99"} or {"geo":"world"}, not ${show(json)}`,
+  );
+}
+
+export const linkLatency = either(delays, (json, path) => {
+  const form = formOfLatency(json, path);
+  if (form !== "geo") return form;
+  throw new ScenarioError(path, 'a link takes {"min","max"} or {"median","p99"}');
+});
+
+const bandwidth = number(1000, 1e12);
+const nodeBandwidth = optional(
+  "of a node in each direction, shared by its links",
+  orNull(bandwidth, undefined),
+);
+
+const networkKeys = object({
+  latencyMs: defaulted(
+    "one-way delay; with a latencyMatrix it is added, and 0 by default",
+    either({ ...delays, geo: object({ geo: key("by distance", world) }) }, formOfLatency),
+    { min: 1, max: 5 },
+  ),
+  latencyMatrix: optional(
+    "measured one-way delays from row to column, or a CSV file of them",
+    orNull(matrix, undefined),
+  ),
+  loss,
+  duplicate: probability("a datagram arrives twice"),
+  corrupt: probability("a datagram is damaged"),
+  bandwidthBytesPerSec: nullable("of each directed link", bandwidth),
+  nodeBandwidthBytesPerSec: nodeBandwidth,
+  connections: optional("quic: they retransmit and time out", choice(["simple", "quic"]), "simple"),
+});
+
+export const network = refine(networkKeys, (spec, path, _, json): NetworkSpec => {
+  if (spec.latencyMatrix === undefined) return spec;
+  if ("geo" in spec.latencyMs)
+    throw new ScenarioError(path, 'takes either a latencyMatrix or {"geo":"world"}; remove one');
+  const isAdded = (json as JsonObject)["latencyMs"] != null;
+  return isAdded ? spec : { ...spec, latencyMs: { min: 0, max: 0 } };
+});
+
+export interface NetworkContext {
+  readonly network: NetworkSpec;
+}
+
+export interface NewNodeContext extends NetworkContext {
+  /** The number that the new node gets. */
+  readonly next: number;
+}
+
+/** In characters, since member names are at most 255 bytes on the wire. */
+const maxLength = 60;
+
+const name = refine(annotate(text, { minLength: 1, maxLength }), (given, path) => {
+  if (given !== "" && given.length <= maxLength) return given;
+  throw new ScenarioError(path, `must have 1 to ${maxLength} characters`);
+});
+
+export const region = refine(
+  annotate(text, { maxLength }),
+  (given, path, context: NetworkContext) => {
+    const known = regionsOf(context.network);
+    if (known?.includes(given) === false) {
+      const near = nearest(given, known);
+      const hint =
+        near === null ? `the regions are ${known.join(", ")}` : `did you mean "${near}"?`;
+      const model = known === regionNames ? "world model" : "latency matrix";
+      throw new ScenarioError(path, `"${given}" is not a region of the ${model}; ${hint}`);
     }
-    return { geo: "world" };
-  }
-  if (o["min"] !== undefined || o["max"] !== undefined) {
-    const min = number("min");
-    const max = number("max");
-    if (min > max) throw new ScenarioError(path, `min ${min} is above max ${max}; swap them`);
-    return { min, max };
-  }
-  const median = number("median");
-  const p99 = number("p99");
-  if (median <= 0) throw new ScenarioError(at(path, "median"), "must be above 0");
-  if (median > p99) {
-    throw new ScenarioError(path, `median ${median} is above p99 ${p99}; swap them`);
-  }
-  return { median, p99 };
-}
+    if (given.length <= maxLength) return given;
+    throw new ScenarioError(path, `must have at most ${maxLength} characters`);
+  },
+);
 
-export function readNodes(json: unknown, network: NetworkSpec): NodeSpec[] {
-  const path = "nodes";
-  const value = required(json, path);
-  if (typeof value === "number") {
-    const count = readInteger(value, path, 1, maxNodes);
-    return Array.from({ length: count }, (_, n) => ({
-      name: `n${n}`,
-      region: defaultRegion(n, network),
-    }));
-  }
-  if (!Array.isArray(value)) {
-    throw new ScenarioError(path, `must be a number or a list of nodes, not ${show(value)}`);
-  }
-  const list = readArray(value, path);
-  if (list.length === 0) throw new ScenarioError(path, "must not be empty");
-  if (list.length > maxNodes) throw new ScenarioError(path, `at most ${maxNodes} nodes`);
-  const nodes = list.map((item, n) => readNode(item, `${path}[${n}]`, n, network));
-  const names = new Map<string, number>();
-  nodes.forEach(({ name }, n) => {
-    const other = names.get(name);
-    if (other !== undefined) {
-      throw new ScenarioError(
-        `${path}[${n}].name`,
-        `"${name}" is already the name of node ${other}; names must be unique`,
-      );
-    }
-    names.set(name, n);
-  });
-  return nodes;
-}
+export const nameAndRegion = {
+  name: defaulted("the node's name", name, ({ next }: NewNodeContext) => `n${next}`),
+  region: defaulted("the node's region", region, (context: NewNodeContext) =>
+    defaultRegion(context.next, context.network),
+  ),
+};
 
-function readNode(json: unknown, path: string, n: number, network: NetworkSpec): NodeSpec {
-  const o = readObject(json, path, ["name", "region", "bandwidthBytesPerSec"]);
-  return {
-    name: readName(o["name"], at(path, "name"), n),
-    region: readRegion(o["region"], at(path, "region"), n, network),
-    ...readBandwidth(o, path, "bandwidthBytesPerSec"),
-  };
-}
-
-/** The longest node name in characters, since member names are at most 255 bytes on the wire. */
-export const maxNameLength = 60;
-
-export function readName(json: unknown, path: string, n: number): string {
-  const name = readString(json ?? `n${n}`, path);
-  if (name === "" || name.length > maxNameLength) {
-    throw new ScenarioError(path, `must have 1 to ${maxNameLength} characters`);
-  }
-  return name;
-}
-
-export function readRegion(json: unknown, path: string, n: number, network: NetworkSpec): string {
-  const region = readString(json ?? defaultRegion(n, network), path);
-  const known = regionsOf(network);
-  if (known?.includes(region) === false) {
-    const near = nearest(region, known);
-    const hint = near === null ? `the regions are ${known.join(", ")}` : `did you mean "${near}"?`;
-    const model = known === regionNames ? "world model" : "latency matrix";
-    throw new ScenarioError(path, `"${region}" is not a region of the ${model}; ${hint}`);
-  }
-  if (region.length > maxNameLength) {
-    throw new ScenarioError(path, `must have at most ${maxNameLength} characters`);
-  }
-  return region;
-}
-
-export function defaultRegion(n: number, network: NetworkSpec): string {
-  const known = regionsOf(network);
+export function defaultRegion(n: number, spec: NetworkSpec): string {
+  const known = regionsOf(spec);
   return known?.[n % known.length] ?? "local";
 }
 
@@ -193,15 +163,39 @@ function regionsOf({ latencyMs, latencyMatrix }: NetworkSpec): readonly string[]
   return "geo" in latencyMs ? regionNames : latencyMatrix?.regions;
 }
 
-export function readClocks(json: unknown): Scenario["clocks"] {
-  const path = "clocks";
-  const o = readObject(json ?? {}, path, ["skewMsMax", "driftPpmMax", "timerDriftPpmMax"]);
-  const timers = o["timerDriftPpmMax"];
-  return {
-    skewMsMax: readNumber(o["skewMsMax"] ?? 0, at(path, "skewMsMax"), 0, 1e11),
-    driftPpmMax: readNumber(o["driftPpmMax"] ?? 0, at(path, "driftPpmMax"), 0, 100_000),
-    ...(timers !== undefined && {
-      timerDriftPpmMax: readNumber(timers, at(path, "timerDriftPpmMax"), 0, 500_000),
-    }),
-  };
-}
+const countedNodes = refine(integer(1, maxNodes), (length, _, context: NetworkContext) =>
+  Array.from({ length }, (__, n) => ({ name: `n${n}`, region: defaultRegion(n, context.network) })),
+);
+
+const nodeSpec = object({ ...nameAndRegion, bandwidthBytesPerSec: nodeBandwidth });
+
+const listedNodes = refine(
+  nonEmptyList({ schema: nodeSpec.schema, read: (json) => json }),
+  (items, path, context: NetworkContext): NodeSpec[] => {
+    if (items.length > maxNodes) throw new ScenarioError(path, `at most ${maxNodes} nodes`);
+    const numbers = new Map<string, number>();
+    return items.map((item, n) => {
+      const node = nodeSpec.read(item, `${path}[${n}]`, { network: context.network, next: n });
+      if (numbers.has(node.name)) {
+        throw new ScenarioError(
+          `${path}[${n}].name`,
+          `"${node.name}" is already the name of node ${numbers.get(node.name)}; names must be unique`,
+        );
+      }
+      numbers.set(node.name, n);
+      return node;
+    });
+  },
+);
+
+export const nodes = either({ countedNodes, listedNodes }, (json, path) => {
+  if (typeof json === "number") return "countedNodes";
+  if (Array.isArray(json)) return "listedNodes";
+  throw new ScenarioError(path, `must be a number or a list of nodes, not ${show(json)}`);
+});
+
+export const clocks = object({
+  skewMsMax: defaulted("how far each may be off", number(0, 1e11), 0),
+  driftPpmMax: defaulted("how fast each may drift", number(0, 100_000), 0),
+  timerDriftPpmMax: optional("how fast timers and both clocks may drift", number(0, 500_000), 0),
+});

@@ -4,6 +4,7 @@
 import { misspeltPolicies } from "../../core/schema/misspelt-policy.ts";
 import { parseSchema } from "../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
+import type { Format } from "./format.ts";
 import { readArray, readString, ScenarioError } from "./json-reader.ts";
 
 export interface ReadSchema {
@@ -21,6 +22,11 @@ export function readSchema(json: unknown, path: string): ReadSchema {
   if (parsed.tables.length === 0) throw new ScenarioError(path, "has no replicated table");
   return { schema, tables: parsed.tables };
 }
+
+export const statements: Format<readonly string[]> = {
+  schema: { type: "array", items: { type: "string" }, minItems: 1 },
+  read: (json, path) => readSchema(json, path).schema,
+};
 
 /** The replicated tables of an already validated schema. */
 export function tablesOf(schema: readonly string[]): readonly TableSchema[] {

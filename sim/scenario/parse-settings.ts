@@ -1,13 +1,7 @@
 /** The `settings` of a scenario: single values of the protocol that differ from the profile's. */
 import { type Profile, profileConfig } from "../../core/node/config.ts";
-import {
-  at,
-  readBoolean,
-  readInteger,
-  readNumber,
-  readObject,
-  ScenarioError,
-} from "./json-reader.ts";
+import { flag, type Format, integer, number, object, optional, orNull, refine } from "./format.ts";
+import { at, required, ScenarioError } from "./json-reader.ts";
 import type { Settings } from "./scenario.ts";
 
 const parts = ["swim", "gossip", "sync"] as const;
@@ -24,7 +18,6 @@ const mayBeZero = new Set([
   "suspicionConfirmations",
   "batchMs",
   "repeatFanout",
-  "nearLinks",
   "expressPerRegion",
   "expressRttMs",
   "graceMs",
@@ -38,53 +31,37 @@ const ranges: Readonly<Record<string, readonly [least: number, most: number]>> =
   // A node has room for 32 neighbours.
   rings: [1, 8],
   regionRings: [1, 4],
-  nearLinks: [0, 8],
   reconnectsPerSec: [0.001, 1000],
   downDigestsPerSec: [0.001, 1000],
 };
 
-interface SettingRule {
-  readonly type: "boolean" | "number" | "integer";
-  readonly least: number;
-  readonly most: number;
-  /** The value in the profile `lan`. */
-  readonly initial: number | boolean;
+function formatOf(key: string, initial: unknown): Format<unknown> {
+  if (typeof initial === "boolean") return flag;
+  // Work grows with small counts, such as a fanout, even where there are few members.
+  const isCount = !/(Ms|PerSec|Bytes|Versions|VersionsMax|Members|Messages)$/.test(key);
+  const [least, most] = ranges[key] ?? [mayBeZero.has(key) ? 0 : 1, isCount ? 1000 : 2 ** 31 - 1];
+  return /(Ms|PerSec|Factor)$/.test(key) ? number(least, most) : integer(least, most);
 }
 
 /** The settings of one part of the protocol that a scenario may change. */
-export function settingRules(part: (typeof parts)[number]): Map<string, SettingRule> {
-  const rules = new Map<string, SettingRule>();
+function settingsOf(part: (typeof parts)[number]): Format<unknown> {
+  const keys: Record<string, Format<unknown>> = {};
   for (const [key, initial] of Object.entries(profileConfig("lan")[part])) {
-    if (derived.has(key)) continue;
-    // Work grows with small counts, such as a fanout, even where there are few members.
-    const isCount = !/(Ms|PerSec|Bytes|Versions|VersionsMax|Members|Messages)$/.test(key);
-    const [least, most] = ranges[key] ?? [mayBeZero.has(key) ? 0 : 1, isCount ? 1000 : 2 ** 31 - 1];
-    const numeric = /(Ms|PerSec|Factor)$/.test(key) ? "number" : "integer";
-    rules.set(key, {
-      type: typeof initial === "boolean" ? "boolean" : numeric,
-      least,
-      most,
-      initial,
-    });
+    if (!derived.has(key))
+      keys[key] = optional(`${initial} with the profile lan`, formatOf(key, initial));
   }
-  return rules;
+  const format = refine(object(keys), (_values, path, _context, json) => {
+    // An undefined value would replace the profile's.
+    for (const [key, value] of Object.entries(json as object)) required(value, at(path, key));
+  });
+  return optional(`see core/${part}/config.ts`, orNull(format, null));
 }
 
-/** @throws ScenarioError */
-export function readSettings(json: unknown): Settings {
-  const o = readObject(json, "settings", parts);
-  for (const part of parts) {
-    const path = at("settings", part);
-    const rules = settingRules(part);
-    for (const [key, value] of Object.entries(readObject(o[part] ?? {}, path, [...rules.keys()]))) {
-      const { type, least, most } = rules.get(key) as SettingRule;
-      if (type === "boolean") readBoolean(value, at(path, key));
-      else if (type === "number") readNumber(value, at(path, key), least, most);
-      else readInteger(value, at(path, key), least, most);
-    }
-  }
-  return o as Settings;
-}
+/** Settings stay as written, with their keys in the same order. */
+export const protocolSettings = refine(
+  object(Object.fromEntries(parts.map((part) => [part, settingsOf(part)]))),
+  (_values, _path, _context, json) => json as Settings,
+);
 
 /**
  * Values in `over` take precedence. @throws ScenarioError if the values conflict with each other or

@@ -1,28 +1,28 @@
-/** Parses the faults that wait for a step of a node: `trigger` and `swarm`. */
+/** The faults that wait for a step of a node: `trigger` and `swarm`. */
 import {
-  at,
-  type JsonObject,
-  readArray,
-  readBoolean,
-  readInteger,
-  readNumber,
-  readOneOf,
-  readString,
-  required,
-  ScenarioError,
-} from "./json-reader.ts";
-import { readNodeNumber } from "./parse-workload.ts";
+  choice,
+  defaulted,
+  flag,
+  integer,
+  key,
+  list,
+  nonEmptyList,
+  number,
+  object,
+  optional,
+  refine,
+  text,
+} from "./format.ts";
+import { at, ScenarioError } from "./json-reader.ts";
+import { node, type NodesContext, span } from "./parse-workload.ts";
 import {
   diskFates,
   lateActions,
+  maxDurationMs,
   messageActions,
   stepKinds,
-  type Swarm,
-  type Trigger,
   triggerActions,
 } from "./scenario.ts";
-
-const dayMs = 86_400_000;
 
 /** The keys that only some actions have. */
 const actionsWith: Readonly<Record<string, readonly string[]>> = {
@@ -31,73 +31,59 @@ const actionsWith: Readonly<Record<string, readonly string[]>> = {
   back: ["release", "replay"],
 };
 
-export function readTrigger(o: JsonObject, path: string, atMs: number, nodeCount: number): Trigger {
-  const choice = <T extends string>(key: string, choices: readonly T[]): T =>
-    readOneOf(required(o[key], at(path, key)), at(path, key), choices);
-  const optional = <T>(key: string, read: (json: unknown, path: string) => T) =>
-    o[key] === undefined ? {} : { [key]: read(o[key], at(path, key)) };
-  const [on, action] = [choice("on", stepKinds), choice("action", triggerActions)];
+export const disks = nonEmptyList(choice(diskFates));
+
+export const spare = optional(
+  "the nodes that are left alone",
+  refine(list(node), (nodes, path, { nodeCount }: NodesContext) => {
+    if (new Set(nodes).size < nodeCount) return nodes;
+    throw new ScenarioError(path, "lists every node, so no fault could begin");
+  }),
+);
+
+const triggerKeys = object({
+  atMs: span.fromMs,
+  on: key("the step of a node that it waits for", choice(stepKinds)),
+  name: optional("the step's name, such as a message's kind or role=leader; default: any", text),
+  action: key("what happens to that node", choice(triggerActions)),
+  forMs: defaulted("how long the fault lasts", number(0, maxDurationMs), 1000),
+  afterMs: optional("delay between the step and the fault", number(0, maxDurationMs), 0),
+  nodes: optional(
+    "the nodes that it strikes; default: the one that takes the step",
+    refine(nonEmptyList(node), (nodes) => [...new Set(nodes)]),
+  ),
+  message: optional("the kind of message to hold, release or replay; default: all", text),
+  back: optional("which message of each sender and kind; 0 is the latest", integer(0, 1e9)),
+  skip: optional("how many such steps pass first", integer(0, 1e9), 0),
+  times: optional("how often it fires", integer(1, 1e9), 1),
+  disk: optional("what a crash does to the disk", choice(diskFates), "torn"),
+  heals: optional("it ends the faults of earlier triggers", flag, false),
+  lags: optional(
+    "the node's clock becomes slow and all others fast, within timerDriftPpmMax",
+    flag,
+    false,
+  ),
+  spare,
+});
+
+export const trigger = refine(triggerKeys, (fault, path) => {
+  const { on, action } = fault;
   if (on !== "receive" && messageActions.includes(action)) {
     throw new ScenarioError(at(path, "on"), `must be "receive" for the action "${action}"`);
   }
-  for (const [key, actions] of Object.entries(actionsWith)) {
-    if (o[key] !== undefined && !actions.includes(action))
-      throw new ScenarioError(at(path, key), `needs one of the actions ${actions.join(", ")}`);
+  for (const [name, actions] of Object.entries(actionsWith)) {
+    if (name in fault && !actions.includes(action))
+      throw new ScenarioError(at(path, name), `needs one of the actions ${actions.join(", ")}`);
   }
-  return {
-    kind: "trigger",
-    atMs,
-    on,
-    ...optional("name", readString),
-    action,
-    forMs: readNumber(o["forMs"] ?? 1000, at(path, "forMs"), 0, dayMs),
-    ...optional("afterMs", (json, key) => readNumber(json, key, 0, dayMs)),
-    ...optional("nodes", (json, key) => readStruck(json, key, nodeCount)),
-    ...optional("message", readString),
-    ...optional("back", (json, key) => readInteger(json, key, 0, 1e9)),
-    ...optional("skip", (json, key) => readInteger(json, key, 0, 1e9)),
-    ...optional("times", (json, key) => readInteger(json, key, 1, 1e9)),
-    ...optional("disk", (json, key) => readOneOf(json, key, diskFates)),
-    ...optional("heals", readBoolean),
-    ...optional("lags", readBoolean),
-    ...readSpare(o, path, nodeCount),
-  };
-}
+  return fault;
+});
 
-function readStruck(json: unknown, path: string, nodeCount: number): number[] {
-  const nodes = readArray(json, path).map((n, i) => readNodeNumber(n, `${path}[${i}]`, nodeCount));
-  if (nodes.length === 0) throw new ScenarioError(path, "must not be empty");
-  return [...new Set(nodes)];
-}
+const actions = nonEmptyList(choice(triggerActions));
 
-export function readSwarm(
-  o: JsonObject,
-  path: string,
-  nodeCount: number,
-): Pick<Swarm, "actions" | "disks" | "spare"> {
-  return {
-    actions: readChoices(o["actions"] ?? triggerActions, at(path, "actions"), triggerActions),
-    disks: readChoices(o["disks"] ?? ["torn", "torn", "kept"], at(path, "disks"), diskFates),
-    ...readSpare(o, path, nodeCount),
-  };
-}
-
-export function readSpare(o: JsonObject, path: string, nodeCount: number): { spare?: number[] } {
-  if (o["spare"] === undefined) return {};
-  const key = at(path, "spare");
-  const spare = readArray(o["spare"], key).map((n, i) =>
-    readNodeNumber(n, `${key}[${i}]`, nodeCount),
-  );
-  if (new Set(spare).size < nodeCount) return { spare };
-  throw new ScenarioError(key, "lists every node, so no fault could begin");
-}
-
-export function readChoices<T extends string>(
-  json: unknown,
-  path: string,
-  choices: readonly T[],
-): T[] {
-  const list = readArray(json, path).map((item, i) => readOneOf(item, `${path}[${i}]`, choices));
-  if (list.length === 0) throw new ScenarioError(path, "must not be empty");
-  return list;
-}
+export const swarm = object({
+  atMs: span.fromMs,
+  toMs: span.toMs,
+  actions: defaulted("the actions to draw from", actions, triggerActions),
+  disks: defaulted("what crashes may do to a disk", disks, ["torn", "torn", "kept"]),
+  spare,
+});

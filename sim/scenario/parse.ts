@@ -3,90 +3,214 @@ import { describeJsonMistake } from "../../core/base/json-mistake.ts";
 import { catalogSchema } from "./catalog-tables.ts";
 import { measuredCosts } from "./cpu-costs.ts";
 import {
-  at,
-  type JsonObject,
-  readArray,
-  readBoolean,
-  readInteger,
-  readNumber,
-  readObject,
-  readOneOf,
-  readString,
-  required,
-  ScenarioError,
-} from "./json-reader.ts";
-import { countJoins, readFaults } from "./parse-faults.ts";
-import { readSchema } from "./parse-schemas.ts";
-import { readClocks, readNetwork, readNodes } from "./parse-network.ts";
-import { readNodeNumber, readSpan, readWorkload } from "./parse-workload.ts";
-import { mergeSettings, readSettings } from "./parse-settings.ts";
-import type { PlannedCall, Scenario, ScenarioFile, WindowSpec } from "./scenario.ts";
-import { defaultSchema, maxCopies, untestedReasons } from "./scenario.ts";
-import { checkTimeline } from "./timeline.ts";
-import { readWholeKeys } from "./whole-nodes.ts";
+  annotate,
+  anyObject,
+  choice,
+  defaulted,
+  flag,
+  type Format,
+  integer,
+  key,
+  keysOf,
+  list,
+  nullable,
+  number,
+  object,
+  optional,
+  orNull,
+  refine,
+  text,
+  trueOrAbsent,
+} from "./format.ts";
+import { at, readInteger, readObject, readString, ScenarioError } from "./json-reader.ts";
+import { faults, joinTimes } from "./parse-faults.ts";
+import { clocks, network, type NetworkContext, nodes } from "./parse-network.ts";
+import { readSchema, statements } from "./parse-schemas.ts";
+import { mergeSettings, protocolSettings } from "./parse-settings.ts";
+import { checkSpan, node, span, workload } from "./parse-workload.ts";
+import type { CpuCosts, Scenario, ScenarioFile } from "./scenario.ts";
+import { defaultSchema, maxCopies, maxDurationMs, untestedReasons } from "./scenario.ts";
+import { checkLateEntries, checkTimeline } from "./timeline.ts";
+import { checkWholeKeys, wholeKeys } from "./whole-nodes.ts";
 
 export type ParsedScenario =
   | { readonly ok: true; readonly scenario: Scenario }
   /** `error` is one line that begins with the file's name. */
   | { readonly ok: false; readonly error: string };
 
-/** The longest run: a day of virtual time. */
-export const maxDurationMs = 86_400_000;
+const count = integer(0, 1e9);
+const duration = (leastMs: number): Format<number> => number(leastMs, maxDurationMs);
 
-const keys = [
-  "name",
-  "summary",
-  "nodes",
-  "durationMs",
-  "schema",
-  "network",
-  "clocks",
-  "syncMs",
-  "lateSyncMs",
-  "workload",
-  "faults",
-  "expect",
-  "profile",
-  "broadcast",
-  "start",
-  "seeds",
-  "collect",
-  "catalog",
-  "fleet",
-  "wholeNodes",
-  "nodeSettings",
-  "application",
-  "signed",
-  "allowDowngrade",
-  "cpu",
-  "settings",
-  "window",
-  "params",
-  "clients",
-  "off",
-  "calls",
-  "seed",
-  "salt",
-  "shrunk",
-  "stretchMs",
-  // For editors; it is not part of the parsed scenario.
-  "$schema",
-];
+const expectations = object({
+  convergeWithinMs: defaulted("time allowed after the last fault is lifted", duration(0), 30_000),
+  violations: defaulted("for a scenario that is meant to fail", count, 0),
+  allow: refine(
+    defaulted("intended ways of testing nothing", list(choice(untestedReasons)), []),
+    (reasons) => (reasons.length > 0 ? reasons : undefined),
+  ),
+  falseDeaths: optional(
+    "how often a reachable node may be declared down",
+    orNull(count, undefined),
+  ),
+  falseSilences: optional(
+    "how often a reachable node may be taken for silent",
+    orNull(count, undefined),
+  ),
+});
 
-export function isScenarioKey(key: string): boolean {
-  return keys.includes(key);
+const initialNode: Format<number, { readonly initialNodes: number }> = {
+  schema: node.schema,
+  read: (json, path, { initialNodes }) => readInteger(json, path, 0, initialNodes - 1),
+};
+
+const collect = object({
+  everyMs: key("interval between attempts", duration(100)),
+  forgetAfterMs: defaulted(
+    "how long to wait for a member that is down",
+    duration(1),
+    maxDurationMs,
+  ),
+  snapshotBytes: optional("size of the snapshot that a rebuild sends", integer(1, 1_000_000)),
+});
+
+const catalog = object({
+  reapAfterMs: defaulted("how long a dead node's instances stay", duration(100), 2000),
+  ratePerSec: defaulted("registrations and removals a second", number(0.001, 10_000), 5),
+});
+
+const fleet = object({
+  ratePerSec: defaulted("writes a second", number(0.001, 1000), 8),
+  careless: trueOrAbsent("the operator wipes, restores and starts any hosts at any moment"),
+});
+
+const costs = Object.fromEntries(
+  Object.entries(measuredCosts).map(([name, us]) => [
+    name,
+    defaulted("microseconds", number(0, 1e9), us),
+  ]),
+) as Record<keyof CpuCosts, Format<number>>;
+
+const cpu = object({
+  cores: defaulted("cores of each machine; may be a fraction", number(0.001, 1024), 1),
+  nodesPerMachine: defaulted("consecutive nodes that share a machine", integer(1, 1000), 1),
+  costs: defaulted("CPU time of each kind of work", object(costs), {}),
+});
+
+const period = refine(object(span), (given, path) => {
+  if (given.fromMs !== given.toMs) return checkSpan(given, path);
+  throw new ScenarioError(path, `is empty: fromMs and toMs are both ${given.toMs}`);
+});
+
+const copies = integer(0, maxCopies);
+
+const clients = refine(
+  annotate(anyObject, { additionalProperties: copies.schema }),
+  (given, path) =>
+    Object.fromEntries(
+      Object.entries(given).map(([name, json]) => [name, copies.read(json, at(path, name), null)]),
+    ),
+);
+
+const request = refine(annotate(anyObject, { required: ["op"] }), (given, path) => ({
+  ...given,
+  op: readString(given["op"], at(path, "op")),
+}));
+
+const call = object({
+  atMs: key("when it is made", duration(0)),
+  client: key("the client that makes it", text),
+  node: key("the node that it goes to", node),
+  request: key("what it asks", request),
+  timeoutMs: optional("how long the client waits", duration(1)),
+});
+
+const seed: Format<string> = { schema: { type: ["string", "number"] }, read: readSeed };
+
+/** The keys on which the meaning of others depends. */
+const basicKeys = {
+  nodes: key("how many nodes, or a list of them", nodes),
+  durationMs: key("how long workload and faults run", duration(1)),
+  lateUntilMs: optional(
+    "lets faults and writes begin after durationMs, up to this time",
+    duration(1),
+  ),
+  // The default depends on `catalog`, and the statements are parsed only once.
+  schema: {
+    schema: { description: "CREATE statements, one per entry", ...statements.schema },
+    read: (_json: unknown, _path: string, known: { schema: readonly string[] }) => known.schema,
+  },
+  network: defaulted("delays and losses of all links", network, {}),
+};
+
+export const scenarioFormat = object({
+  name: defaulted("default: the file's name", text, ({ file }: { file: string }) => baseName(file)),
+  summary: defaulted("a description for readers", text, ""),
+  ...basicKeys,
+  clocks: defaulted("errors of the nodes' wall clocks", clocks, {}),
+  workload: defaulted("what is written", list(workload), []),
+  faults: defaulted("what goes wrong", faults, []),
+  expect: defaulted("what a run must meet to pass", expectations, {}),
+  profile: defaulted(
+    "timing of membership; default: wan with geo, else lan",
+    choice(["lan", "wan", "fast"]),
+    (known: NetworkContext) => ("geo" in known.network.latencyMs ? "wan" : "lan"),
+  ),
+  broadcast: defaulted("how changes spread", choice(["tree", "flood"]), "tree"),
+  start: defaulted("warm: every node knows every other", choice(["cold", "warm"]), "cold"),
+  seeds: optional("the nodes that all nodes join through", list(initialNode)),
+  collect: optional("members forget deleted rows", collect),
+  catalog: optional("every node runs the service catalog", catalog),
+  fleet: optional("every host is replaced again and again", fleet),
+  signed: optional("members act as if versions were signed", flag, false),
+  cpu: optional("finite processors", cpu),
+  settings: optional("values of the protocol that differ from the profile's", protocolSettings),
+  window: optional(
+    "a period whose traffic and times are reported separately",
+    orNull(period, undefined),
+  ),
+  syncMs: optional("mean time of a sync in the module's protocol", number(0, 60_000)),
+  lateSyncMs: optional(
+    "replaces syncMs after a send or reply of the same handler",
+    number(0, 60_000),
+  ),
+  ...wholeKeys,
+  // Only the types of the next three are checked. The names are checked against the module later.
+  params: optional("parameters of the module", anyObject),
+  clients: optional("how many of each of the module's clients run", orNull(clients, {})),
+  off: optional(
+    'what to leave out of the module: "faults.NAME", "filters.NAME"',
+    orNull(list(text), []),
+  ),
+  calls: optional("the calls of the module's workload, instead of random ones", list(call)),
+  salt: optional("gives the same seed other random numbers; set by shrinking", count),
+  shrunk: trueOrAbsent("the visualizer opens the trace by steps; set by --shrink"),
+  stretchMs: optional(
+    "the timeout to which a workload's clients adapt their pace",
+    integer(1, 1e9),
+  ),
+  seed: nullable("used if the run is given no seed", seed),
+  $schema: refine(
+    defaulted("where editors find this schema; a run ignores it", text, ""),
+    () => undefined,
+  ),
+});
+
+const scenarioKeys = Object.keys(keysOf(scenarioFormat));
+
+export function isScenarioKey(name: string): boolean {
+  return scenarioKeys.includes(name);
 }
 
 /**
  * Does what `parseScenario` does, for the text of a JSON file. `file` is named in errors; its last part without
  * extension is the default name.
  */
-export function parseScenarioText(text: string, file: string): ParsedScenario {
+export function parseScenarioText(source: string, file: string): ParsedScenario {
   let json: unknown;
   try {
-    json = JSON.parse(text);
+    json = JSON.parse(source);
   } catch {
-    return { ok: false, error: `${file}: not JSON: ${describeJsonMistake(text)}` };
+    return { ok: false, error: `${file}: not JSON: ${describeJsonMistake(source)}` };
   }
   return parseScenario(json, file);
 }
@@ -112,193 +236,36 @@ export function readSeed(json: unknown): string {
 }
 
 function readScenario(json: unknown, file: string): Scenario {
-  const o = readObject(json, "", keys);
-  readString(o["$schema"] ?? "", "$schema");
-  const network = readNetwork(o["network"]);
-  const nodes = readNodes(o["nodes"], network);
-  const durationMs = readNumber(
-    required(o["durationMs"], "durationMs"),
-    "durationMs",
-    1,
-    maxDurationMs,
-  );
+  const o = readObject(json, "", scenarioKeys);
+  const known = { network: basicKeys.network.read(o["network"], "network", null) };
+  const initialNodes = basicKeys.nodes.read(o["nodes"], "nodes", known).length;
   const usualSchema = o["catalog"] === undefined ? defaultSchema : catalogSchema;
-  const { schema, tables } = readSchema(o["schema"] ?? usualSchema, "schema");
-  const nodeCount = nodes.length + countJoins(o["faults"]);
-  const faults = readFaults(o["faults"], {
-    durationMs,
-    initialNodes: nodes.length,
-    nodeCount,
-    network,
+  const scenario: Scenario = scenarioFormat.read(o, "", {
+    ...known,
+    durationMs: basicKeys.durationMs.read(o["durationMs"], "durationMs", null),
+    lateUntilMs: basicKeys.lateUntilMs.read(o["lateUntilMs"], "lateUntilMs", null),
+    ...readSchema(o["schema"] ?? usualSchema, "schema"),
+    initialNodes,
+    nodeCount: initialNodes + joinTimes(o["faults"]).length,
+    file,
   });
-  const workload = readWorkload(o["workload"], { durationMs, tables, nodeCount });
-  checkTimeline(faults, workload, nodes.length);
-  const geo = "geo" in network.latencyMs;
-  const seed = o["seed"] ?? null;
-  const profile = readOneOf(o["profile"] ?? (geo ? "wan" : "lan"), "profile", [
-    "lan",
-    "wan",
-    "fast",
-  ]);
-  const settings = o["settings"] === undefined ? undefined : readSettings(o["settings"]);
-  mergeSettings(undefined, settings, profile);
-  return {
-    name: readString(o["name"] ?? baseName(file), "name"),
-    summary: readString(o["summary"] ?? "", "summary"),
-    nodes,
-    durationMs,
-    schema,
-    network,
-    clocks: readClocks(o["clocks"]),
-    workload,
-    faults,
-    expect: readExpect(o["expect"]),
-    profile,
-    broadcast: readOneOf(o["broadcast"] ?? "tree", "broadcast", ["tree", "flood"]),
-    start: readOneOf(o["start"] ?? "cold", "start", ["cold", "warm"]),
-    ...(o["seeds"] === undefined ? {} : { seeds: readSeeds(o["seeds"], nodes.length) }),
-    ...(o["collect"] === undefined ? {} : { collect: readCollect(o["collect"]) }),
-    ...(o["catalog"] === undefined ? {} : { catalog: readCatalog(o["catalog"], schema) }),
-    ...(o["fleet"] === undefined ? {} : { fleet: readFleet(o["fleet"], schema, nodes.length) }),
-    ...(o["signed"] === undefined ? {} : { signed: readBoolean(o["signed"], "signed") }),
-    ...(o["allowDowngrade"] !== undefined && {
-      allowDowngrade: readBoolean(o["allowDowngrade"], "allowDowngrade"),
-    }),
-    ...(o["cpu"] === undefined ? {} : { cpu: readCpu(o["cpu"]) }),
-    ...(settings === undefined ? {} : { settings }),
-    ...((o["window"] ?? null) === null ? {} : { window: readWindow(o["window"], durationMs) }),
-    ...(o["syncMs"] === undefined ? {} : { syncMs: readNumber(o["syncMs"], "syncMs", 0, 60_000) }),
-    ...(o["lateSyncMs"] === undefined
-      ? {}
-      : { lateSyncMs: readNumber(o["lateSyncMs"], "lateSyncMs", 0, 60_000) }),
-    ...readWholeKeys(o),
-    ...readForModule(o),
-    ...(o["calls"] === undefined ? {} : { calls: readCalls(o["calls"], nodeCount) }),
-    ...(o["salt"] === undefined ? {} : { salt: readInteger(o["salt"], "salt", 0, 1e9) }),
-    ...(readBoolean(o["shrunk"] ?? false, "shrunk") && { shrunk: true }),
-    ...(o["stretchMs"] !== undefined && {
-      stretchMs: readInteger(o["stretchMs"], "stretchMs", 1, 1e9),
-    }),
-    seed: seed === null ? null : readSeed(seed),
-  };
+  checkTimeline(scenario.faults, scenario.workload, initialNodes);
+  mergeSettings(undefined, scenario.settings, scenario.profile);
+  checkLateEntries(scenario);
+  checkWholeKeys(scenario);
+  checkServices(scenario);
+  return scenario;
 }
 
-/** Reads the keys for a module, checking only their types. The names are checked against the module later. */
-function readForModule({ params, clients, off }: JsonObject): Partial<Scenario> {
-  const named = (json: unknown, path: string) => readObject(json, path, Object.keys(json ?? {}));
-  const counts = Object.entries(named(clients ?? {}, "clients")).map(([name, count]) => [
-    name,
-    readInteger(count, at("clients", name), 0, maxCopies),
-  ]);
-  const names = readArray(off ?? [], "off").map((name, i) => readString(name, `off[${i}]`));
-  return {
-    ...(params === undefined ? {} : { params: named(params, "params") }),
-    ...(clients === undefined ? {} : { clients: Object.fromEntries(counts) }),
-    ...(off === undefined ? {} : { off: names }),
-  };
-}
-
-function readCalls(json: unknown, nodes: number): PlannedCall[] {
-  return readArray(json, "calls").map((call, i) => {
-    const path = `calls[${i}]`;
-    const o = readObject(call, path, ["atMs", "client", "node", "request", "timeoutMs"]);
-    const request = readObject(o["request"], at(path, "request"), Object.keys(o["request"] ?? {}));
-    const time = (key: string, least: number) =>
-      readNumber(o[key], at(path, key), least, maxDurationMs);
-    return {
-      atMs: time("atMs", 0),
-      client: readString(o["client"], at(path, "client")),
-      node: readNodeNumber(o["node"], at(path, "node"), nodes),
-      request: { ...request, op: readString(request["op"], at(path, "request.op")) },
-      ...(o["timeoutMs"] === undefined ? {} : { timeoutMs: time("timeoutMs", 1) }),
-    };
-  });
-}
-
-function readExpect(json: unknown): Scenario["expect"] {
-  const o = readObject(json ?? {}, "expect", [
-    "convergeWithinMs",
-    "violations",
-    "falseDeaths",
-    "falseSilences",
-    "allow",
-  ]);
-  const allow = readArray(o["allow"] ?? [], "expect.allow").map((reason, i) =>
-    readOneOf(reason, `expect.allow[${i}]`, untestedReasons),
-  );
-  const bound = (key: "falseDeaths" | "falseSilences") =>
-    o[key] == null ? {} : { [key]: readInteger(o[key], at("expect", key), 0, 1e9) };
-  return {
-    convergeWithinMs: readNumber(
-      o["convergeWithinMs"] ?? 30_000,
-      at("expect", "convergeWithinMs"),
-      0,
-      maxDurationMs,
-    ),
-    violations: readInteger(o["violations"] ?? 0, at("expect", "violations"), 0, 1e9),
-    ...(allow.length > 0 && { allow }),
-    ...bound("falseDeaths"),
-    ...bound("falseSilences"),
-  };
-}
-
-function readWindow(json: unknown, durationMs: number): WindowSpec {
-  const span = readSpan(readObject(json, "window", ["fromMs", "toMs"]), "window", durationMs);
-  if (span.fromMs < span.toMs) return span;
-  throw new ScenarioError("window", `is empty: fromMs and toMs are both ${span.toMs}`);
-}
-
-function readCollect(json: unknown): NonNullable<Scenario["collect"]> {
-  const o = readObject(json, "collect", ["everyMs", "forgetAfterMs", "snapshotBytes"]);
-  const bytes = o["snapshotBytes"];
-  const [every, forget] = [at("collect", "everyMs"), at("collect", "forgetAfterMs")];
-  return {
-    everyMs: readNumber(required(o["everyMs"], every), every, 100, maxDurationMs),
-    forgetAfterMs: readNumber(o["forgetAfterMs"] ?? maxDurationMs, forget, 1, maxDurationMs),
-    ...(bytes === undefined
-      ? {}
-      : { snapshotBytes: readInteger(bytes, at("collect", "snapshotBytes"), 1, 1_000_000) }),
-  };
-}
-
-function readCpu(json: unknown): NonNullable<Scenario["cpu"]> {
-  const o = readObject(json, "cpu", ["cores", "nodesPerMachine", "costs"]);
-  const given = readObject(o["costs"] ?? {}, "cpu.costs", Object.keys(measuredCosts));
-  for (const [key, us] of Object.entries(given)) readNumber(us, at("cpu.costs", key), 0, 1e9);
-  return {
-    cores: readNumber(o["cores"] ?? 1, "cpu.cores", 0.001, 1024),
-    nodesPerMachine: readInteger(o["nodesPerMachine"] ?? 1, "cpu.nodesPerMachine", 1, 1000),
-    costs: { ...measuredCosts, ...given },
-  };
-}
-
-function readFleet(
-  json: unknown,
-  schema: readonly string[],
-  nodes: number,
-): NonNullable<Scenario["fleet"]> {
-  const o = readObject(json, "fleet", ["ratePerSec", "careless"]);
-  if (nodes < 2) throw new ScenarioError("nodes", "a fleet needs at least 2");
-  if (!defaultSchema.every((table) => schema.includes(table)))
-    throw new ScenarioError("schema", "lacks the table that a fleet writes; leave the key out");
-  return {
-    ratePerSec: readNumber(o["ratePerSec"] ?? 8, "fleet.ratePerSec", 0.001, 1000),
-    ...(readBoolean(o["careless"] ?? false, "fleet.careless") && { careless: true }),
-  };
-}
-
-function readCatalog(json: unknown, schema: readonly string[]): NonNullable<Scenario["catalog"]> {
-  const o = readObject(json, "catalog", ["reapAfterMs", "ratePerSec"]);
-  if (!catalogSchema.every((table) => schema.includes(table)))
+/** Checks that the catalog and a fleet have what they need. */
+function checkServices(scenario: Scenario): void {
+  const lacks = (tables: readonly string[]) => tables.some((sql) => !scenario.schema.includes(sql));
+  if (scenario.catalog !== undefined && lacks(catalogSchema))
     throw new ScenarioError("schema", "lacks the tables of the catalog; leave the key out");
-  return {
-    reapAfterMs: readNumber(o["reapAfterMs"] ?? 2000, "catalog.reapAfterMs", 100, maxDurationMs),
-    ratePerSec: readNumber(o["ratePerSec"] ?? 5, "catalog.ratePerSec", 0.001, 10_000),
-  };
-}
-
-function readSeeds(json: unknown, nodes: number): readonly number[] {
-  return readArray(json, "seeds").map((n, i) => readInteger(n, `seeds[${i}]`, 0, nodes - 1));
+  if (scenario.fleet === undefined) return;
+  if (scenario.nodes.length < 2) throw new ScenarioError("nodes", "a fleet needs at least 2");
+  if (lacks(defaultSchema))
+    throw new ScenarioError("schema", "lacks the table that a fleet writes; leave the key out");
 }
 
 function baseName(file: string): string {

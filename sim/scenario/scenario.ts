@@ -10,6 +10,7 @@ import type { SyncConfig } from "../../core/sync/config.ts";
 import type { LatencySpec } from "../network/latency.ts";
 import type { TaggedValue } from "../../core/trace/tagged-value.ts";
 import type { HostFault } from "./host-faults.ts";
+import type { WorkloadName } from "./workloads.ts";
 
 /** The nodes, network, workload and faults of a run, checked and with the defaults filled in. */
 export interface Scenario {
@@ -18,6 +19,8 @@ export interface Scenario {
   readonly summary: string;
   readonly nodes: readonly NodeSpec[];
   readonly durationMs: number;
+  /** Single faults and writes may come after `durationMs`, up to this time. The run is the same as without them until they do. */
+  readonly lateUntilMs?: number;
   /** `CREATE` statements. Anything but a replicated table applies only to SQL stores. */
   readonly schema: readonly string[];
   readonly network: NetworkSpec;
@@ -60,8 +63,12 @@ export interface Scenario {
   readonly wholeNodes?: boolean;
   /** For whole nodes: values of their configuration, such as `api.max_concurrent`. */
   readonly nodeSettings?: Readonly<Record<string, string | number | boolean>>;
+  /** For whole nodes: the first three are voters, with these agreed prefixes. If absent, they are if the module has programs. */
+  readonly voters?: false | { readonly prefixes: readonly string[] };
   /** For whole nodes: runs a service, its clients and its migration tool on every host, and judges by what they see. */
   readonly application?: {
+    /** What runs on each host, and is judged. By default `service` and `seats`. */
+    readonly workloads?: readonly WorkloadName[];
     /** Whose statements the migration tool sends. */
     readonly tool: "django" | "golang-migrate" | "script";
     /** Whether the tool sets `patina.allow_absent` to `minority`. */
@@ -71,8 +78,6 @@ export interface Scenario {
   };
   /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
   readonly signed?: boolean;
-  /** Whether members keep to the format of release 0.5.0, as with `db.allow_downgrade`. False if absent. */
-  readonly allowDowngrade?: boolean;
   /** Gives the nodes finite processors. If absent, work takes microseconds and nodes do not compete. */
   readonly cpu?: CpuSpec;
   /** Protocol settings that override the profile's. */
@@ -364,6 +369,45 @@ export interface Trigger {
   readonly spare?: readonly number[];
 }
 
+/** The moments of a call at which a `CallFault` can strike. */
+export const callMoments = ["request", "answer", "change"] as const;
+
+/** What a `CallFault` can do. */
+export const callActions = [
+  "drop",
+  "delay",
+  "crash",
+  "isolate",
+  "pause",
+  "pause-program",
+  "kill-program",
+] as const;
+
+/** A fault that waits, from `atMs` on, for a client's call, and strikes while that is in flight. */
+export interface CallFault {
+  readonly kind: "call";
+  readonly atMs: number;
+  /** `answer`: a successful answer is about to reach the client. `change`: so are later lines of a stream. */
+  readonly on: (typeof callMoments)[number];
+  readonly action: (typeof callActions)[number];
+  readonly forMs: number;
+  readonly op?: "execute" | "query" | "request";
+  /** A part of the call's SQL or route. */
+  readonly match?: string;
+  /** The name of a client or a program. */
+  readonly client?: string;
+  /** The nodes that are asked. */
+  readonly nodes?: readonly number[];
+  /** Whether only the calls of a program that holds a lock count. */
+  readonly holdsLock?: boolean;
+  /** Whether only the first of the calls with the same statement counts, so that rare calls are struck too. */
+  readonly distinct?: boolean;
+  /** How many such calls pass first, and how often it then strikes. */
+  readonly skip?: number;
+  readonly times?: number;
+  readonly disk?: DiskFate;
+}
+
 /** A nemesis that draws triggers. */
 export interface Swarm {
   readonly kind: "swarm";
@@ -406,6 +450,7 @@ export type Fault = FaultOfKind & { readonly stays?: boolean };
 
 type FaultOfKind =
   | Trigger
+  | CallFault
   | Swarm
   | HostFault
   | {
@@ -522,6 +567,9 @@ export type FaultKind = Fault["kind"];
 export const defaultSchema: readonly string[] = [
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '', n INTEGER)",
 ];
+
+/** The longest run: a day of virtual time. */
+export const maxDurationMs = 86_400_000;
 
 /** The most nodes in a run. A pair of nodes must fit in one small integer (`network/links.ts`). */
 export const maxNodes = 16_000;

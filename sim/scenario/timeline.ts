@@ -3,7 +3,7 @@
  */
 import { unreachable } from "../../core/base/assert.ts";
 import { ScenarioError } from "./json-reader.ts";
-import type { Fault, Workload } from "./scenario.ts";
+import type { Fault, Scenario, Workload } from "./scenario.ts";
 import { isHostFault } from "./host-faults.ts";
 
 type Life = "running" | "crashed" | "paused" | "left";
@@ -56,6 +56,19 @@ export function checkTimeline(
       );
     }
   });
+}
+
+/** What draws its own times stops at `durationMs`, so only single faults and writes may come later. */
+export function checkLateEntries({ durationMs, lateUntilMs, faults, workload }: Scenario): void {
+  if (lateUntilMs === undefined) return;
+  for (const [key, entries] of Object.entries({ faults, workload }))
+    for (const [i, entry] of entries.entries()) {
+      const toMs = "toMs" in entry ? entry.toMs : entry.kind === "trigger" ? entry.atMs : 0;
+      const crosses =
+        "untilMs" in entry && entry.atMs <= durationMs && (entry.untilMs ?? 0) > durationMs;
+      if (toMs <= durationMs && !crosses) continue;
+      throw new ScenarioError(`${key}[${i}]`, `must end by durationMs, which is ${durationMs}`);
+    }
 }
 
 /** For each kind of fault, the later faults on the same node that would end it. */
@@ -125,6 +138,7 @@ function stepFault(fault: Fault, index: number, nodes: NodeLife[]): void {
     case "heal":
     case "join":
     case "random":
+    case "call":
     case "trigger":
     case "swarm":
       return;

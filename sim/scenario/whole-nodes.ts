@@ -1,14 +1,21 @@
 /** Reads the keys of a scenario with whole nodes, and refuses what would silently have no effect on such nodes. */
-import { applicationEvents, isHostFault } from "./host-faults.ts";
+import { applicationEvents, isHostFault, isProgramFault } from "./host-faults.ts";
 import {
-  at,
-  type JsonObject,
-  readBoolean,
-  readObject,
-  readOneOf,
-  ScenarioError,
-} from "./json-reader.ts";
+  anyObject,
+  choice,
+  defaulted,
+  either,
+  flag,
+  nonEmptyList,
+  object,
+  optional,
+  refine,
+  text,
+  trueOrAbsent,
+} from "./format.ts";
+import { at, type JsonObject, readOneOf, ScenarioError } from "./json-reader.ts";
 import type { Fault, Scenario } from "./scenario.ts";
+import { usualWorkloads, workloadNames, workloadOf } from "./workloads.ts";
 
 /** Each has several threads with their own copies of the program, and their own connections to SQLite. */
 export const maxWholeNodes = 32;
@@ -26,24 +33,95 @@ const lightKinds: readonly string[] =
 const fixedSettings =
   /^(name|db\.(path|schema_paths)|gossip\.(bootstrap|transport|region)|api\.(workers|tokens|pg)|log\.(format|level))$|addr$|\.tls\./i;
 
-export function readWholeKeys(o: JsonObject): Partial<Scenario> {
-  const { wholeNodes = false, nodeSettings, application } = o;
-  if (!readBoolean(wholeNodes, "wholeNodes")) {
-    if (nodeSettings !== undefined) throw new ScenarioError("nodeSettings", needsWhole);
-    if (application !== undefined) throw new ScenarioError("application", needsWhole);
-    return {};
-  }
+const lockPrefixes = ["locks/"];
+
+const voters = either(
+  {
+    whether: refine(flag, (isSet) => isSet && { prefixes: lockPrefixes }),
+    group: object({ prefixes: defaulted("of the agreed keys", nonEmptyList(text), lockPrefixes) }),
+  },
+  (json) => (typeof json === "object" ? "group" : "whether"),
+);
+
+export const wholeKeys = {
+  wholeNodes: trueOrAbsent("each node runs the whole of patina agent"),
+  nodeSettings: optional(
+    "for whole nodes: values of their configuration",
+    refine(anyObject, (json) => readSettings(json, "")),
+  ),
+  voters: optional("for whole nodes: the first three are voters", voters),
+  application: optional(
+    "for whole nodes: a service, its clients and its migration tool run on every host",
+    object({
+      workloads: optional(
+        `what runs on each host; by default ${usualWorkloads.join(" and ")}`,
+        nonEmptyList(choice(workloadNames)),
+      ),
+      tool: defaulted("whose statements the tool sends", choice(migrationTools), migrationTools[0]),
+      allowAbsent: defaulted("the tool sets patina.allow_absent to minority", flag, false),
+      declares: defaulted(
+        "the tool connects as the user migrate; the script always does",
+        flag,
+        false,
+      ),
+    }),
+  ),
+};
+
+/** @throws ScenarioError */
+export function checkWholeKeys(
+  scenario: Scenario,
+  keys: readonly (keyof Scenario)[] = ["application"],
+): void {
+  const given = keys.find((key) => scenario[key] !== undefined);
+  if (scenario.wholeNodes !== true && given !== undefined)
+    throw new ScenarioError(given, needsWhole);
+}
+
+/** The keys of a module that ask for whole nodes. */
+interface WholeModule {
+  readonly programs?: object;
+  readonly nodeSettings?: object;
+  readonly voters?: unknown;
+}
+
+/** The values that a module gives the keys of a scenario which leaves them open. @throws ScenarioError */
+export function wholeDefaultsOf(
+  module: WholeModule = {},
+): Pick<Scenario, "wholeNodes" | "nodeSettings" | "voters"> {
+  const nodeSettings = wholeKeys.nodeSettings.read(module.nodeSettings, "nodeSettings", null);
+  const group = wholeKeys.voters.read(module.voters, "voters", null);
+  if ((module.programs ?? nodeSettings ?? group) === undefined) return {};
   return {
     wholeNodes: true,
-    ...(nodeSettings !== undefined && { nodeSettings: readSettings(nodeSettings, "") }),
-    ...(application !== undefined && { application: readApplication(application) }),
+    ...(nodeSettings && { nodeSettings }),
+    ...(group !== undefined && { voters: group }),
   };
+}
+
+function withWholeDefaults(scenario: Scenario, module: WholeModule): Scenario {
+  const usual = wholeDefaultsOf(module);
+  if (usual.wholeNodes !== true) return scenario;
+  const nodeSettings = { ...usual.nodeSettings, ...scenario.nodeSettings };
+  const all = { ...usual, ...scenario, wholeNodes: true, nodeSettings };
+  // The built-in application starts its own voters.
+  const takesLocks = module.programs !== undefined && scenario.application === undefined;
+  const hasVoters = takesLocks && all.voters === undefined && hasCatalog(all, true);
+  return hasVoters ? { ...all, voters: { prefixes: lockPrefixes } } : all;
+}
+
+/** Whether whole nodes keep the service catalog. Voters need it, and programs may. */
+export function hasCatalog(
+  { nodeSettings, voters: group }: Scenario,
+  hasPrograms: boolean,
+): boolean {
+  return String(nodeSettings?.["catalog.enabled"] ?? (hasPrograms || Boolean(group))) === "true";
 }
 
 /** Takes nested sections as well as dotted keys. The node itself checks names and values. */
 function readSettings(json: unknown, section: string): NonNullable<Scenario["nodeSettings"]> {
   const path = section === "" ? "nodeSettings" : at("nodeSettings", section);
-  const entries = Object.entries(readObject(json, path, Object.keys(json ?? {})));
+  const entries = Object.entries(anyObject.read(json, path, null));
   return Object.fromEntries(
     entries.flatMap(([key, value]) =>
       typeof value === "object" && !Array.isArray(value)
@@ -61,15 +139,6 @@ function readSetting(key: string, value: unknown): string {
   return value.every((item) => typeof item === "string") ? value.join() : JSON.stringify(value);
 }
 
-function readApplication(json: unknown): NonNullable<Scenario["application"]> {
-  const o = readObject(json, "application", ["tool", "allowAbsent", "declares"]);
-  return {
-    tool: readOneOf(o["tool"] ?? migrationTools[0], "application.tool", migrationTools),
-    allowAbsent: readBoolean(o["allowAbsent"] ?? false, "application.allowAbsent"),
-    declares: readBoolean(o["declares"] ?? false, "application.declares"),
-  };
-}
-
 /** @throws ScenarioError for a fault that the scenario's kind of node cannot have */
 export function checkFaultFits(fault: Fault, path: string, scenario: Scenario): void {
   const { kind } = fault;
@@ -83,14 +152,38 @@ export function checkFaultFits(fault: Fault, path: string, scenario: Scenario): 
   const readsCatalog = kind === "idle-migration" && fault.variant === "catalog";
   if ((kind in applicationEvents || readsCatalog) && scenario.application === undefined)
     throw new ScenarioError(path, `this "${kind}" needs the key application, which may be {}`);
+  if (!isHostFault(fault) || !(kind in applicationEvents)) return;
+  const needed = workloadOf(kind, fault.variant);
+  if (needed !== undefined && !(scenario.application?.workloads ?? usualWorkloads).includes(needed))
+    throw new ScenarioError(path, `this "${kind}" needs "${needed}" in application.workloads`);
+}
+
+/** @throws ScenarioError for a fault of a program that the module does not have */
+export function checkProgramExists(
+  fault: Fault,
+  path: string,
+  { programs = {} }: WholeModule,
+): void {
+  if (!isHostFault(fault) || !isProgramFault(fault.kind)) return;
+  if (fault.program === undefined) return;
+  const names = Object.keys(programs);
+  if (names.length === 0)
+    throw new ScenarioError(path, `"${fault.kind}" needs a module with programs`);
+  readOneOf(fault.program, at(path, "program"), names);
 }
 
 /**
  * Returns the scenario with its nemesis limited to the faults that its nodes can have.
  * @throws ScenarioError
  */
-export function fitNodes(scenario: Scenario, module: object = {}): Scenario {
-  scenario.faults.forEach((fault, i) => checkFaultFits(fault, `faults[${i}]`, scenario));
+export function fitNodes(given: Scenario, module: WholeModule = {}): Scenario {
+  const scenario = withWholeDefaults(given, module);
+  // Only now is it known whether a module has asked for whole nodes.
+  checkWholeKeys(scenario, ["nodeSettings", "voters"]);
+  scenario.faults.forEach((fault, i) => {
+    checkFaultFits(fault, `faults[${i}]`, scenario);
+    checkProgramExists(fault, `faults[${i}]`, module);
+  });
   if (scenario.wholeNodes !== true) return scenario;
   if (scenario.nodes.length > maxWholeNodes)
     throw new ScenarioError("nodes", `a run has at most ${maxWholeNodes} whole nodes`);

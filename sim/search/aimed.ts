@@ -6,8 +6,10 @@
 import type { Arena, Tactic } from "../faults/tactic.ts";
 import { pick } from "../kernel/rng.ts";
 import type { NodeStep } from "../world/world.ts";
+import { halfFinished } from "./half-finished.ts";
 import { movingMajority } from "./moving-majority.ts";
 import { random } from "./random.ts";
+import { rivals } from "./rivals.ts";
 import { bySort, isServed } from "./steps.ts";
 import type { Strategy } from "./strategy.ts";
 
@@ -16,6 +18,11 @@ export const aimed: Strategy = {
     const { rng } = arena;
     const maybe = (chance: number, make: (arena: Arena) => Tactic): Tactic[] =>
       rng.unit() < chance ? [make(arena)] : [];
+    // A long chain of exact cuts bears no other fault, and rivals need a whole network.
+    const kind = rng.fork("kind").unit();
+    const chain = kind < 0.15 ? halfFinished(arena) : null;
+    if (chain !== null) return [chain];
+    if (kind > 0.88) return [rivals(arena), ...maybe(0.4, quickRestarts)].map(crashLimit(arena));
     // The other runs bring the remaining actions, and suit protocols that have no majorities.
     const majority = rng.unit() < 0.7 ? movingMajority(arena) : null;
     return [

@@ -2,7 +2,7 @@
 import type { Arena, Tactic } from "../faults/tactic.ts";
 import { describeError } from "../protocol/user-code.ts";
 import { readNumber, readObject, ScenarioError } from "../scenario/json-reader.ts";
-import { readTrigger } from "../scenario/parse-triggers.ts";
+import { trigger } from "../scenario/parse-triggers.ts";
 import { aimed } from "./aimed.ts";
 import { guided } from "./guided.ts";
 import { pct } from "./pct.ts";
@@ -43,7 +43,8 @@ function readTactics(name: string, arena: Arena, make: () => unknown): Tactic[] 
     const { longestMs, latestMs = 0, ...keys } = readObject(blow, path, blowKeys);
     if (longestMs !== Infinity) readNumber(longestMs, `${path}.longestMs`, 0, 1e9);
     readNumber(latestMs, `${path}.latestMs`, 0, 1e6);
-    readTrigger({ ...keys, on: moment.step.on }, path, 0, (arena.nodes.at(-1) ?? 0) + 1);
+    const nodeCount = (arena.nodes.at(-1) ?? 0) + 1;
+    trigger.read({ ...keys, on: moment.step.on }, path, { durationMs: 0, nodeCount });
     return blow;
   });
 }

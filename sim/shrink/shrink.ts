@@ -99,7 +99,7 @@ export function shrinkWith(
   options: ShrinkOptions,
   newModule: () => RunOptions["use"],
 ): Shrunk | null {
-  checkOptions(options, optionKeys, true);
+  checkOptions(options, optionKeys);
   // A window only measures, and would keep the run from being shortened.
   const { window: _, ...unmeasured } = scenario;
   const search = new Search(options, newModule);

@@ -73,6 +73,10 @@ function withoutNodeInFault(
     }
     case "heal":
       return fault;
+    case "call": {
+      const nodes = fault.nodes?.filter((n) => n !== node).map(moved);
+      return nodes?.length === 0 ? null : { ...fault, ...(nodes && { nodes }) };
+    }
     case "random":
     case "trigger":
     case "swarm": {

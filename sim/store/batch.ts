@@ -2,7 +2,7 @@
 import type { ActorId } from "../../core/base/ids.ts";
 import { emptySummary } from "../../core/crdt/state-summary.ts";
 import type { ReceiveOutcome, StoreSummary, VersionOutcome } from "../../core/node/store.ts";
-import type { PartialVersion } from "./version-log.ts";
+import type { BufferedVersion } from "./version-log.ts";
 
 export class Batch implements ReceiveOutcome {
   versions: VersionOutcome[] = [];
@@ -10,14 +10,14 @@ export class Batch implements ReceiveOutcome {
   farFuture = 0;
   summary: StoreSummary = emptySummary;
   // Private, because this object is returned as the outcome and must show only that interface's fields.
-  #touched: PartialVersion[] | null = null;
+  #touched: BufferedVersion[] | null = null;
 
   /** The partial versions that received chunks, in order of their first chunk. */
-  get touched(): readonly PartialVersion[] {
+  get touched(): readonly BufferedVersion[] {
     return this.#touched ?? [];
   }
 
-  touch(partial: PartialVersion): void {
+  touch(partial: BufferedVersion): void {
     (this.#touched ??= []).push(partial);
   }
 

@@ -4,7 +4,7 @@ import { compareHlc } from "../../core/clock/hlc.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import { maxChunksPerVersion } from "../../core/wire/limits.ts";
 import type { Batch } from "./batch.ts";
-import type { PartialVersion, VersionLog } from "./version-log.ts";
+import type { BufferedVersion, VersionLog } from "./version-log.ts";
 
 /**
  * @returns all chunks of the version if this one completes it. Otherwise null, and `batch` records
@@ -23,21 +23,22 @@ export function assemble(log: VersionLog, chunk: Chunk, batch: Batch): readonly 
   if (count === 1 && !log.partials.has(version)) return [chunk];
   const partial = buffer(log, chunk, batch);
   if (partial === null || partial.have.count < count) return null;
-  log.partials.delete(version);
+  log.dropPartial(version);
   const whole: Chunk[] = [];
   for (let i = 0; i < count; i++) whole.push(partial.chunks.get(i) as Chunk);
   return whole;
 }
 
 /** If the chunk contradicts the buffered ones, drops them all and returns null: either could be wrong. */
-function buffer(log: VersionLog, chunk: Chunk, batch: Batch): PartialVersion | null {
+function buffer(log: VersionLog, chunk: Chunk, batch: Batch): BufferedVersion | null {
   const { actor, version, index, count, hlc } = chunk;
   let partial = log.partials.get(version);
   if (partial === undefined) {
-    partial = { log, first: chunk, chunks: new Map(), have: new IntervalSet(), listed: false };
-    log.partials.set(version, partial);
-  } else if (partial.first.count !== count || compareHlc(partial.first.hlc, hlc) !== 0) {
-    log.partials.delete(version);
+    const have = new IntervalSet();
+    partial = { log, version, count, hlc, chunks: new Map(), have, listed: false };
+    log.addPartial(partial);
+  } else if (partial.count !== count || compareHlc(partial.hlc, hlc) !== 0) {
+    log.dropPartial(version);
     const why = "chunks of one version contradict each other";
     batch.versions.push({ type: "rejected", actor, version, why });
     return null;
@@ -50,11 +51,10 @@ function buffer(log: VersionLog, chunk: Chunk, batch: Batch): PartialVersion | n
 
 /** Call at the end of a batch: reports the versions that got chunks and are still incomplete. */
 export function reportBuffered(batch: Batch): void {
-  for (const { first, have, log } of batch.touched) {
-    const partial = log.partials.get(first.version);
+  for (const { version, count: of, have, log } of batch.touched) {
+    const partial = log.partials.get(version);
     if (partial === undefined) continue;
     partial.listed = false;
-    const { actor, version, count: of } = first;
-    batch.versions.push({ type: "buffered", actor, version, have: have.count, of });
+    batch.versions.push({ type: "buffered", actor: log.actor, version, have: have.count, of });
   }
 }

@@ -33,6 +33,9 @@ export class MemoryOrder implements OrderPort {
     return work();
   }
 
+  /** A memory store converts no late writes. */
+  noteArrivals(): void {}
+
   rulesOf(table: string): TableRules | undefined {
     return this.#state.rules.byId.get(table);
   }
@@ -58,8 +61,7 @@ export class MemoryOrder implements OrderPort {
   }
 
   partsOf(actor: ActorId, version: number): Parts | undefined {
-    const partial = this.#logs.get(actor)?.partials.get(version);
-    return partial && { count: partial.first.count, hlc: partial.first.hlc, have: partial.have };
+    return this.#logs.get(actor)?.partials.get(version);
   }
 
   holdsBack(table: string): boolean {
@@ -89,7 +91,7 @@ export class MemoryOrder implements OrderPort {
       this.staged.set(actor, versions);
       if (index === 0) versions.set(version, { sinceMs: Math.floor(wallMs), chunks: [] });
       versions.get(version)?.chunks.push(chunk);
-      this.#logs.get(actor)?.partials.delete(version);
+      this.#logs.get(actor)?.dropPartial(version);
     }
   }
 

@@ -5,14 +5,20 @@ import { Census } from "../../core/crdt/census.ts";
 import { Purged } from "../../core/crdt/purged.ts";
 import { dropSlots, slotOf, slotsOf } from "../../core/crdt/slots.ts";
 import { isCensus } from "../../core/wire/census.ts";
-import { type Life, namesLives } from "../../core/wire/changes.ts";
-import { notedLength } from "../../core/legacy/fingerprint.ts";
+import type { Life } from "../../core/wire/changes.ts";
+import { beginsUnnamedLife } from "../../core/schema/baseline.ts";
 import { encodeKeyText, keyBytes, keyText } from "../../core/crdt/key.ts";
 import { mergeChange, piecesOf, type PreparedChange } from "../../core/crdt/merge.ts";
-import type { Origin } from "../../core/crdt/origin.ts";
+import { Origin } from "../../core/crdt/origin.ts";
 import { parseSchema } from "../../core/schema/parse-schema.ts";
 import { addRow, type Row } from "../../core/crdt/row.ts";
-import { exportRow, mergeRowState, type OriginOf } from "../../core/crdt/row-exchange.ts";
+import {
+  exportRow,
+  mergeRowState,
+  mergeSlots,
+  type OriginOf,
+  slotsWrittenBy,
+} from "../../core/crdt/row-exchange.ts";
 import { schemaChange } from "../../core/schema/schema-change.ts";
 import { schemaTable } from "../../core/schema/schema-rows.ts";
 import { StateSum } from "../../core/crdt/state-hash.ts";
@@ -21,10 +27,10 @@ import { TableRules } from "../../core/crdt/table-rules.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { whyNotWritten } from "../../core/node/region.ts";
 import type { Chunk, RangeDigest, RowState, StoreSummary } from "../../core/node/store.ts";
+import type { Stamp } from "../../core/wire/row-state.ts";
 import { WireError } from "../../core/wire/wire-error.ts";
 import { Forgotten } from "./forgotten.ts";
 import type { WhyHeld } from "./memory-canaries.ts";
-import type { MemoryArrival } from "./memory-inserts.ts";
 import { MemoryTable } from "./memory-table.ts";
 import { preparedChanges, type Rules } from "./prepared.ts";
 
@@ -68,10 +74,8 @@ export class MemoryState {
   readonly purged = new Purged();
   /** The version of each census that is in force. */
   readonly #censuses = new Map<Census, Origin>();
-  hasNamedLives = false;
-  arrivals: MemoryArrival[] = [];
-  /** The causal length that the slot had before the last merged change. */
-  #before = 0;
+  /** Of each actor, the last version of the baseline (CR39). */
+  baseline = new Map<ActorId, number>();
 
   /** @throws RangeError when the schema cannot be replicated, in one line. */
   constructor(schema: readonly string[], constraintsAllowed: boolean) {
@@ -218,7 +222,6 @@ export class MemoryState {
     whyHeld: WhyHeld | null,
     whyBehind: (() => string | null) | null,
   ): Applied {
-    if (chunks.some(({ payload }) => namesLives(payload))) this.hasNamedLives = true;
     if (isCensus((chunks[0] as Chunk).payload)) return this.#applyCensus(origin, chunks);
     if (this.#regional !== null || whyHeld !== null || whyBehind !== null) {
       for (const chunk of chunks) {
@@ -289,8 +292,6 @@ export class MemoryState {
       const change = changes[i] as PreparedChange;
       if (but?.has(origin.actor, origin.version, change) === true) continue;
       const won = this.merge(change, origin);
-      const noted = notedLength(this.#before, change.causalLength, won < piecesOf(change));
-      if (noted > 0 && change.inserter === undefined) this.arrivals.push({ origin, change, noted });
       applied.won += won;
       applied.lost += piecesOf(change) - won;
     }
@@ -308,7 +309,8 @@ export class MemoryState {
       return 0;
     }
     this.#makeWay(table, row, change);
-    this.#before = slotOf(row, change.inserter)?.causalLength ?? 0;
+    if (beginsUnnamedLife(change, slotOf(row, undefined)?.causalLength ?? 0))
+      this.extendBaseline(origin.actor, origin.version);
     return mergeChange(row, merged, origin, table.sum);
   }
 
@@ -317,11 +319,8 @@ export class MemoryState {
     if (causalLength > 0) this.forgotten.add(rules.id, row.keyText, { causalLength });
   }
 
-  /** Whether a change, not yet merged, inserts its row into the common slot. */
-  begins({ rules, keyText: text, inserter, causalLength }: PreparedChange): boolean {
-    if (inserter !== undefined || causalLength % 2 === 0) return false;
-    const row = this.#byId.get(rules.id)?.find(text);
-    return causalLength > ((row && slotOf(row, undefined))?.causalLength ?? 0);
+  extendBaseline(actor: ActorId, version: number): void {
+    if (version > (this.baseline.get(actor) ?? 0)) this.baseline.set(actor, version);
   }
 
   /** Removes the slots that pass the test, and the row with its last one. */
@@ -414,7 +413,6 @@ export class MemoryState {
         if (!this.purged.repairs(rules, row, slot, this.forgotten.covers(rules.schema)))
           return false;
         this.#makeWay(table, row, slot);
-        this.hasNamedLives ||= slot.inserter !== undefined;
         return true;
       };
       try {
@@ -425,6 +423,31 @@ export class MemoryState {
       }
     }
     return changed;
+  }
+
+  /**
+   * Copies what came by repair from the regional tables of `source`.
+   * @returns the tables that lack columns for that, or are missing
+   */
+  copyRepaired(source: MemoryState, observe: (stamp: Stamp) => void): string[] {
+    const lacking = new Set<string>();
+    const isTaken = ({ version }: Origin): boolean => version === 0;
+    const originOf: OriginOf = (stamp) => {
+      observe(stamp);
+      return new Origin(stamp.actor, stamp.hlc, 0);
+    };
+    for (const id of source.regionalIds) {
+      const [theirs, ours] = [source.#byId.get(id) as MemoryTable, this.#byId.get(id)];
+      for (const row of this.#rules.gone.has(id) ? [] : theirs.range("", "")) {
+        const slots = slotsWrittenBy(theirs.rules, row, isTaken, source.purged);
+        if (slots.length === 0) continue;
+        const key = keyBytes(row.keyText);
+        const changed =
+          ours && mergeSlots(ours.rules, key, slots, ours.findOrAdd.bind(ours), originOf, ours.sum);
+        if (typeof changed !== "boolean") lacking.add(id);
+      }
+    }
+    return [...lacking];
   }
 
   *rows(name: string): Iterable<readonly Value[]> {

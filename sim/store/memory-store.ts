@@ -10,7 +10,6 @@ import { copyStamp } from "../../core/crdt/copy-stamp.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import { HybridClock } from "../../core/clock/hybrid-clock.ts";
 import { compareHlc, formatHlc } from "../../core/clock/hlc.ts";
-import type { PreparedChange } from "../../core/crdt/merge.ts";
 import type { NetChange } from "../../core/crdt/net-change.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { Origin } from "../../core/crdt/origin.ts";
@@ -38,7 +37,6 @@ import type {
   StoreSummary,
   VersionRange,
   Want,
-  OwnInserts,
 } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { encodeChunks } from "../../core/wire/changes.ts";
@@ -48,7 +46,6 @@ import { WireError } from "../../core/wire/wire-error.ts";
 import { Batch } from "./batch.ts";
 import { assemble, reportBuffered } from "./chunk-buffer.ts";
 import { MemoryCanaries } from "./memory-canaries.ts";
-import { type MemoryInserts, ownInsertsIn } from "./memory-inserts.ts";
 import { MemoryRegion } from "./memory-region.ts";
 import { type Applied, MemoryState } from "./memory-state.ts";
 import {
@@ -63,13 +60,14 @@ import {
 } from "./memory-schema.ts";
 import { chunksOf } from "./own-chunks.ts";
 import { rotOneCell } from "./rot.ts";
-import { serveVersions } from "./serve.ts";
 import { type BrokenCheck, brokenIn, type Check, Transaction } from "./transaction.ts";
-import { someLiving, StoredVersion, VersionLog } from "./version-log.ts";
+import { someLiving, sourceOf, StoredVersion, VersionLog } from "./version-log.ts";
 import { Gate } from "../../core/order/gate.ts";
 import { HeldBack, inReleaseOrder } from "../../core/order/held-back.ts";
 import { regionalDropsIn } from "../../core/schema/regional-drops.ts";
 import { MemoryOrder } from "./memory-order.ts";
+import { holdingsOf } from "../../core/node/held-versions.ts";
+import { serveFrom } from "../../core/node/serve-versions.ts";
 
 export interface MemoryStoreOptions {
   readonly actor: ActorId;
@@ -104,15 +102,14 @@ export class MemoryStore implements Store {
   #schemaDigest: string | null = null;
   /** The logs that hold unsynced versions, which a power failure would lose. */
   readonly #unsafe: VersionLog[] = [];
+  #strippedEra = 0;
   #collection: Collection = nothingCollected;
-  readonly #inserts: MemoryInserts = new Map();
-  /** The inserts of the stores that this one was made from. */
-  readonly #inherited: MemoryInserts = new Map();
+  /** The actors under which this store has written. It holds none of their versions back. */
+  #ownActors = new Set<ActorId>();
   readonly #region: MemoryRegion;
   /** During a rebuild, the store being copied. Versions that it has applied are not held back again. */
   #source: MemoryStore | null = null;
   readonly #canaries = new MemoryCanaries();
-  #mayNameLives = false;
 
   /** @throws RangeError when the schema cannot be replicated, in one line. */
   constructor(options: MemoryStoreOptions) {
@@ -125,7 +122,7 @@ export class MemoryStore implements Store {
     this.#order = new MemoryOrder(this.#state, this.#logs);
     this.gate = new Gate(this.#order);
     this.#own = this.#logOf(options.actor);
-    this.#inserts.set(options.actor, new Map());
+    this.#ownActors.add(options.actor);
   }
 
   get actor(): ActorId {
@@ -156,12 +153,13 @@ export class MemoryStore implements Store {
     return this.#followed;
   }
 
-  get hasNamedLives(): boolean {
-    return this.#state.hasNamedLives;
+  get baseline(): readonly VersionRange[] {
+    return Array.from(this.#state.baseline, ([actor, to]) => ({ actor, from: 1, to }));
   }
 
-  nameLives(isAllowed: boolean): void {
-    this.#mayNameLives = isAllowed;
+  setBaseline(versions: readonly VersionRange[]): void {
+    this.#state.baseline.clear();
+    for (const { actor, to } of versions) this.#state.extendBaseline(actor, to);
   }
 
   set nodeName(name: string) {
@@ -241,8 +239,7 @@ export class MemoryStore implements Store {
   }
 
   holdings(): readonly ActorHoldings[] {
-    const logs = [...this.#logs.values()].filter((log) => log.head > 0);
-    return logs.map((log) => log.holdings()).sort((a, b) => (a.actor < b.actor ? -1 : 1));
+    return holdingsOf(this.#logs.values());
   }
 
   summary(): StoreSummary {
@@ -261,11 +258,7 @@ export class MemoryStore implements Store {
       const transaction = new Transaction(this.#state.tables, this.#checks);
       for (let i = 0; i < ops.length; i++) transaction.run(ops[i] as Op);
       const { actor } = own;
-      const isNaming = this.#mayNameLives || this.hasNamedLives;
-      const changes = transaction.changes(
-        actor,
-        isNaming ? { actor, version: own.head + 1 } : null,
-      );
+      const changes = transaction.changes(actor, { actor, version: own.head + 1 });
       const chunks = changes.length === 0 ? [] : this.#commitChanges(wallMs, own, changes);
       return { type: "committed", chunks, summary: this.summary() };
     } catch (error) {
@@ -301,23 +294,12 @@ export class MemoryStore implements Store {
     const chunks = chunksOf(changes, own, this.#clock, wallMs, chunkBytes);
     const { actor, version, hlc } = chunks[0] as Chunk;
     const stored = new StoredVersion(own, hlc, version, chunks, this.#dead);
-    const all = changes.flatMap((net) => net.changes);
-    this.#noteInserts(
-      actor,
-      version,
-      all.filter((change) => this.#state.begins(change)),
-    );
-    this.#state.hasNamedLives ||= this.#mayNameLives;
-    for (const change of all) {
+    this.#ownActors.add(actor);
+    for (const change of changes.flatMap((net) => net.changes)) {
       assert(this.#state.merge(change, stored) > 0, "a local write wins over the stored value");
     }
     this.#keep(stored);
     return chunks;
-  }
-
-  #noteInserts(actor: ActorId, version: number, inserts: readonly PreparedChange[]): void {
-    if (!this.#inserts.has(actor)) this.#inserts.set(actor, new Map());
-    this.#inserts.get(actor)?.set(version, inserts);
   }
 
   receive(
@@ -331,10 +313,7 @@ export class MemoryStore implements Store {
     for (const { actor, from, to } of overwritten) {
       if (from < 1 || to < from) continue;
       const log = this.#logOf(actor);
-      for (const [low, high] of log.held.gaps(from, to)) {
-        this.#noteUnsafe(log, low, high);
-        this.#state.arrivals.push({ actor, from: low, to: high });
-      }
+      for (const [low, high] of log.held.gaps(from, to)) this.#noteUnsafe(log, low, high);
       log.mark(from, to);
     }
     reportBuffered(batch);
@@ -356,8 +335,7 @@ export class MemoryStore implements Store {
       if (applied.type === "quarantined") this.#quarantine(stored, applied.why);
       this.#keep(stored);
       const isOwn = log === this.#own || (this.#state.hasRegional && actor === this.regionalActor);
-      // The version is a rewrite of an earlier one. Its new rows are recorded as arrivals.
-      if (isOwn) this.#noteInserts(actor, version, []);
+      if (isOwn) this.#ownActors.add(actor);
       if (this.#clock.observe(wallMs, hlc, isOwn) === "far") batch.farFuture++;
       if (applied.type === "applied") {
         const { won, lost } = applied;
@@ -377,7 +355,7 @@ export class MemoryStore implements Store {
     const isApplied =
       source !== null &&
       source.#logs.get(stored.actor)?.versions.get(stored.version)?.quarantined === null;
-    const mayHold = !isApplied && !this.#inserts.has(stored.actor);
+    const mayHold = !isApplied && !this.#ownActors.has(stored.actor);
     const whyHeld = mayHold ? this.#canaries.whyHeld(stored.hlc) : null;
     const forgotten = source === null ? null : source.#state.forgotten;
     const { heldBack } = this.#order;
@@ -412,7 +390,7 @@ export class MemoryStore implements Store {
   }
 
   serve(wants: readonly Want[], maxBytes: number): Served {
-    return serveVersions(this.#logs, wants, maxBytes);
+    return serveFrom(sourceOf(this.#logs), wants, maxBytes);
   }
 
   tableDigests(): readonly (readonly [table: string, hash: string])[] {
@@ -468,12 +446,13 @@ export class MemoryStore implements Store {
   checkpoint(): void {
     for (const log of this.#unsafe) log.unsafe.clear();
     this.#unsafe.length = 0;
-    const dead = this.#dead;
-    for (let i = 0; i < dead.length; i++) {
-      const stored = dead[i] as StoredVersion;
-      if (stored.live === 0) stored.log.shrink(stored);
+    const { baseline, purged } = this.#state;
+    for (const stored of this.#dead.splice(0)) {
+      const { actor, version, log } = stored;
+      const isKept = version <= (baseline.get(actor) ?? 0) && !purged.stable.has(actor, version);
+      if (isKept) this.#dead.push(stored);
+      else if (stored.live === 0) log.shrink(stored);
     }
-    dead.length = 0;
   }
 
   get collection(): Collection {
@@ -503,6 +482,12 @@ export class MemoryStore implements Store {
     }));
   }
 
+  strippedVersions(): readonly StoredVersion[] {
+    return [...this.#logs.values()].flatMap(({ versions, stripped }) =>
+      [...versions.values()].filter(({ version }) => stripped.has(version)),
+    );
+  }
+
   asCopyOf(source: Store, work: () => void): void {
     assert(source instanceof MemoryStore, "a store is copied from a store of the same kind");
     this.#source = source;
@@ -512,28 +497,30 @@ export class MemoryStore implements Store {
     this.#state.forgotten.take(forgotten, regionalIds);
   }
 
-  withOriginsOf(source: Store, work: () => void): void {
+  copyStripped(source: Store, wallMs: number): readonly string[] {
     assert(source instanceof MemoryStore, "a store is copied from a store of the same kind");
-    const before = this.#state.arrivals.slice();
-    work();
-    const regional = source.#state.arrivals.filter((one) =>
-      source.#region.has("origin" in one ? one.origin : one),
-    );
-    this.#state.arrivals = before.concat(regional);
-    this.#inherit(source);
-  }
-
-  #inherit(source: MemoryStore): void {
-    for (const [author, versions] of [...source.#inherited, ...source.#inserts])
-      this.#inherited.set(author, new Map(versions));
-  }
-
-  ownInserts(versions: readonly VersionRange[]): OwnInserts {
-    return ownInsertsIn(this.#inserts, this.#inherited, this.#state.arrivals, versions);
+    // Disk images are made from chunks, so those of stripped versions are taken over too.
+    this.#source = source;
+    for (const { actor, versions, stripped } of source.#logs.values()) {
+      if (!source.#region.has({ actor })) continue;
+      const taken = [...versions.values()].filter(({ version }) => stripped.has(version));
+      for (const { chunks } of taken) this.receive(wallMs, chunks, []);
+      this.#logs.get(actor)?.strip(({ version }) => stripped.has(version));
+    }
+    this.#source = null;
+    return this.#state.copyRepaired(source.#state, ({ hlc }) => this.#clock.observe(wallMs, hlc));
   }
 
   forgetDead(maxRows: number): boolean {
-    return this.#collection.free && this.#state.forgetDead(maxRows);
+    const { era, free, erases } = this.#collection;
+    if (!free) return false;
+    if (this.#state.forgetDead(maxRows)) return true;
+    if (erases !== true || era === this.#strippedEra) return false;
+    this.#strippedEra = era;
+    const { stable } = this.#state.purged;
+    for (const log of this.#logs.values())
+      log.strip(({ actor, version }) => stable.has(actor, version));
+    return false;
   }
 
   migrate(wallMs: number, schema: readonly string[]): ReceiveOutcome {
@@ -580,13 +567,12 @@ export class MemoryStore implements Store {
   renew(actor: ActorId): void {
     assert(!this.#logs.has(actor), "a fresh actor has written nothing");
     this.#own = this.#logOf(actor);
-    this.#inserts.set(actor, new Map());
+    this.#ownActors.add(actor);
   }
 
-  /** Like `renew`, for an image of another node's store: that node's inserts no longer count as its own. */
+  /** Like `renew`, for an image of another node's store: that node's versions no longer count as its own. */
   adopt(actor: ActorId): void {
-    this.#inherit(this);
-    this.#inserts.clear();
+    this.#ownActors.clear();
     this.renew(actor);
   }
 
@@ -634,15 +620,14 @@ export class MemoryStore implements Store {
       const { chunks, overwritten } = log.contents(lostOf(log), hidden);
       const isApplied = ({ version }: Chunk) => log.versions.get(version)?.quarantined === null;
       store.receive(wallMs, chunks.filter(isApplied), overwritten);
+      store.#logs.get(log.actor)?.strip(({ version }) => log.stripped.has(version));
     }
     store.#source = null;
     store.#collection = this.#collection;
-    for (const [author, versions] of this.#inserts) store.#inserts.set(author, new Map(versions));
-    for (const [author, versions] of this.#inherited) store.#inherited.set(author, versions);
-    store.#state.arrivals = this.#state.arrivals.slice();
+    store.#ownActors = this.#ownActors.union(store.#ownActors);
+    store.#state.baseline = new Map(this.#state.baseline);
     store.#state.forgotten = forgotten.clone();
     store.#state.purged.stable = this.#state.purged.stable;
-    store.#state.hasNamedLives ||= this.hasNamedLives;
     // Last, since the canary's order must hold them again, and CT02 must apply once they are released.
     const heldBack = this.#orderedQuarantine()
       .filter(({ log, version }) => !lostOf(log).has(version))

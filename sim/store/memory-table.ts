@@ -1,4 +1,5 @@
 /** The rows and tombstones of one table in memory, and their contribution to the state hash. */
+import { countBefore } from "../../core/base/bisect.ts";
 import { idOf } from "../../core/crdt/schema.ts";
 import { Row } from "../../core/crdt/row.ts";
 import { livesOf, setSlots } from "../../core/crdt/slots.ts";
@@ -70,12 +71,5 @@ export class MemoryTable {
 }
 
 function firstAtOrAfter(sorted: readonly Row[], keyText: string): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as Row).keyText < keyText) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countBefore(sorted, (row) => row.keyText < keyText);
 }

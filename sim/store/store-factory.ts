@@ -3,16 +3,10 @@
  * outlives its node's processes.
  */
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
-import type { Optional } from "../../core/base/optional.ts";
 import type { Value } from "../../core/crdt/value.ts";
-import type {
-  CommitOutcome,
-  ReceiveOutcome,
-  RequiredOfStore,
-  Store,
-} from "../../core/node/store.ts";
+import type { CommitOutcome, ReceiveOutcome, Store } from "../../core/node/store.ts";
 
-/** Creates the disks of a run's nodes. Patina's own factories have all these members. */
+/** Creates the disks of a run's nodes. Pass it as `storeFactory`. */
 export interface StoreFactory {
   readonly name: "memory" | "sqlite";
   disk(node: number): Disk;
@@ -20,10 +14,10 @@ export interface StoreFactory {
    * A copy of another node's disk as it is now.
    * @param lies drop some data from the copy, if the store supports that
    */
-  copy(node: number, of: GivenDisk, wallMs: number, lies?: boolean): Disk;
+  copy(node: number, of: Disk, wallMs: number, lies?: boolean): Disk;
 }
 
-/** A simulated node's storage, which outlives its processes. Patina's own disks have all these members. */
+/** A simulated node's storage, which outlives its processes. */
 export interface Disk {
   /**
    * A new or lost disk takes `freshActor` and `freshNodeId`. A disk that may have lost commits takes only the actor.
@@ -37,47 +31,24 @@ export interface Disk {
     readonly name?: string;
     /** The node's configured region, "" by default. Its store may still hold the rows of another region. */
     readonly region?: string;
-  }): Opened<SimStore>;
+  }): Opened;
   /** Replaces the data with `image`, a copy of another node's disk, under a fresh actor and node id. */
-  adopt(image: GivenDisk): void;
+  adopt(image: Disk): void;
   saveEpoch(epoch: number): void;
   /** Applies a crash to the data. `torn` loses everything since the store's last checkpoint. */
   crash(disk: "kept" | "torn" | "lost"): void;
 }
 
-interface Opened<Kind> {
-  readonly store: Kind;
+interface Opened {
+  readonly store: SimStore;
   readonly nodeId: NodeId;
   /** The highest identity epoch saved; 0 on a new disk. */
   readonly lastEpoch: number;
   /** Whether the disk was empty. */
   readonly fresh: boolean;
   /** On the first open after `adopt`, the store that the image replaced; otherwise null. */
-  readonly aside: Kind | null;
+  readonly aside: SimStore | null;
 }
-
-/**
- * Creates custom disks for a run; pass it as `storeFactory`. Without the optional members of its disks and stores no
- * tombstones are purged, and a scenario that needs such a member fails with its name.
- */
-export interface GivenStoreFactory extends Pick<StoreFactory, "name"> {
-  disk(node: number): GivenDisk;
-  copy?(node: number, of: GivenDisk, wallMs: number, lies?: boolean): GivenDisk;
-}
-
-/** A custom disk, which opens a store whenever its node starts. */
-export interface GivenDisk extends Optional<Omit<Disk, "open">, "adopt"> {
-  open(options: Parameters<Disk["open"]>[0]): Optional<Opened<GivenSimStore>, "aside">;
-}
-
-/** The store that a custom disk opens. */
-export type GivenSimStore = Optional<SimStore, Exclude<keyof SimStore, RequiredOfStore>>;
-
-/** A custom store that also takes SQL, for the workload kind `sql`. */
-export type GivenSqlStore = Optional<
-  SqlStore,
-  Exclude<keyof SqlStore, RequiredOfStore | "commitSql">
->;
 
 /** Returns the `CREATE` statements of a new schema, given those of the current one. */
 export type SchemaEdit = (statements: readonly string[]) => readonly string[];
@@ -100,7 +71,7 @@ export interface SimStore extends Store {
   /** Counts changes of the schema that came from the cluster. */
   readonly followed: number;
   /** A hash of each regional table and column that the cluster's schema has dropped. */
-  readonly regionalDrops?: readonly number[];
+  readonly regionalDrops: readonly number[];
   /** Switches to `actor`, which must be unused, for all further writes. */
   renew(actor: ActorId): void;
 }
@@ -145,7 +116,7 @@ export interface FileLook {
 }
 
 /** Whether the store runs SQL and lets checks read its file. */
-export function takesSql(store: GivenSimStore): store is SqlStore {
+export function takesSql(store: SimStore): store is SqlStore {
   return "look" in store;
 }
 

@@ -4,8 +4,10 @@ import { IntervalSet } from "../../core/base/interval-set.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
 import { Origin } from "../../core/crdt/origin.ts";
-import type { ActorHoldings, Chunk, PartialHolding, VersionRange } from "../../core/node/store.ts";
+import type { Chunk, VersionRange } from "../../core/node/store.ts";
 import { type Footprint, footprintOf } from "../../core/order/held-back.ts";
+import { HeldVersions, type PartialVersion } from "../../core/node/held-versions.ts";
+import type { VersionSource } from "../../core/node/serve-versions.ts";
 
 /** A complete version with its content. Also the `Origin` of the state that it wrote. */
 export class StoredVersion extends Origin {
@@ -33,36 +35,27 @@ export class StoredVersion extends Origin {
   }
 }
 
-/** A version of which chunks are missing. */
-export interface PartialVersion {
+export interface BufferedVersion extends PartialVersion {
   readonly log: VersionLog;
-  readonly first: Chunk;
   readonly chunks: Map<number, Chunk>;
-  readonly have: IntervalSet;
   /** Whether the version is already listed in the result of the current `receive`. */
   listed: boolean;
 }
 
-export class VersionLog {
-  readonly actor: ActorId;
-  /** The versions held in full, with content or as markers. */
-  readonly held = new IntervalSet();
+export class VersionLog extends HeldVersions<BufferedVersion> {
   /** The held versions whose content is gone. */
   readonly overwritten = new IntervalSet();
+  /**
+   * Stable versions that are served as markers although state refers to them. Their chunks stay in `versions` only because
+   * the simulator builds a disk image by merging them again.
+   */
+  readonly stripped = new IntervalSet();
   /** Versions that became held since the last checkpoint, which a power loss would take. */
   readonly unsafe = new IntervalSet();
   readonly versions = new Map<number, StoredVersion>();
-  readonly partials = new Map<number, PartialVersion>();
 
   constructor(actor: ActorId) {
-    this.actor = actor;
-  }
-
-  /** The highest version of which anything is held; 0 for none. */
-  get head(): number {
-    let head = this.held.max ?? 0;
-    for (const version of this.partials.keys()) head = Math.max(head, version);
-    return head;
+    super(actor, new IntervalSet());
   }
 
   keep(stored: StoredVersion): void {
@@ -70,7 +63,7 @@ export class VersionLog {
     const added = this.held.add(version);
     assert(added === 1, "a version is kept once");
     this.versions.set(version, stored);
-    if (this.partials.size > 0) this.partials.delete(version);
+    this.dropPartial(version);
   }
 
   /** Records the versions from `from` to `to` that are not yet held as markers: held, but without content. */
@@ -80,7 +73,7 @@ export class VersionLog {
       this.held.add(low, high);
     }
     for (const version of this.partials.keys()) {
-      if (version >= from && version <= to) this.partials.delete(version);
+      if (version >= from && version <= to) this.dropPartial(version);
     }
   }
 
@@ -88,6 +81,26 @@ export class VersionLog {
   shrink(stored: StoredVersion): void {
     assert(stored.log === this && stored.live === 0, "only overwritten versions are dropped");
     if (this.versions.delete(stored.version)) this.overwritten.add(stored.version);
+  }
+
+  /** Strips the applied versions that pass the test. */
+  strip(isStripped: (stored: StoredVersion) => boolean): void {
+    for (const [version, stored] of this.versions) {
+      if (stored.quarantined !== null || this.stripped.has(version) || !isStripped(stored))
+        continue;
+      this.stripped.add(version);
+      this.overwritten.add(version);
+    }
+  }
+
+  /** The highest complete version from `from` to `to` whose content may be read. */
+  highest(from: number, to: number): StoredVersion | undefined {
+    if (this.versions.has(to) && !this.stripped.has(to)) return this.versions.get(to);
+    for (const [low, high] of this.held.within(from, to).reverse()) {
+      const kept = this.overwritten.gaps(low, high).at(-1);
+      if (kept !== undefined) return this.versions.get(kept[1]);
+    }
+    return undefined;
   }
 
   /**
@@ -104,26 +117,28 @@ export class VersionLog {
     const chunks: Chunk[] = [];
     for (const [version, stored] of this.versions) {
       if (stored === hidden) markers.add(version);
-      else if (!lost.has(version)) chunks.push(...stored.chunks);
+      else if (!lost.has(version)) {
+        chunks.push(...stored.chunks);
+        markers.remove(version);
+      }
     }
     const { actor } = this;
     return { chunks, overwritten: markers.ranges().map(([from, to]) => ({ actor, from, to })) };
   }
+}
 
-  holdings(): ActorHoldings {
-    const partial: PartialHolding[] = [];
-    for (const [version, { first, have }] of this.partials) {
-      partial.push({ version, count: first.count, have: have.ranges() });
-    }
-    partial.sort((a, b) => a.version - b.version);
-    const { head } = this;
-    if (partial.length === 0) {
-      return { actor: this.actor, head, gaps: this.held.gapsBelow(head), partial };
-    }
-    const known = this.held.clone();
-    for (const { version } of partial) known.add(version);
-    return { actor: this.actor, head, gaps: known.gapsBelow(head), partial };
-  }
+/** The logs of a store, as serving reads them. */
+export function sourceOf(logs: ReadonlyMap<ActorId, VersionLog>): VersionSource<VersionLog> {
+  return {
+    find: (actor) => logs.get(actor),
+    highest: (log, from, to) => {
+      const stored = log.highest(from, to);
+      if (stored === undefined) return null;
+      const { version, chunks } = stored;
+      return { version, count: chunks.length, chunk: (index) => chunks[index] as Chunk };
+    },
+    part: (log, { version }, index) => log.partials.get(version)?.chunks.get(index) as Chunk,
+  };
 }
 
 /** Any version that still has live state; null if there is none. */

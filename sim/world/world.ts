@@ -16,10 +16,8 @@ import { ChunkPool } from "../../core/sync/chunk-pool.ts";
 import { equalHashes } from "../../core/wire/wire-hash.ts";
 import type { Check, CheckContext, CheckName } from "../host/check.ts";
 import { History } from "../host/history.ts";
-import { VersionSet } from "../../core/sync/version-set.ts";
 import { Agreement } from "../measure/agreement.ts";
 import { evCall, evSnapshot, evState } from "../kernel/event-kinds.ts";
-import { missing } from "../host/complete-store.ts";
 import { type NodeParts, SimNode } from "../host/node.ts";
 import { Processor } from "../host/processor.ts";
 import { alteredOps } from "../store/schema-edits.ts";
@@ -35,7 +33,7 @@ import { Network, type NetworkPort } from "../network/network.ts";
 import { type Packet, planeIndex, planes } from "../network/packet.ts";
 import { regionIndex } from "../network/regions.ts";
 import type { DiskFate, NodeSpec, Scenario, StepKind } from "../scenario/scenario.ts";
-import type { GivenDisk, GivenStoreFactory } from "../store/store-factory.ts";
+import type { Disk, StoreFactory } from "../store/store-factory.ts";
 import { SqlErrors } from "../measure/sql-errors.ts";
 import type { SimTrace } from "../measure/trace.ts";
 import { Traffic } from "../network/traffic.ts";
@@ -81,7 +79,7 @@ export interface Image {
   /** It is installed by `patina restore`, and may be old. */
   readonly isBackup?: boolean;
   readonly of: SimNode;
-  readonly disk: GivenDisk;
+  readonly disk: Disk;
   readonly schema: readonly string[];
   readonly heads: Readonly<Record<string, number>>;
 }
@@ -133,7 +131,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   #receivedChecks: readonly Check[] = [];
   readonly #reported = new Set<string>();
   readonly #rng: Rng;
-  readonly #stores: GivenStoreFactory;
+  readonly #stores: StoreFactory;
   #schema: readonly string[];
   readonly #shared = { directory: new Directory(), chunks: new ChunkPool() };
   /** Each node's boot number, −1 while it is down. A flat array, because every message reads two entries. */
@@ -152,7 +150,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     scenario: Scenario,
     kernel: Kernel,
     trace: SimTrace,
-    stores: GivenStoreFactory,
+    stores: StoreFactory,
     rng: Rng,
     record: boolean,
   ) {
@@ -276,11 +274,11 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     for (const node of this.nodes) if (!this.broken) this.deploy(node, this.#schema);
   }
 
-  #imageOf(original: number, n: number): GivenDisk {
+  #imageOf(original: number, n: number): Disk {
     const { disk, clock, sender } = this.nodes[original] as SimNode;
     const lies = this.scenario.signed === true && sender.recent !== null;
     if (lies) this.rotted = true;
-    return this.#stores.copy?.(n, disk, clock.read(this.kernel.nowUs), lies) ?? missing("copy");
+    return this.#stores.copy(n, disk, clock.read(this.kernel.nowUs), lies);
   }
 
   /** Opens a node's disk and gives it an identity; `begin` must follow. */
@@ -290,7 +288,6 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       node.boots(
         (spreading ?? detector) === undefined ? scenario : { ...scenario, spreading, detector },
         this.#shared,
-        this.#stores.copy !== undefined,
       );
     } catch (error) {
       this.broke(node, error);
@@ -526,9 +523,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       node.dirtied();
       this.#updateSummary(node, response.summary);
     } else if (request.type === "keepCollection" && response.type === "keepCollection") {
-      this.history.collected(request.collection, () =>
-        VersionSet.heldIn(node.store?.holdings() ?? []),
-      );
+      this.history.era = Math.max(this.history.era, request.collection.era);
       const event = node.rareEvents.kept(request.collection);
       if (event !== null) this.trace.write({ t: this.kernel.nowUs, ...event, n: node.n });
       node.dirtied();
@@ -608,7 +603,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   rebuildFrom(node: SimNode, image: Image): boolean {
     if (!this.#fits(node, image.schema)) return false;
     const wallMs = node.clock.read(this.kernel.nowUs);
-    const disk = this.#stores.copy?.(node.n, image.disk, wallMs) ?? missing("copy");
+    const disk = this.#stores.copy(node.n, image.disk, wallMs);
     this.#rebuild(node, { ...image, disk });
     return true;
   }
@@ -642,6 +637,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     const { disturbedUs } = this;
     this.begin(node, this.scenario.fleet === undefined ? [peer.address] : node.seeds, []);
     this.disturbedUs = disturbedUs;
+    // The snapshot may have brought all that the node will ever get, and then no other event would say what it holds.
+    this.tellState(node);
   }
 
   checkpointed(node: SimNode): void {

@@ -31,10 +31,11 @@ export const knownReads: Readonly<Record<string, KnownReads>> = {
   "runtime/cli/demo/proxy-demo.ts": nothing,
   "runtime/cli/experiment/experiment-source.ts": nothing,
   "runtime/front/postgres/system-catalogs/catalog.ts": nothing,
-  "runtime/lab/os/builtins/fs.ts": nothing,
+  "runtime/lab/os/builtins/fs-sync.ts": nothing,
   "runtime/lab/os/program/compile.ts": nothing,
   "test/releases/sources.ts": nothing,
   "test/support/whole-cluster.ts": nothing,
+  "test/unit/runtime/lab/os/user-programs.test.ts": nothing,
 
   // It also hashes all code, but no test can expect a certain hash.
   "runtime/cli/common/version.ts": { paths: ["docs/schemas"] },
@@ -46,6 +47,10 @@ export const knownReads: Readonly<Record<string, KnownReads>> = {
   "runtime/front/http/pages/bundle.ts": {
     paths: ["visualizer"],
     onlyIf: /html|\/ui\b|assets|ensureBundle|playwright|"(replay|repeat|demo)"/i,
+  },
+  "runtime/lab/os/user/resolve.ts": {
+    paths: ["client", "drizzle", "kysely"].map((name) => `packaging/exports/${name}.ts`),
+    onlyIf: /patina\/|examples/,
   },
   "runtime/lab/cluster/node-process.ts": { paths: [], neverLoads: "runtime/cli/program.ts" },
   "runtime/lab/whole/hosts/host.ts": { paths: ["runtime/cli/main.ts"] },

@@ -7,6 +7,7 @@ import {
   importRule,
   importsOf,
   lockRule,
+  namedExportsRule,
   namedPathRule,
   purityRule,
   type Rule,
@@ -171,6 +172,19 @@ describe("shape", () => {
     expect(check(finishedRule, "test/unit/x.test.ts", 'test("a", () => list.skip(1));')).toEqual(
       [],
     );
+  });
+});
+
+describe("entry points", () => {
+  test("each lists its exports by name", () => {
+    const entries = writtenFiles().filter(({ path }) => path.startsWith("packaging/exports/"));
+    expect(entries.length).toBeGreaterThan(5);
+    expect(entries.flatMap(namedExportsRule)).toEqual([]);
+  });
+
+  test.each(["*", "type *", "* as a", "type * as A"])("it finds export %s", (what) => {
+    const text = `export ${what} from "../../core/a.ts";`;
+    expect(check(namedExportsRule, "packaging/exports/x.ts", text)).toHaveLength(1);
   });
 });
 

@@ -32,7 +32,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   ],
   "runtime/lab": ["repeat", "study real", "run", "whole", "os", "cluster disk loader plot"],
   "runtime/lab/os": [".", "program", "builtins", "kernel"],
-  "runtime/lab/whole": [".", "application", "nodes", "hosts", "clients"],
+  "runtime/lab/whole": [".", "application", "calls", "nodes", "hosts", "clients"],
   "runtime/front": ["workers", "admin consul dns http postgres", "common"],
   "runtime/engine": [
     "joining replication",
@@ -47,7 +47,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   ],
   "runtime/engine/store": [
     ".",
-    "plan",
+    "erase plan",
     "check local migration",
     "copies merge schema",
     "database",

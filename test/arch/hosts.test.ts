@@ -51,7 +51,7 @@ test("a node's code uses only what a simulated host provides", () => {
 });
 
 test.each([
-  ['import { watch } from "node:fs";', 1],
+  ['import { Utf8Stream } from "node:fs";', 1],
   ['import { type Stats, statSync as stat } from "node:fs";', 0],
   ['import { gzip } from "node:zlib";', 1],
   ['const { fork } = await import("node:cluster");', 1],

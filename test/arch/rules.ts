@@ -248,3 +248,10 @@ export function lockRule(text: string): string[] {
       line.includes('"resolved"') ? [`package-lock.json:${i + 1} names a registry`] : [],
     );
 }
+
+/** With `export *`, whatever a file comes to export for its neighbors would be promised to users too. */
+export const namedExportsRule: Rule = ({ path, text }) =>
+  Array.from(
+    text.matchAll(/^export (type )?\*.*/gm),
+    ([line]) => `${path}: name the exports of ${line}`,
+  );

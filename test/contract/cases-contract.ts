@@ -1,5 +1,5 @@
 /** The twelve cases that real systems of this kind got wrong. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { Value } from "../../core/crdt/value.ts";
 import type { Chunk, Store } from "../../core/node/store.ts";
 import {
@@ -19,6 +19,7 @@ import {
 } from "./authors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
+import { stopNamingInserts } from "../support/unnamed-inserts.ts";
 
 function expectEqual(...stores: Store[]): void {
   for (const store of stores) expect(fullState(store)).toEqual(fullState(stores[0] as Store));
@@ -234,14 +235,16 @@ export function casesContract(tested: StoreUnderTest): void {
     });
 
     test("CR21 case 12: equal values written by two nodes have one writer everywhere", () => {
+      onTestFinished(stopNamingInserts());
       const [one, two, three] = [open(alice), open(bob), open(dora)];
       commit(one, t0, ["insert", "kv", { k: "a", v: "same", n: 1 }]);
       commit(two, t0, ["insert", "kv", { k: "a", v: "same", n: 1 }]);
       exchange(one, two, three);
       expectEqual(one, two, three);
+      const first = [{ actor: alice, from: 1, to: 1 }];
+      one.keepCollection({ era: 1, stable: first, members: [], free: false, agreed: null });
       one.checkpoint();
-      const { overwritten } = one.serve([{ actor: alice, from: 1, to: 1 }], 1e6);
-      expect(overwritten).toEqual([{ actor: alice, from: 1, to: 1 }]);
+      expect(one.serve(first, 1e6).overwritten).toEqual(first);
     });
   });
 }

@@ -1,5 +1,5 @@
 /** Forgetting tombstones that everybody has. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { type Collection, nothingCollected } from "../../core/node/collection.ts";
 import type { Store } from "../../core/node/store.ts";
 import {
@@ -18,6 +18,7 @@ import {
 } from "./authors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
+import { stopNamingInserts } from "../support/unnamed-inserts.ts";
 
 const numbers = "CREATE TABLE num (id INTEGER PRIMARY KEY, v TEXT)";
 
@@ -59,6 +60,7 @@ export function collectContract(tested: StoreUnderTest): void {
     });
 
     test("CT01: nothing is forgotten before it is free to go, nor what is not stable", () => {
+      onTestFinished(stopNamingInserts());
       const store = open(alice);
       commit(store, t0, ["insert", "kv", { k: "a" }], ["insert", "kv", { k: "b" }]);
       commit(store, t0, ["delete", "kv", { k: "a" }]);
@@ -88,6 +90,34 @@ export function collectContract(tested: StoreUnderTest): void {
       expect(overwritten).toEqual([{ actor: alice, from: 41, to: 60 }]);
       expect(store.forgetDead(100)).toBe(false);
     });
+
+    test.each([false, true])(
+      "CT33: stable versions lose their contents if the era erases (%s), and later ones keep them",
+      (erases) => {
+        const [store, other] = [open(alice), open(bob)];
+        const early = commit(other, t0, ["insert", "kv", { k: "early", v: "not stable" }]);
+        sync(other, store, t0);
+        for (let i = 1; i <= 40; i++) commit(store, t0 + i, ["insert", "kv", { k: `k${i}`, n: i }]);
+        const stable = [{ actor: alice, from: 1, to: 39 }];
+        const before = fullState(store);
+        const era = { era: 1, stable, members: [], free: true, agreed: null };
+        store.keepCollection(erases ? { ...era, erases } : era);
+        forgetAll(store);
+        const served = store.serve([{ actor: alice, from: 1, to: 40 }], 1e6);
+        expect(served.overwritten).toEqual(erases ? stable : []);
+        expect(served.chunks).toHaveLength(erases ? 1 : 40);
+        expect(store.serve([{ actor: bob, from: 1, to: 1 }], 1e6).chunks).toEqual(early);
+        const stripped = Array.from(store.strippedVersions(), (one) => [one.version, one.hlc.ms]);
+        expect(stripped).toEqual(
+          Array.from({ length: erases ? 39 : 0 }, (_, i) => [i + 1, t0 + i + 1]),
+        );
+        expect(fullState(store)).toEqual(before);
+        commit(store, t0 + 99, ["update", "kv", { k: "k1" }, { n: 0 }]);
+        commit(store, t0 + 99, ["delete", "kv", { k: "k2" }]);
+        store.checkpoint();
+        expect([...store.strippedVersions()]).toHaveLength(erases ? 38 : 0);
+      },
+    );
 
     test.each([false, true])(
       "CT02: a row that is inserted again is the same, whoever still has the tombstone (forgotten by the other: %s)",

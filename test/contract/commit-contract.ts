@@ -1,5 +1,5 @@
 /** Local transactions: operations, net effect, failure, stamps. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { compareHlc } from "../../core/clock/hlc.ts";
 import type { Chunk, Op } from "../../core/node/store.ts";
 import { decodeChanges } from "../../core/wire/changes.ts";
@@ -17,11 +17,15 @@ import {
 } from "./authors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
+import { stopNamingInserts } from "../support/unnamed-inserts.ts";
 
 const day = 86_400_000;
 
+/** Without the names of lives, which `lives-contract.ts` tests. */
 function changesOf(chunks: readonly Chunk[]) {
-  return chunks.flatMap((chunk) => decodeChanges(chunk.payload));
+  return chunks
+    .flatMap((chunk) => decodeChanges(chunk.payload, chunk))
+    .map(({ table, key, causalLength, cells }) => ({ table, key, causalLength, cells }));
 }
 
 const insert = (k: string, v = "one", n: number | null = 1): Op => ["insert", "kv", { k, v, n }];
@@ -50,7 +54,7 @@ export function commitContract(tested: StoreUnderTest): void {
       commit(store, t0, insert("a"));
       commit(store, t0, ["delete", "kv", { k: "a" }]);
       const chunks = commit(store, t0, ["insert", "kv", { k: "a" }]);
-      expect(changesOf(chunks)).toEqual([kvChange("a", 3, { v: "", n: null })]);
+      expect(changesOf(chunks)).toEqual([kvChange("a", 5, { v: "", n: null })]);
       expect(rows(store)).toEqual([["a", "", null]]);
     });
 
@@ -205,7 +209,7 @@ export function commitContract(tested: StoreUnderTest): void {
       const store = open();
       commit(store, t0, insert("a", "one", 1));
       const chunks = commit(store, t0, ["update", "kv", { k: "a" }, { k: "b", n: 2 }]);
-      expect(changesOf(chunks)).toEqual([kvChange("a", 2), kvChange("b", 1, { v: "one", n: 2 })]);
+      expect(changesOf(chunks)).toEqual([kvChange("a", 2), kvChange("b", 3, { v: "one", n: 2 })]);
       expect(rows(store)).toEqual([["b", "one", 2]]);
     });
 
@@ -410,7 +414,8 @@ export function commitContract(tested: StoreUnderTest): void {
       expect(mine.ms).toBeLessThan(t0 + 1000);
     });
 
-    test("CR09: a delete and a re-insert are later than all that they overwrite", () => {
+    test("CR09: a delete and a re-insert without a name are later than all that they overwrite", () => {
+      onTestFinished(stopNamingInserts());
       const store = open();
       receive(store, t0, ...version(bob, 1, stamp(day), [kvChange("z", 1, { v: "far", n: 1 })]));
       const gone = stampOf(commit(store, t0, ["delete", "kv", { k: "z" }]));

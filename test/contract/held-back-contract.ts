@@ -27,7 +27,6 @@ export function heldBackContract(tested: StoreUnderTest): void {
     function expectNoRowBeforeInsert(writes: readonly Write[], asCatchUp: boolean): void {
       const authors = [bob, carol, dora].map((actor) => open(actor, schemaWith("unknown")));
       const write = (author: Store, wallMs: number, op: Op): readonly Chunk[] => {
-        author.nameLives?.(true);
         const chunks = commit(author, wallMs, op);
         for (const other of authors) deliver(other, chunks);
         return chunks;

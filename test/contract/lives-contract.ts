@@ -22,6 +22,7 @@ import {
 } from "./authors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
+import { withUnnamedInserts } from "../support/unnamed-inserts.ts";
 
 const schema = [
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT, n INTEGER COUNTER NOT NULL DEFAULT 0, hi INTEGER MAX)",
@@ -40,7 +41,7 @@ function purge(...stores: Store[]): void {
   for (const store of stores) {
     const stable = VersionSet.heldIn(store.holdings()).ranges();
     const era = store.collection.era + 1;
-    store.keepCollection({ era, stable, members: [], free: true, agreed: null });
+    store.keepCollection({ era, stable, members: [], free: true, erases: true, agreed: null });
     while (store.forgetDead(3));
     store.checkpoint();
   }
@@ -88,21 +89,13 @@ function censusOf(version: number, keys: string[]): Chunk[] {
 export function livesContract(tested: StoreUnderTest): void {
   describe("named lives", () => {
     const openStore = opener(tested);
-    const open = (actor: ActorId): Store => {
-      const store = openStore(actor, schema);
-      store.nameLives?.(true);
-      return store;
-    };
+    const open = (actor: ActorId): Store => openStore(actor, schema);
 
-    test("CR36: a store names lives once it is allowed to, or has received one", () => {
-      const [a, b] = [open(alice), openStore(bob, schema)];
-      const [before] = commit(b, t0, insert({ k: "b" })) as [Chunk];
-      expect([before.payload[0], b.hasNamedLives]).toEqual([1, false]);
-      receive(b, t0, ...commit(a, t0, insert()));
-      const [after] = commit(b, t0, insert({ k: "c" })) as [Chunk];
-      expect(b.hasNamedLives).toBe(true);
+    test("CR39: a store names its first insert, in no more bytes", () => {
+      const [before] = withUnnamedInserts(() => commit(open(alice), t0, insert())) as [Chunk];
+      const [after] = commit(open(bob), t0, insert()) as [Chunk];
       expect(decodeChanges(after.payload, after)).toMatchObject([
-        { inserter: bob, causalLength: 3, isInsert: true },
+        { inserter: bob, causalLength: 1, isInsert: true },
       ]);
       expect(after.payload).toHaveLength(before.payload.length);
     });
@@ -333,7 +326,7 @@ export function livesContract(tested: StoreUnderTest): void {
         { type: "buffered" },
       ]);
       deliver(d, born);
-      expect([d.gate?.staged(), rows(d)]).toEqual([[], [[k, "dora's", 0, null]]]);
+      expect([d.gate.staged(), rows(d)]).toEqual([[], [[k, "dora's", 0, null]]]);
     });
 
     test.each(["before", "after"])(
@@ -383,7 +376,7 @@ export function livesContract(tested: StoreUnderTest): void {
     });
 
     test("CR23: repair carries all slots of a row", () => {
-      const [a, b, c, d] = [open(alice), open(bob), open(carol), openStore(dora, schema)];
+      const [a, b, c, d] = [open(alice), open(bob), open(carol), open(dora)];
       for (const store of [a, b, c])
         commit(store, t0, insert({ v: store.actor }), update({ n: 2 }));
       commit(c, t0 + 1, remove);
@@ -391,7 +384,6 @@ export function livesContract(tested: StoreUnderTest): void {
       const none = new Uint8Array(0);
       expect(d.mergeRows(t0, a.readRows("kv", none, none, 1e6).rows).changed).toBe(1);
       expect(fullState(d)).toEqual(fullState(a));
-      expect(d.hasNamedLives).toBe(true);
     });
   });
 }

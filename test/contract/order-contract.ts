@@ -40,7 +40,7 @@ export function orderContract(tested: StoreUnderTest): void {
         { type: "buffered", actor: bob, version: 2, have: 1, of: 1 },
       ]);
       expect(store.holdings()).toEqual([]);
-      expect(store.gate?.waiting()).toEqual([
+      expect(store.gate.waiting()).toEqual([
         { actor: bob, versions: 1, sinceMs: t0, cause: "version", what: "version 1" },
       ]);
       deliver(store, version(carol, 1, stamp(9), [insert("c")]));
@@ -50,7 +50,7 @@ export function orderContract(tested: StoreUnderTest): void {
         unstaged: [{ actor: bob, held: [[1, 2]], hasMore: false }],
       });
       expect(rows(store)).toHaveLength(3);
-      expect(store.gate?.staged()).toEqual([]);
+      expect(store.gate.staged()).toEqual([]);
     });
 
     test("OR01, OR03: in any order of chunks, a store shows a state that the author had outside its migrations", () => {
@@ -93,7 +93,7 @@ export function orderContract(tested: StoreUnderTest): void {
           expect(states).toContainEqual(fullState(store));
         }
         expect(store.holdings()).toEqual(author.holdings());
-        expect(store.gate?.staged()).toEqual([]);
+        expect(store.gate.staged()).toEqual([]);
       });
       fc.assert(property, { numRuns: 25 });
     });
@@ -102,7 +102,7 @@ export function orderContract(tested: StoreUnderTest): void {
       const store = open();
       deliver(store, update);
       expect(rows(store)).toEqual([]);
-      expect(store.gate?.waiting()).toMatchObject([{ what: "the insert of a row of kv" }]);
+      expect(store.gate.waiting()).toMatchObject([{ what: "the insert of a row of kv" }]);
       deliver(store, inserts(1, "a"));
       deliver(store, version(carol, 2, stamp(70), [kvChange("a", 3, { n: 8 })]));
       expect(rows(store)).toEqual([["a", "a", 7]]);
@@ -150,14 +150,14 @@ export function orderContract(tested: StoreUnderTest): void {
       const store = open();
       deliver(store, inserts(1, "old"));
       deliver(store, version(bob, 2, stamp(2), [kvChange("a", 1, { v: "a", n: 0, extra: "x" })]));
-      expect(store.gate?.waiting()).toMatchObject([{ what: "column extra of kv" }]);
+      expect(store.gate.waiting()).toMatchObject([{ what: "column extra of kv" }]);
       deliver(store, [], { vouched: [{ actor: bob, from: 2, to: 2 }] });
       deliver(store, version(bob, 3, stamp(3), [kvChange("old", 2)]));
       deliver(store, version(bob, 4, stamp(4), [change("link", [1, "health"], 1)]));
       deliver(store, update, { vouched: [{ actor: carol, from: 1, to: 1 }] });
       expect(rows(store)).toEqual([["old", "old", 0]]);
       expect(rows(store, "link")).toEqual([[1, "health"]]);
-      expect(store.gate?.staged()).toEqual([]);
+      expect(store.gate.staged()).toEqual([]);
       store.migrate(t0, [wideKv, link]);
       expect(rows(store)).toEqual([["a", "a", 7, "x"]]);
     });

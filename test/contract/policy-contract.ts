@@ -71,7 +71,7 @@ export function policyContract(tested: StoreUnderTest): void {
       expect(commit(store, t0, ["update", "x", { k: 1 }, { hi: null, lo: null }])).toEqual([]);
       expect(rows(store, "x")).toEqual([[1, 5, "m"]]);
       const chunks = commit(store, t0, ["update", "x", { k: 1 }, { hi: 6, lo: "n" }]);
-      expect(decodeChanges(chunks[0]?.payload ?? new Uint8Array(0))).toEqual([
+      expect(chunks.flatMap((one) => decodeChanges(one.payload, one))).toMatchObject([
         change("x", [1], 1, { hi: 6 }),
       ]);
       expect(rows(store, "x")).toEqual([[1, 6, "m"]]);
@@ -159,7 +159,9 @@ export function policyContract(tested: StoreUnderTest): void {
       commit(store, t0, ["insert", "c", { k: "a", n: 10 }]);
       add(store, 5);
       const chunks = commit(store, t0, ["upsert", "c", { k: "a", n: 12 }]);
-      expect(decodeChanges(chunks[0]?.payload ?? new Uint8Array(0))).toEqual([added(-3, 2)]);
+      expect(chunks.flatMap((one) => decodeChanges(one.payload, one))).toMatchObject([
+        added(-3, 2),
+      ]);
     });
 
     test("CR14: a total replaces an older one of the same actor, in any order", () => {
@@ -202,10 +204,10 @@ export function policyContract(tested: StoreUnderTest): void {
       add(store, 5);
       commit(store, t0, ["delete", "c", { k: "a" }]);
       commit(store, t0, ["insert", "c", { k: "a", n: 1 }]);
-      receive(store, t0, ...version(bob, 1, stamp(9), [added(1000, 1000)]));
+      receive(store, t0, ...version(bob, 1, stamp(9), [{ ...added(1000, 1000), inserter: alice }]));
       expect(rows(store, "c")).toEqual([["a", 1, null]]);
       add(store, 1);
-      receive(store, t0, ...version(bob, 2, stamp(10), [added(3, 3, 3)]));
+      receive(store, t0, ...version(bob, 2, stamp(10), [{ ...added(3, 3, 7), inserter: alice }]));
       expect(rows(store, "c")).toEqual([["a", 5, null]]);
     });
 

@@ -1,5 +1,5 @@
 /** Forgetting tombstones of regional tables, and what becomes of a region's rows when a node is rebuilt. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { ActorId } from "../../core/base/ids.ts";
 import { carryOver } from "../../core/rejoin/carry-over.ts";
 import { type Collection, reseededEra } from "../../core/node/collection.ts";
@@ -10,6 +10,7 @@ import { VersionSet } from "../../core/sync/version-set.ts";
 import { alice, bob, carol, commit, kv, rows, sync, t0 } from "./authors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
+import { stopNamingInserts } from "../support/unnamed-inserts.ts";
 
 const schema = [
   kv,
@@ -24,8 +25,9 @@ function afterRound(era: number): Collection {
 }
 
 /** A round in which all that the store holds of ams is stable. */
-function forget(store: Store, era: number): void {
+function forget(store: Store, era: number, erases = false): void {
   store.keepCollection({
+    ...(erases && { erases }),
     ...afterRound(era),
     region: { mark, era, stable: regionalVersions(store) },
   });
@@ -60,6 +62,7 @@ export function regionCollectContract(tested: StoreUnderTest): void {
     }
 
     test("RG08: are forgotten after a round that covers the region, and after no other", () => {
+      onTestFinished(stopNamingInserts());
       const [covered, other] = [written(), written()];
       forget(covered, 5);
       other.keepCollection(afterRound(5));
@@ -67,22 +70,30 @@ export function regionCollectContract(tested: StoreUnderTest): void {
       expect([remembers(covered, "gone"), remembers(other, "gone")]).toEqual([false, true]);
     });
 
-    test("RG04: bring no row back when the node is rebuilt from another region's snapshot", () => {
-      const [old, snapshot] = [written(), open(carol, schema, "iad")];
-      forget(old, 5);
-      commit(old, t0 + 2, ["insert", "near", { k: "again", v: "new" }]);
-      commit(old, t0 + 3, ["update", "near", { k: "stays" }, { hits: 4 }]);
-      snapshot.keepCollection({ ...afterRound(5), era: 6 });
-      expect(carryOver(old, snapshot, t0 + 4)).toEqual({ versions: [], leftOut: [] });
-      expect(rows(snapshot, "near")).toEqual([
-        ["again", "new", 0],
-        ["stays", null, 4],
-      ]);
-      expect(snapshot.summary().regional).toEqual(old.summary().regional);
-      expect(snapshot.collection).toMatchObject({ era: 6, region: old.collection.region });
-    });
+    test.each([false, true])(
+      "RG04: bring no row back when the node is rebuilt from another region's snapshot (stripped: %s)",
+      (erases) => {
+        const [old, snapshot] = [written(), open(carol, schema, "iad")];
+        forget(old, 5, erases);
+        commit(old, t0 + 2, ["insert", "near", { k: "again", v: "new" }]);
+        commit(old, t0 + 3, ["update", "near", { k: "stays" }, { hits: 4 }]);
+        snapshot.keepCollection({ ...afterRound(5), era: 6 });
+        expect(carryOver(old, snapshot, t0 + 4)).toMatchObject({ versions: [], leftOut: [] });
+        expect(rows(snapshot, "near")).toEqual([
+          ["again", "new", 0],
+          ["stays", null, 4],
+        ]);
+        expect(snapshot.summary().regional).toEqual(old.summary().regional);
+        expect([...snapshot.strippedVersions()].map(({ version }) => version)).toEqual(
+          erases ? [1] : [],
+        );
+        const served = (store: Store) => store.serve(regionalVersions(old), 1e6).chunks;
+        expect(served(snapshot)).toEqual(served(old));
+        expect(snapshot.collection).toMatchObject({ era: 6, region: old.collection.region });
+      },
+    );
 
-    test("RG10: a node that missed the round takes the region's rows, and writes its own again", () => {
+    test("RG10: a node that missed the round takes the region's rows, and adds its own", () => {
       const [behind, snapshot] = [open(bob, schema, "ams"), open(carol, schema, "ams")];
       const ahead = open(alice, schema, "ams");
       commit(ahead, t0, ["insert", "near", { k: "gone" }], ["insert", "near", { k: "stays" }]);
@@ -94,14 +105,8 @@ export function regionCollectContract(tested: StoreUnderTest): void {
       commit(behind, t0 + 3, ["insert", "near", { k: "own", v: "first" }]);
       commit(behind, t0 + 4, ["update", "near", { k: "own" }, { v: "second" }]);
       commit(behind, t0 + 5, ["insert", "kv", { k: "shared" }]);
-      const { versions, leftOut } = carryOver(behind, snapshot, t0 + 6);
-      expect([keys(snapshot), rows(snapshot).length, leftOut.length]).toEqual([
-        ["own", "stays"],
-        1,
-        1,
-      ]);
-      const authors = new Set(versions.map(({ chunks }) => chunks[0]?.actor));
-      expect(authors).toEqual(new Set([snapshot.actor, snapshot.regionalActor]));
+      expect(carryOver(behind, snapshot, t0 + 6)).toMatchObject({ versions: [], leftOut: [] });
+      expect([keys(snapshot), rows(snapshot).length]).toEqual([["own", "stays"], 1]);
     });
 
     test("RG10: a node whose region was taken over by newcomers loses nothing", () => {

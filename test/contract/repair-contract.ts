@@ -1,5 +1,5 @@
 /** Digests by table and by key range, and rows with their metadata. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { encodeKey } from "../../core/crdt/key.ts";
 import type { Store } from "../../core/node/store.ts";
 import type { RowChange } from "../../core/wire/changes.ts";
@@ -20,6 +20,7 @@ import {
 } from "./authors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
+import { stopNamingInserts } from "../support/unnamed-inserts.ts";
 
 const none = new Uint8Array(0);
 const unlimited = Number.MAX_SAFE_INTEGER;
@@ -106,7 +107,7 @@ export function repairContract(tested: StoreUnderTest): void {
       const { rows: all, next } = store.readRows("kv", none, none, unlimited);
       expect(next).toBe(null);
       expect(all).toHaveLength(20);
-      expect(all.map((row) => row.causalLength)).toEqual(all.map((_, i) => (i === 3 ? 2 : 1)));
+      expect(all.map((row) => row.causalLength % 2 === 0)).toEqual(all.map((_, i) => i === 3));
       let from: Uint8Array | null = none;
       const pieces: string[] = [];
       let reads = 0;
@@ -197,6 +198,7 @@ export function repairContract(tested: StoreUnderTest): void {
     });
 
     test("CR23: rows that are damaged or unknown here are passed over", () => {
+      onTestFinished(stopNamingInserts());
       const one = filled(alice, 3);
       const two = open(bob);
       const { rows: states } = one.readRows("kv", none, none, unlimited);

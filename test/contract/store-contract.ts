@@ -6,6 +6,7 @@ import { describe } from "vitest";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { Store } from "../../core/node/store.ts";
+import { baselineContract } from "./baseline-contract.ts";
 import { casesContract } from "./cases-contract.ts";
 import { collectContract } from "./collect-contract.ts";
 import { commitContract } from "./commit-contract.ts";
@@ -58,5 +59,6 @@ export function storeContract(name: string, tested: StoreUnderTest): void {
     collectContract(tested);
     regionContract(tested);
     regionCollectContract(tested);
+    baselineContract(tested);
   });
 }

@@ -182,8 +182,6 @@ function storeRequest(request: StoreRequest): string {
       return `merge ${request.rows.length} rows`;
     case "keepCollection":
       return `keep era ${request.collection.era}`;
-    case "nameLives":
-      return request.isAllowed ? "name lives" : "name no lives";
     default:
       return unreachable(request);
   }
@@ -193,6 +191,7 @@ function noticed(notice: Notice): string | null {
   switch (notice.type) {
     case "member":
     case "forgotten":
+    case "tooOld":
     case "identityConflict":
     case "silence":
     case "renewed":

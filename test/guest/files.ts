@@ -1,16 +1,13 @@
-/** The disk that every guest has at `/mnt`: the release's files, the Dockerfile, and an installation of 0.5.0. */
+/** The disk that every guest has at `/mnt`: the release's files, the Dockerfile, and an installation of the last release. */
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { unpackRelease } from "../../bench/common/releases.ts";
+import { lastRelease, unpackRelease } from "../../bench/common/releases.ts";
 import { run } from "../../packaging/release/tools.ts";
 import { root } from "../integration/manual/examples.ts";
 
-/** 0.5.0, the last release whose unit had a dynamic user. */
-const formerRelease = "f5db8980";
-
 export function writeFilesDisk(folder: string): void {
   const tree = join(folder, "tree");
-  if (!existsSync(join(tree, "node_modules/patina"))) installFormerRelease(tree);
+  if (!existsSync(join(tree, "node_modules/patina"))) installLastRelease(tree);
   for (const path of ["release", "packaging/Dockerfile", "packaging/Dockerfile.dockerignore"]) {
     const copy = join(tree, "clone", path);
     rmSync(copy, { recursive: true, force: true });
@@ -21,16 +18,16 @@ export function writeFilesDisk(folder: string): void {
 }
 
 /** Its programs and locked dependencies, where npm would put them. Its web pages are not built. */
-function installFormerRelease(tree: string): void {
-  const sources = unpackRelease(formerRelease);
+function installLastRelease(tree: string): void {
+  const sources = unpackRelease(lastRelease);
   if (sources === null)
-    throw new Error(`this clone lacks the commit ${formerRelease}; fetch the whole history`);
+    throw new Error(`this clone lacks the commit ${lastRelease}; fetch the whole history`);
   const home = join(tree, "node_modules/unfinished");
   mkdirSync(home, { recursive: true });
   run(sources, process.execPath, "packaging/bundle.mjs", join(home, "dist"));
   rmSync(sources, { recursive: true });
   const paths = ["package.json", "package-lock.json", "packaging"];
-  run(root, "git", "archive", `--output=${join(home, "files.tar")}`, formerRelease, ...paths);
+  run(root, "git", "archive", `--output=${join(home, "files.tar")}`, lastRelease, ...paths);
   run(home, "tar", "-xf", "files.tar");
   run(home, "npm", "ci", "--omit=dev", "--ignore-scripts", "--no-audit", "--loglevel=error");
   run(home, "chmod", "+x", "packaging/patina.mjs");

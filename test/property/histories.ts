@@ -11,6 +11,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import type { Chunk, Op, Store } from "../../core/node/store.ts";
 import { decodeChanges } from "../../core/wire/changes.ts";
 import { MemoryStore } from "../../sim/store/memory-store.ts";
+import { withUnnamedInserts } from "../support/unnamed-inserts.ts";
 
 export const historySchema: readonly string[] = [
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '', n INTEGER)",
@@ -36,7 +37,7 @@ export type HistoryStep =
   /** Everything that `from` holds, markers included. */
   | { readonly type: "sync"; readonly from: number; readonly to: number; readonly wallMs: number }
   | { readonly type: "checkpoint"; readonly node: number }
-  /** The store may name lives from now on. The others follow once they receive one. */
+  /** The store names its inserts from now on, as do those that hear from it. Until then it writes as an earlier release could. */
   | { readonly type: "name"; readonly node: number };
 
 const t0 = 1_780_000_000_000;
@@ -161,6 +162,7 @@ export class History {
     string,
     { readonly actor: ActorId; readonly version: number; readonly hlc: Hlc }[]
   >();
+  readonly #naming = new Set<number>();
   readonly #stamps = new Set<string>();
   readonly schema: readonly string[];
 
@@ -178,7 +180,8 @@ export class History {
   #step(step: HistoryStep): void {
     switch (step.type) {
       case "commit": {
-        const outcome = this.#store(step.node).commit(step.wallMs, step.ops);
+        const commit = () => this.#store(step.node).commit(step.wallMs, step.ops);
+        const outcome = this.#naming.has(step.node) ? commit() : withUnnamedInserts(commit);
         if (outcome.type === "committed") this.#record(this.#store(step.node), outcome.chunks);
         return;
       }
@@ -186,16 +189,18 @@ export class History {
         const { chunks } = served(this.#store(step.from));
         if (chunks.length === 0) return;
         const picked = step.picks.map((pick) => chunks[pick % chunks.length] as Chunk);
+        if (this.#naming.has(step.from)) this.#naming.add(step.to);
         this.#store(step.to).receive(step.wallMs, picked, []);
         return;
       }
       case "sync": {
         const { chunks, overwritten } = served(this.#store(step.from));
+        if (this.#naming.has(step.from)) this.#naming.add(step.to);
         this.#store(step.to).receive(step.wallMs, chunks, overwritten);
         return;
       }
       case "name":
-        this.#store(step.node).nameLives?.(true);
+        this.#naming.add(step.node);
         return;
       case "checkpoint":
         this.#store(step.node).checkpoint();

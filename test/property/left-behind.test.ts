@@ -102,6 +102,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", 
         stable: allOf(store),
         members: [],
         free: true,
+        erases: true,
         agreed: null,
         hasAbsentees: true,
       });

@@ -12,11 +12,11 @@ import { witnesses } from "../search/lives/witnesses.ts";
 const seeds = Array.from({ length: deep(400) }, (_, i) => i + 1);
 
 test.each(Object.entries(families))(
-  "CT22: in the model, a purge changes no named life: %s",
+  "CT22: in the model, a purge changes no row: %s",
   (name, family) => {
     const failing = seeds.filter((seed) => {
       const difference = run(historyOf(family, seed), null);
-      return difference !== null && !(difference.isCommon && inexact.includes(name));
+      return difference !== null && !(difference.kind === "in doubt" && inexact.includes(name));
     });
     expect(failing).toEqual([]);
   },

@@ -542,7 +542,6 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
         agreed: anyRound,
         closing: anyRound,
         about: anyRound,
-        explains: fc.constant(true as const),
         history: fc.record({ beganMs: anyRound, stable: someVersions }),
         overrules: anyRound,
       },

@@ -14,10 +14,11 @@ import { carryOver } from "../../core/rejoin/carry-over.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { isAbridged } from "../../core/wire/changes.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
-import { rebuild } from "../../runtime/engine/writer/rebuild/verify-snapshot.ts";
+import { rebuild } from "../../runtime/engine/writer/rebuild/build-store.ts";
 import { MemoryStore } from "../../sim/store/memory-store.ts";
 import { commit, deliver, t0 } from "../contract/authors.ts";
 import { deep } from "../depth.ts";
+import { stopNamingInserts } from "../support/unnamed-inserts.ts";
 
 const schema = [
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v INTEGER)",
@@ -148,10 +149,10 @@ class Cluster {
     return actorId((((++this.#actors * 37) % 199) + 16).toString(16).repeat(16));
   }
 
-  /** Writes `old` without names. Then all stores name lives, as in a cluster that has made the switch. */
+  /** Writes `old` without names. So could an earlier release. */
   async upgrade(old: Op[]): Promise<void> {
-    await this.run({ type: "write", node: 0, writes: [old], skewMs: 0 });
-    for (const store of this.stores) store.nameLives?.(true);
+    const resume = stopNamingInserts();
+    await this.run({ type: "write", node: 0, writes: [old], skewMs: 0 }).finally(resume);
     await this.run(put(0, ["insert", "kv", { k: "first" }]));
     await this.sync([0, 1, 2, 3]);
   }
@@ -176,6 +177,7 @@ class Cluster {
         stable,
         members: [],
         free: true,
+        erases: true,
         agreed: null,
         // With absent members a store keeps its own versions whole, and fewer would be abridged.
         hasAbsentees: store instanceof MemoryStore,
@@ -201,7 +203,6 @@ class Cluster {
       const behind = this.#at(i);
       if (behind.collection.era >= source.collection.era) continue;
       const snapshot = await this.#kind.snapshot(source, this.#freshActor());
-      snapshot.nameLives?.(true);
       this.leftOut.push(...carryOver(behind, snapshot, t0 + 100 * this.#steps).leftOut);
       behind.close();
       this.stores[i] = snapshot;
@@ -306,7 +307,7 @@ test.each(kinds)(
   },
 );
 
-test("CT22: if only one side purges, the same holds for rows from before the switch to named lives", async () => {
+test("CT22: if only one side purges, the same holds for rows without a named life", async () => {
   const old: Op[] = [
     ["insert", "kv", { k: "a" }],
     ["insert", "kv", { k: "b" }],
@@ -424,7 +425,6 @@ test("CT23: a snapshot that leaves out a row makes no member delete it", () => {
     MemoryStore,
     Store,
   ];
-  member.nameLives(true);
   commit(member, t0, ["insert", "kv", { k: "a", v: 1 }]);
   pull(away, member);
   commit(away, t0 + 1, ["update", "kv", { k: "a" }, { v: 2 }]);

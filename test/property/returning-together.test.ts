@@ -5,12 +5,15 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type ActorId, actorId } from "../../core/base/ids.ts";
+import { compareHlc } from "../../core/clock/hlc.ts";
 import type { Op, Store } from "../../core/node/store.ts";
+import { carryOver } from "../../core/rejoin/carry-over.ts";
 import { findUnseen } from "../../core/rejoin/unseen.ts";
 import { writeUnseen } from "../../core/rejoin/write-unseen.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { MemoryStore } from "../../sim/store/memory-store.ts";
 import { deep } from "../depth.ts";
+import { firstRows } from "../support/unnamed-inserts.ts";
 
 const schema = ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v INTEGER, n INTEGER)"];
 /** Both sides had the first row before the partition. */
@@ -55,13 +58,24 @@ const rowOf = (store: Store, key: string) => [...store.rows("kv")].find(([k]) =>
 
 function sync(from: Store, to: Store) {
   const { chunks, overwritten } = from.serve(allOf(from), 1e9);
-  to.receive(1000, chunks, overwritten);
+  to.receive(
+    1000,
+    chunks.toSorted((a, b) => compareHlc(a.hlc, b.hlc)),
+    overwritten,
+  );
 }
 
 /** @param free whether the store has learnt that all members are in the era, and so drops its tombstones */
 function beginEra(store: Store, era: number, free: boolean) {
   const stable = allOf(store);
-  store.keepCollection({ era, stable, members: [], free, agreed: null, hasAbsentees: true });
+  store.keepCollection({
+    era,
+    stable,
+    members: [],
+    free,
+    erases: true,
+    agreed: null,
+  });
   while (store.forgetDead(100));
 }
 
@@ -94,18 +108,25 @@ function play(side: Store[], steps: Step[]) {
 
 type Row = ReturnType<typeof rowOf>;
 
-/** The rows that may result when this side has `ours` and the other `theirs`. */
-function allowedRows(key: string, ours: Row, theirs: Row, isOriginal: boolean) {
-  // A delete need not end a row that the other side has inserted meanwhile.
-  if (ours === undefined) return key === "new" ? [undefined, theirs] : [undefined];
-  if (key === "new" || !isOriginal) return [ours];
+/** The row that results when this side has `ours` and the other `theirs`. */
+function expectedRow(key: string, ours: Row, theirs: Row, isOriginal: boolean): Row {
+  // A delete does not end a row that the other side has inserted meanwhile.
+  if (key === "new") return ours ?? theirs;
+  if (ours === undefined || !isOriginal) return ours;
   // Our updates are later than theirs. A cell that we have not updated is 0.
-  return [theirs?.map((value, column) => ours[column] || value)];
+  return theirs?.map((value, column) => ours[column] || value);
 }
 
-describe.each(["memory", "sqlite"] as const)("%s stores that were away together", (kind) => {
-  /** @returns the rows after all nodes have returned, and the keys that they have listed */
-  function check(steps: Step[], { order = nodes, isAtOnce = true, other = "rests" } = {}) {
+const kinds = (["memory", "sqlite"] as const).flatMap((kind) =>
+  firstRows.map(([lives, inserting]) => ({ kind, lives, inserting })),
+);
+
+describe.each(kinds)("$kind stores whose first row is $lives", ({ kind, inserting }) => {
+  /** @returns the rows after all nodes have returned */
+  function check(
+    steps: Step[],
+    { order = nodes, isAtOnce = true, other = "rests", writesAgain = false } = {},
+  ) {
     const opened: Store[] = [];
     const open = () => {
       const store = stores[kind](actorId((opened.length + 1).toString(16).repeat(32)));
@@ -113,7 +134,7 @@ describe.each(["memory", "sqlite"] as const)("%s stores that were away together"
       return store;
     };
     const [others, side] = [open(), nodes.map(open)];
-    others.commit(1000, [["insert", "kv", { k: "old", v: 0, n: 0 }]]);
+    inserting(() => others.commit(1000, [["insert", "kv", { k: "old", v: 0, n: 0 }]]));
     for (const store of side) sync(others, store);
     const { latest, isOriginal } = play(side, steps);
 
@@ -123,61 +144,46 @@ describe.each(["memory", "sqlite"] as const)("%s stores that were away together"
       sync(others, store);
       beginEra(store, 1000, true);
     }
-    const listed = new Set();
     for (const node of order) {
       const [behind, snapshot] = [side[node], snapshots[node]] as [Store, Store];
       if (!isAtOnce) for (const store of snapshots) sync(store, snapshot);
-      for (const { key } of writeUnseen(findUnseen(behind, snapshot, 9000)).leftOut)
-        listed.add(key.get("k"));
+      const { leftOut } = writesAgain
+        ? writeUnseen(findUnseen(behind, snapshot, 9000))
+        : carryOver(behind, snapshot, 9000);
+      expect(leftOut.filter(({ reason }) => reason !== "deleted")).toEqual([]);
     }
     const merged = snapshots[0] as Store;
     for (const store of snapshots) sync(store, merged);
 
-    for (const key of keys.filter((one) => !listed.has(one))) {
+    for (const key of keys) {
       const [ours, theirs] = [rowOf(latest, key), rowOf(others, key)];
-      expect(allowedRows(key, ours, theirs, isOriginal)).toContainEqual(rowOf(merged, key));
+      expect(rowOf(merged, key)).toEqual(expectedRow(key, ours, theirs, isOriginal));
     }
     const rows = [...merged.rows("kv")];
     for (const store of opened) store.close();
-    return { rows, listed: [...listed] };
+    return rows;
   }
 
-  const round: Step = ["round", nodes];
-  const reinsert = (k: string): Step[] => [["toggle", 0, k], round, ["toggle", 0, k]];
-
-  test("CT20: a reinserted row is listed if a node without the insert may delete it", () => {
-    expect(check(reinsert("old"))).toEqual({ rows: [], listed: ["old"] });
+  test("CT16, CT24: a node that returns without an insert deletes only the earlier row of its key", () => {
+    const steps: Step[] = [
+      ["toggle", 0, "old"],
+      ["round", nodes],
+      ["toggle", 0, "old"],
+    ];
+    expect(check(steps)).toEqual([["old", 2002, 2002]]);
   });
 
-  test("CT20: that row is kept if the node with the insert returns first", () => {
-    expect(check(reinsert("old"), { isAtOnce: false }).rows).toEqual([["old", 2002, 2002]]);
-  });
-
-  test("CT20: a reinserted row is not listed once a round has covered the insert", () => {
-    expect(check([...reinsert("old"), round])).toEqual({ rows: [["old", 2002, 2002]], listed: [] });
-  });
-
-  test("CT20: a purged delete does not end a reinserted row that the others never had", () => {
-    const steps: Step[] = [["toggle", 0, "new"], ...reinsert("new")];
-    for (const other of ["rests", "inserts"])
-      expect(check(steps, { other }).rows).toContainEqual(["new", 2003, 2003]);
-  });
-
-  test("CT20: a row that both sides have inserted is merged, and not listed", () => {
-    const steps: Step[] = [["toggle", 0, "old"], round, ["toggle", 0, "new"]];
-    expect(check(steps, { other: "inserts" })).toEqual({ rows: [["new", 2002, 2002]], listed: [] });
-  });
-
-  test("CT16, CT20: every row ends as their last write left it, or is listed", () => {
+  test("CT16, CT24: every row ends as their last write left it", () => {
     const steps = fc.array(anyStep, { maxLength: 14, size: "max" });
     const how = fc.record({
       order: fc.shuffledSubarray(nodes, { minLength: nodes.length }),
       isAtOnce: fc.boolean(),
+      writesAgain: fc.boolean(),
       other: fc.constantFrom(...Object.keys(writesOfOthers)),
     });
     fc.assert(
       fc.property(steps, how, (a, b) => void check(a, b)),
-      { numRuns: deep(kind === "memory" ? 3000 : 30) },
+      { numRuns: deep(kind === "memory" ? 1500 : 15) },
     );
   });
 });

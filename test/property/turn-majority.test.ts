@@ -27,12 +27,11 @@ function turnOf(present: number, reasons: readonly Why[], undecided = 0): HeldTu
 }
 
 test("TU10: two turns with a majority have a member in common, unless each side has seen all of the other stop", () => {
-  // How each of two turns counts the member. One of an older release is never present.
+  // How each of two turns counts the member.
   const member = fc.oneof(
     fc.tuple(fc.constant("present" as const), why),
     fc.tuple(why, fc.constant("present" as const)),
     fc.tuple(why, why),
-    fc.tuple(fc.constantFrom<Why>("older", "down"), fc.constantFrom<Why>("older", "down")),
   );
   const cluster = fc.array(member, { minLength: 2, maxLength: 7 });
   fc.assert(
@@ -43,7 +42,7 @@ test("TU10: two turns with a majority have a member in common, unless each side 
         const hasMajority = present > 0 && turnOf(present, absent).hasMajority;
         return {
           hasMajority,
-          isWitness: absent.every((one) => one === "stopped" || one === "older"),
+          isWitness: absent.every((one) => one === "stopped"),
         };
       });
       if (sides.every(({ hasMajority }) => hasMajority))
@@ -79,7 +78,6 @@ test.each<[string, number, Why[], boolean]>([
   ["one of three, while the others are stopped", 1, ["stopped", "stopped"], false],
   ["two of three", 2, ["stalled"], true],
   ["two of four, while only one other is stopped", 2, ["stopped", "down"], false],
-  ["the only node whose release has turns", 1, ["older", "older"], true],
 ])("TU10: whether %s is a majority", (_, present, absent, expected) => {
   expect(turnOf(present, absent).hasMajority).toBe(expected);
 });

@@ -20,6 +20,7 @@ import {
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as released from "./programs/73f89dea.ts";
 import * as unreleased from "./programs/unreleased.ts";
+import { removals } from "./removals.ts";
 import { recorded, recordedSurface, root, type Surface, surfaceOf } from "./surface.ts";
 import { type Exports, typeBreaks } from "./type-breaks.ts";
 
@@ -169,7 +170,8 @@ describe.each(releases)("release %s", (release) => {
 
   test("every export can be called, read, implemented and constructed as it could", () => {
     const breaks = typeBreaks(project.checker, exportsOf(release), exportsOf("today"));
-    expect(breaks.filter((line) => !internals.test(line))).toEqual([]);
+    const allowed = [internals, ...removals];
+    expect(breaks.filter((line) => !allowed.some((one) => one.test(line)))).toEqual([]);
   });
 
   test.each([release, "today"])("its program compiles against the declarations of %s", (name) => {

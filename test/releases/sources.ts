@@ -12,9 +12,7 @@ const root = join(import.meta.dirname, "../..");
  * The release's `patina`, bundled as in its package. From a new folder of sources, a node would first strip the types
  * of hundreds of files. Null if the clone lacks the commit.
  */
-export async function releasedProgram(
-  release: Exclude<Release, "3340753" | "0de9324">,
-): Promise<string | null> {
+export async function releasedProgram(release: Release): Promise<string | null> {
   if (spawnSync("git", ["cat-file", "-e", release], { cwd: root }).status !== 0) return null;
   const built = await keptBuild(`release-${release}`, async (folder) => {
     const cwd = unpackRelease(release);

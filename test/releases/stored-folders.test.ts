@@ -30,7 +30,6 @@ describe("files of 0.6.0", skipFor(released === null ? "needs the commit 7c2d22f
 
     await cluster.start(0);
     await expect.poll(absent).toMatchObject([{ name: "n1" }]);
-    expect((await cluster.node(0).status()).db.named_lives).toMatchObject({ state: "used" });
     await cluster.start(1, [], { program });
     await cluster.node(1).commit(["INSERT INTO kv (k, v) VALUES ('b', 'after')"]);
     await cluster.agree();

@@ -34,29 +34,23 @@ function upgraded(name: string, write: (old: SqliteStore) => void): SqliteStore 
   const OldStore = released(SqliteStore, "runtime/engine/store/sqlite-store.ts");
   const old = new OldStore({ path, actor: dora, schema });
   try {
-    old.nameLives(true);
+    (old as SqliteStore & { nameLives(isAllowed: boolean): void }).nameLives(true);
     write(old);
   } finally {
     old.close();
   }
-  return naming(open("d", schema, { path }));
-}
-
-function naming(store: SqliteStore): SqliteStore {
-  store.nameLives(true);
-  return store;
+  return open("d", schema, { path });
 }
 
 describe("data of 0.6.0", skipFor(dir === null ? "needs the commit 7c2d22fa" : null), () => {
   test("CR36: the lives of a row stay apart, so that a late delete ends only one", () => {
-    const peer = naming(open("a", schema));
+    const peer = open("a", schema);
     sql(peer, "INSERT INTO t VALUES (1, 'theirs', 0), (2, 'deleted', 0)", "UPDATE t SET n = n + 1");
     const store = upgraded("lives.db", (old) => {
       sql(old, "INSERT INTO t VALUES (1, 'own', 10)");
       sync(peer, old);
       sql(old, "DELETE FROM t WHERE k = 2");
     });
-    expect(store.hasNamedLives).toBe(true);
     expect(rows(store, "t")).toEqual([[1, "own", 11]]);
 
     sql(peer, "DELETE FROM t WHERE k = 1");
@@ -67,7 +61,7 @@ describe("data of 0.6.0", skipFor(dir === null ? "needs the commit 7c2d22fa" : n
   });
 
   test("CT25: a census still ends the lives that it does not list", () => {
-    const peer = naming(open("a", schema));
+    const peer = open("a", schema);
     sql(peer, "INSERT INTO t (k) VALUES (1), (2)");
     const store = upgraded("census.db", (old) => {
       const encode = released(encodeCensus, "core/wire/census.ts");

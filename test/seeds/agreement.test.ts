@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { whyNoPorcupine } from "../../bench/check/porcupine/run.ts";
 import { checkLinearizable, type Operation } from "../../packaging/exports/sim.ts";
 import { depth } from "../depth.ts";
-import { model } from "../search/agreement/model.ts";
+import { model } from "../../runtime/lab/whole/workloads/agreed-keys/model.ts";
 import { askPorcupine } from "../search/agreement/porcupine.ts";
 import { runAgreement } from "../search/agreement/search.ts";
 import { situations } from "../search/agreement/witness.ts";

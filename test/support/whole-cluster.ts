@@ -11,7 +11,7 @@ import { createRng } from "../../sim/kernel/rng.ts";
 import { Cuts } from "../../sim/network/cuts.ts";
 import { createLatencyModel } from "../../sim/network/latency.ts";
 
-export { sleep } from "../../runtime/lab/os/builtins/timers.ts";
+export { sleep, timeoutSignal } from "../../runtime/lab/os/builtins/timers.ts";
 export { until, within } from "../../runtime/lab/whole/hosts/cluster.ts";
 
 export interface ScriptOptions extends ClusterOptions {

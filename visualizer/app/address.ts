@@ -24,7 +24,8 @@ export class Address {
     if (this.#app.state.playing) return;
     this.#timer = window.setTimeout(async () => {
       this.#written = await this.#link();
-      history.replaceState(null, "", `${location.pathname}${location.search}#${this.#written}`);
+      // The query names what was opened first, which may no longer be what is shown.
+      history.replaceState(null, "", `${location.pathname}#${this.#written}`);
     }, followMs);
   }
 

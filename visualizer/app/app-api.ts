@@ -1,6 +1,5 @@
 /** The interface that components use to call the application. */
 import type { MarkKind } from "../model/marks.ts";
-import type { RunSummary } from "../worker/protocol.ts";
 import type { Actions } from "../views/view.ts";
 import type { ExportKind } from "./export.ts";
 import type { LiveControl } from "./live-control.ts";
@@ -12,7 +11,6 @@ import type { AppState, Selection, Side, Theme } from "./state.ts";
 export interface KeptPage {
   readonly loaded: Loaded;
   readonly other: Loaded | null;
-  readonly run: RunSummary | null;
   readonly state: AppState;
 }
 
@@ -21,8 +19,9 @@ export interface AppApi extends Actions {
   readonly loaded: Loaded | null;
   /** The second trace of a comparison. */
   readonly other: Loaded | null;
+  /** The end of the longer of the two traces, in microseconds. */
+  readonly end: number;
   readonly live: LiveControl;
-  readonly run: RunSummary | null;
   readonly theme: Theme;
   /** The actions for one side's views. Event numbers refer to that side's trace. */
   actionsOf(side: Side): Actions;

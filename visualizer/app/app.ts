@@ -12,6 +12,7 @@ import { HelpDialog } from "../ui/help-dialog.ts";
 import { OpenDialog } from "../ui/open-dialog.ts";
 import { RunDialog } from "../ui/run-dialog.ts";
 import { CompareBar } from "../ui/compare-bar.ts";
+import { SickBar } from "../ui/sick-bar.ts";
 import { Story } from "../ui/story.ts";
 import { ThemeSwitch } from "../ui/theme.ts";
 import { Toast } from "../ui/toast.ts";
@@ -20,7 +21,6 @@ import { Topbar } from "../ui/topbar.ts";
 import { ViewBar } from "../ui/view-bar.ts";
 import { Welcome } from "../ui/welcome.ts";
 import type { Actions, Scene } from "../views/view.ts";
-import type { RunSummary } from "../worker/protocol.ts";
 import type { AppApi, KeptPage } from "./app-api.ts";
 import { Address } from "./address.ts";
 import { parseLink } from "./deep-link.ts";
@@ -63,6 +63,7 @@ export class App implements AppApi {
   readonly #loading: LoadingCard;
   readonly #story: Story;
   readonly #toast = new Toast();
+  readonly #sickBar = new SickBar();
   readonly #sources: Sources;
   #a: Loaded | null = null;
   #b: Loaded | null = null;
@@ -71,9 +72,13 @@ export class App implements AppApi {
    * arrives.
    */
   #leaving: Loaded | null = null;
-  #run: RunSummary | null = null;
   /** State from a link, applied once its trace has loaded. */
   #pending: Partial<AppState> | null = null;
+  #pendingOther: Partial<AppState> | null = null;
+  /** The file that a link names. The link's state is for that file alone. */
+  #awaited: { readonly name: string; readonly state: Partial<AppState> } | null = null;
+  /** Kept, so that it remembers what was typed. */
+  #runDialog: RunDialog | null = null;
   #frame = 0;
   #lastFrame = 0;
   readonly #address = new Address(this);
@@ -106,6 +111,7 @@ export class App implements AppApi {
         { class: "work" },
         this.#viewBar.root,
         this.#compare.root,
+        this.#sickBar.root,
         h("div", { class: "stage" }, this.#panels.root, this.#inspector.root),
         this.#dock.root,
       ),
@@ -130,8 +136,8 @@ export class App implements AppApi {
   get other(): Loaded | null {
     return this.#b;
   }
-  get run(): RunSummary | null {
-    return this.#run;
+  get end(): number {
+    return Math.max(this.#a?.end ?? 1, this.#b?.end ?? 1);
   }
   get theme(): Theme {
     return this.#theme.theme;
@@ -142,6 +148,7 @@ export class App implements AppApi {
     const link = await parseLink(location.search, location.hash);
     if (this.#address.isOwn(location.hash)) return this.#a !== null;
     this.#pending = link.state;
+    this.#pendingOther = link.other === null ? null : link.state;
     if (link.other !== null) this.open(link.other, "b");
     if (link.source === null) {
       if (this.#a !== null) this.#applyPending();
@@ -149,7 +156,10 @@ export class App implements AppApi {
     }
     if (link.source.type === "file") {
       this.say(`This link refers to the file ${link.source.name}: drop it here.`);
-      return false;
+      this.#awaited = { name: link.source.name, state: link.state };
+      this.#pending = null;
+      // The page's own trace must not stand in for it.
+      return true;
     }
     if (this.#a !== null && JSON.stringify(this.#a.source) === JSON.stringify(link.source))
       this.#applyPending();
@@ -164,6 +174,8 @@ export class App implements AppApi {
 
   openFile(file: File, side: Side = "a"): void {
     if (side === "a") this.#leaving = this.#b;
+    if (side === "a" && file.name === this.#awaited?.name) this.#pending = this.#awaited.state;
+    this.#awaited = null;
     this.#sources.openFile(file, side);
   }
 
@@ -172,21 +184,22 @@ export class App implements AppApi {
     this.#sources.cancel("b");
     this.#b = null;
     this.set({ otherSelection: null, side: "a" });
+    if (this.state.t > this.end) this.moveTo(this.end);
+    this.zoom(this.state.from, this.state.to);
     this.#invalidate();
   }
 
   keep(): KeptPage | null {
     const loaded = this.#a;
     if (loaded === null) return null;
-    return { loaded, other: this.#b, run: this.#run, state: this.state };
+    return { loaded, other: this.#b, state: this.state };
   }
 
-  putBack({ loaded, other, run, state }: KeptPage): void {
+  putBack({ loaded, other, state }: KeptPage): void {
     this.#sources.cancel();
     this.#loading.hide();
     this.#a = loaded;
     this.#b = other;
-    this.#run = run;
     this.live.reset();
     this.set({ ...state, playing: false });
     // Its connection was closed when another trace was opened.
@@ -201,7 +214,7 @@ export class App implements AppApi {
   moveTo(t: number, event?: number): void {
     const loaded = this.#a;
     if (loaded === null) return;
-    const at = Math.min(loaded.end, Math.max(0, t));
+    const at = Math.min(this.end, Math.max(0, t));
     this.set({ t: at, event: event ?? lastAt(loaded.trace, at) });
   }
 
@@ -236,7 +249,7 @@ export class App implements AppApi {
   }
 
   zoom(from: number, to: number): void {
-    const [start, end] = clampWindow(from, to, this.#a?.end ?? 1);
+    const [start, end] = clampWindow(from, to, this.end);
     this.set({ from: start, to: end });
   }
 
@@ -280,21 +293,18 @@ export class App implements AppApi {
   }
 
   togglePlay(): void {
-    const loaded = this.#a;
-    if (loaded === null) return;
-    if (!this.state.playing && this.state.t >= loaded.end && this.state.loop === null)
-      this.moveTo(0);
+    if (this.#a === null) return;
+    if (!this.state.playing && this.state.t >= this.end && this.state.loop === null) this.moveTo(0);
     this.set({ playing: !this.state.playing });
   }
 
   toggleLoop(): void {
     const { loop, from, to } = this.state;
-    const end = this.#a?.end ?? 1;
-    this.set({ loop: loop === null ? [Math.max(0, from), Math.min(end, to)] : null });
+    this.set({ loop: loop === null ? [Math.max(0, from), Math.min(this.end, to)] : null });
   }
 
   fit(): void {
-    this.zoom(...wholeWindow(this.#a?.end ?? 1));
+    this.zoom(...wholeWindow(this.end));
   }
 
   nextTheme(): void {
@@ -307,16 +317,15 @@ export class App implements AppApi {
   }
 
   async export(kind: ExportKind): Promise<void> {
-    const loaded = this.#a;
-    if (loaded === null) return;
-    this.say(await exportView(kind, loaded, this.state, this.#panels.first));
+    if (this.#a !== null) this.say(await exportView(kind, this.#panels.shown(this.state)));
   }
 
   showOpen(): void {
     new OpenDialog(this).open();
   }
   showRun(): void {
-    new RunDialog(this).open();
+    this.#runDialog ??= new RunDialog(this);
+    this.#runDialog.open();
   }
   showFork(): void {
     if (this.#a === null) return;
@@ -342,14 +351,19 @@ export class App implements AppApi {
     this.#invalidate();
   }
 
-  #loaded(side: Side, loaded: Loaded, { run, first, shift }: Arrival): void {
+  #loaded(side: Side, loaded: Loaded, { first, shift }: Arrival): void {
     this.#loading.hide();
     if (side === "b") {
+      const showedAll = this.#a !== null && this.state.from <= 0 && this.state.to >= this.end;
       this.#b = loaded;
+      if (first && showedAll) this.fit();
+      // The link's cursor may lie beyond the end of the first trace.
+      const t = this.#pendingOther?.t ?? 0;
+      if (this.#a !== null && t > this.#a.end) this.moveTo(t);
+      this.#pendingOther = null;
       this.#invalidate();
       return;
     }
-    this.#run = run;
     if (first) {
       this.#a = loaded;
       this.live.reset();
@@ -437,7 +451,7 @@ export class App implements AppApi {
       const wait = this.#reducedMotion.matches && this.#lastFrame !== 0 && frameMs < stepMs;
       this.#invalidate();
       if (wait) return;
-      const { t, playing } = advance(this.state, frameMs, loaded.end, this.#reducedMotion.matches);
+      const { t, playing } = advance(this.state, frameMs, this.end, this.#reducedMotion.matches);
       this.#lastFrame = now;
       this.moveTo(t);
       this.#show(t);
@@ -465,6 +479,7 @@ export class App implements AppApi {
     this.root.dataset["inspector"] = scene.state.inspector ? "yes" : "no";
     this.#viewBar.update(scene);
     this.#compare.update();
+    this.#sickBar.update(this.#inspected(scene));
     this.#panels.update(scene.state, scene.palette, scene.reducedMotion);
     if (scene.state.inspector) this.#inspector.update(this.#inspected(scene));
     this.#dock.update(scene);

@@ -11,12 +11,14 @@ import type { Loaded } from "./loaded.ts";
 import type { AppState } from "./state.ts";
 
 type Cell = string | number;
+/** The first row names the columns. */
+type Table = readonly (readonly Cell[])[];
 
 /** A step is a round time of which the window has at most this many. */
 const maxSteps = 1000;
 
 /** One row per step of the window: the state at its start, and the traffic per second during it. */
-export function seriesCsv({ trace, index, told, end }: Loaded, from: number, to: number): string {
+export function seriesTable({ trace, index, told, end }: Loaded, from: number, to: number): Table {
   const hasData = trace.header.module !== "protocol";
   const planes = [...planeNames.entries()].filter(([, name]) => hasData || name !== "swim");
   const rows: Cell[][] = [
@@ -57,16 +59,16 @@ export function seriesCsv({ trace, index, told, end }: Loaded, from: number, to:
       ),
     ]);
   }
-  return csvOf(rows);
+  return rows;
 }
 
 /** A row for each table and node: how its rows differ from the reference at the cursor. */
-export function differencesCsv(
+export function differencesTable(
   { trace, index, told, rows }: Loaded,
   { reference, event, t }: AppState,
-): string {
+): Table {
   const { nodes, references, visions } = comparisonAt(trace, index, told, reference, event);
-  return csvOf([
+  return [
     ["time_s", "table", "node", "rows_in_reference", "missing", "different", "extra"],
     ...diffTables(rows, references, visions).flatMap((diff, table) =>
       nodes.map((n, i) => [
@@ -77,10 +79,21 @@ export function differencesCsv(
         ...[diff.missing, diff.differs, diff.extra].map((counts) => counts[i] ?? 0),
       ]),
     ),
-  ]);
+  ];
 }
 
-function csvOf(rows: readonly (readonly Cell[])[]): string {
+/** One table of several, whose first column says which run a row is from. The runs may have different nodes. */
+export function joinedByRun(tables: readonly Table[], runs: readonly string[]): Table {
+  const columns = [...new Set(tables.flatMap(([head = []]) => head))];
+  return [
+    ["run", ...columns],
+    ...tables.flatMap(([head = [], ...rows], i) =>
+      rows.map((row) => [runs[i] ?? "", ...columns.map((name) => row[head.indexOf(name)] ?? "")]),
+    ),
+  ];
+}
+
+export function csvOf(rows: Table): string {
   const field = (cell: Cell): Cell =>
     typeof cell === "string" && cell !== "" ? csvText(cell) : cell;
   return rows.map((row) => `${row.map(field).join(",")}\n`).join("");

@@ -65,9 +65,11 @@ export async function parseLink(search: string, hash: string): Promise<Link> {
   const query = new URLSearchParams(search);
   const fields = new URLSearchParams(hash.replace(/^#/, ""));
   const get = (key: string): string | null => fields.get(key) ?? query.get(key);
+  const sourceOf = async (prefix: string): Promise<Source | null> =>
+    (await readSource((key) => fields.get(key), prefix)) ?? (await readSource(get, prefix));
   return {
-    source: await readSource(get, ""),
-    other: await readSource(get, "b-"),
+    source: await sourceOf(""),
+    other: await sourceOf("b-"),
     state: readState(get),
   };
 }

@@ -1,4 +1,5 @@
 /** Builds the scenario of a fork: the original plus one fault or write. */
+import type { TableSchema } from "../../core/crdt/schema.ts";
 
 export type ForkAddition =
   | {
@@ -48,8 +49,28 @@ export function forkScenario(
   }
   const durationMs = typeof scenario["durationMs"] === "number" ? scenario["durationMs"] : 0;
   const last = Math.max(0, ...times);
-  fork["durationMs"] = last > durationMs ? Math.ceil(last + roomMs) : durationMs;
+  // The original lifted its faults at `durationMs`. Once that lies in the past, it must not move.
+  const key = Math.min(...times) > durationMs ? "lateUntilMs" : "durationMs";
+  if (last > Number(scenario[key] ?? 0)) fork[key] = Math.ceil(last + roomMs);
   return fork;
+}
+
+/** A row that the table takes, as a scenario writes it: the key, the first other column, and those that cannot be NULL. */
+export function sampleRow({
+  columns,
+  keyColumns,
+  dataColumns,
+}: TableSchema): Record<string, unknown> {
+  const row: Record<string, unknown> = {};
+  for (const [i, { name, affinity, notNull, customPolicy }] of columns.entries()) {
+    const isKey = keyColumns.includes(i);
+    const isFirst = i === dataColumns[0] && customPolicy === undefined;
+    if (!isKey && !isFirst && !notNull) continue;
+    if (affinity === "text") row[name] = isKey ? "forked" : "what if";
+    else if (affinity === "blob") row[name] = { blob: "f0" };
+    else row[name] = (isKey ? 1_000_000 : 1) + (affinity === "real" ? 0.5 : 0);
+  }
+  return row;
 }
 
 function endsOf(fault: Readonly<Record<string, unknown>>): number[] {

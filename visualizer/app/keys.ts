@@ -109,7 +109,7 @@ export const keyActions: readonly KeyAction[] = [
     shown: "End",
     text: "to the end",
     group: "time",
-    act: (app) => app.moveTo(app.loaded?.end ?? 0),
+    act: (app) => app.moveTo(app.end),
   },
   ...jumps.map(
     (jump): KeyAction => ({

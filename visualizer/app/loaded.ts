@@ -2,6 +2,7 @@
 import { type Failure, failureOf } from "../model/failure.ts";
 import { RowReader } from "../model/row-reader.ts";
 import { MembershipMatrix } from "../model/members.ts";
+import { outcomeOf, type RunEnd } from "../model/outcome.ts";
 import { Silences } from "../model/silences.ts";
 import { StepAxis } from "../model/steps/axis.ts";
 import { shortNames } from "../model/words/short-names.ts";
@@ -21,6 +22,7 @@ export class Loaded {
   readonly silences: Silences;
   readonly end: number;
   readonly failure: Failure | null;
+  readonly outcome: RunEnd | null;
   /** Nodes that the trace knows, grouped by the sides of its partitions: the lanes. */
   readonly lanes: readonly number[];
   /** The nodes whose data is in the trace, sorted by number; in a live trace, by name. */
@@ -50,6 +52,7 @@ export class Loaded {
     this.silences = new Silences(trace, index.silenceEvents);
     this.end = Math.max(1, endTime(trace));
     this.failure = failureOf(trace, index);
+    this.outcome = outcomeOf(trace, index);
     const nodes = trace.nodes.filter(({ known }) => known);
     // In a live trace, node numbers reflect only the order of first appearance.
     if (trace.header.source === "live")

@@ -1,7 +1,6 @@
 /** Loads traces: starts a worker for each, and cancels the previous one on the same side. */
 import { formatCount } from "../model/format.ts";
 import type { Shift } from "../model/ingest/live-window.ts";
-import type { RunSummary } from "../worker/protocol.ts";
 import type { Side } from "./state.ts";
 import { Loaded } from "./loaded.ts";
 import type { Source } from "./source.ts";
@@ -9,7 +8,6 @@ import { request, type TraceReply } from "./worker-client.ts";
 import type { Request } from "../worker/protocol.ts";
 
 export interface Arrival {
-  readonly run: RunSummary | null;
   /** A new trace, not a longer one of a live stream. */
   readonly first: boolean;
   /** How far a live trace has shifted since the last update, by dropping its oldest events. */
@@ -87,7 +85,7 @@ export class Sources {
       onProgress: (share, text) => this.#events.onLoading(side, share, text),
       onTrace: (reply) => {
         const loaded = loadedFrom(reply, source);
-        this.#events.onLoaded(side, loaded, { run: reply.run, first, shift: reply.shift });
+        this.#events.onLoaded(side, loaded, { first, shift: reply.shift });
         first = false;
       },
       onLink: (trouble) => this.#events.onLink(side, trouble),
@@ -98,8 +96,8 @@ export class Sources {
   }
 }
 
-function loadedFrom({ trace, index, run }: TraceReply, source: Source): Loaded {
-  return new Loaded(trace, index, source, nameOf(trace, source), run?.traceHash ?? null);
+function loadedFrom({ trace, index, traceHash }: TraceReply, source: Source): Loaded {
+  return new Loaded(trace, index, source, nameOf(trace, source), traceHash);
 }
 
 function nameOf({ header, count }: TraceReply["trace"], source: Source): string {

@@ -11,6 +11,7 @@ import { StepsView } from "../views/space-time/steps/view.ts";
 import { SpaceTimeView } from "../views/space-time/view.ts";
 import type { Actions, View } from "../views/view.ts";
 import type { AppApi } from "./app-api.ts";
+import type { Shown } from "./export.ts";
 import type { Loaded } from "./loaded.ts";
 import { hasSteps } from "./scale.ts";
 import type { AppState, Side, ViewId } from "./state.ts";
@@ -63,7 +64,17 @@ export class ViewPanels {
     this.#app = app;
   }
 
-  /** The primary view, which is the one that is exported. */
+  /** The main view of each open trace. */
+  shown(state: AppState): Shown[] {
+    return (["a", "b"] as const).flatMap((side) => {
+      const panel = this.#panels.find((one) => one.side === side);
+      const loaded = panel?.loaded() ?? null;
+      if (panel === undefined || loaded === null) return [];
+      return [{ loaded, view: panel.view, state: side === "a" ? state : sideState(state, loaded) }];
+    });
+  }
+
+  /** The main view of the first trace. */
   get first(): View | null {
     return this.#panels[0]?.view ?? null;
   }
@@ -76,12 +87,6 @@ export class ViewPanels {
       const own = panel.side === "a" ? state : sideState(state, loaded);
       panel.view.update({ loaded, state: own, palette, reducedMotion });
     }
-  }
-
-  clear(): void {
-    for (const { view } of this.#panels) view.close();
-    this.#panels = [];
-    this.root.replaceChildren();
   }
 
   #arrange({ view, split, axis }: AppState): void {

@@ -85,7 +85,7 @@ export class Shell {
   }
 
   #drawTop(node: NodeState, current: string): void {
-    const { problems = [] } = node.status;
+    const { problems } = node.status;
     const links = pages
       .filter(({ id }) => id !== "services" || Boolean(node.status.catalog))
       .map(({ id, title, sign }) =>

@@ -24,6 +24,35 @@ export interface Figure {
   draw(ctx: Ctx): void;
 }
 
+const captionHeight = 22;
+
+/** Figures of one width below each other, with one legend. */
+export function stacked(figures: readonly Figure[], captions: readonly string[] = []): Figure {
+  const [{ title, size }] = figures as [Figure];
+  const above = captions.length === 0 ? 0 : captionHeight;
+  return {
+    title,
+    size: { ...size, height: figures.reduce((sum, one) => sum + above + one.size.height, 0) },
+    legend: [...new Map(figures.flatMap(({ legend }) => legend))],
+    omissions: [...new Set(figures.flatMap(({ omissions }) => omissions))],
+    draw(ctx) {
+      let top = 0;
+      for (const [i, figure] of figures.entries()) {
+        ctx.save();
+        ctx.translate(0, top + above);
+        ctx.save();
+        figure.draw(ctx);
+        ctx.restore();
+        ctx.font = font(12, 600);
+        ctx.fillStyle = lightPalette.ink;
+        if (above > 0) ctx.fillText(captions[i] ?? "", margin, -6);
+        ctx.restore();
+        top += above + figure.size.height;
+      }
+    },
+  };
+}
+
 export function figureSvg(figure: Figure): string {
   const probe = canvasOf(1, 1);
   const svg = new SvgContext((font, text) => {

@@ -7,7 +7,6 @@ import type { PlaneName, Standing } from "../model/kinds.ts";
 
 export interface Palette {
   readonly dark: boolean;
-  readonly background: string;
   readonly panel: string;
   readonly lane: string;
   readonly ink: string;
@@ -16,21 +15,19 @@ export interface Palette {
   readonly accent: string;
   readonly copper: string;
   readonly fault: string;
-  readonly selection: string;
+  /** A node that runs, but works badly. */
+  readonly sick: string;
   readonly planes: Readonly<Record<PlaneName | "other", string>>;
   readonly states: Readonly<Record<Standing, string>>;
   readonly commit: string;
   readonly drop: string;
-  readonly missing: string;
   readonly differs: string;
-  readonly extra: string;
   /** Distinct hues for groups and for lines of single nodes. */
   readonly series: readonly string[];
 }
 
 export const lightPalette: Palette = {
   dark: false,
-  background: "#f7f5f0",
   panel: "#ffffff",
   lane: "#eceae3",
   ink: "#1a2422",
@@ -39,7 +36,7 @@ export const lightPalette: Palette = {
   accent: "#12705f",
   copper: "#a4501f",
   fault: "#b3541e",
-  selection: "#12705f",
+  sick: "#c2185b",
   planes: { swim: "#8a94a0", gossip: "#0072b2", sync: "#d55e00", other: "#6b6b6b" },
   states: {
     unknown: "#dedbd2",
@@ -51,15 +48,12 @@ export const lightPalette: Palette = {
   },
   commit: "#7b3fa0",
   drop: "#b3261e",
-  missing: "#8a94a0",
   differs: "#d98e00",
-  extra: "#993c7f",
   series: ["#0072b2", "#d55e00", "#00875f", "#993c7f", "#b8860b", "#3f8fc4", "#6b6b6b", "#7b3fa0"],
 };
 
 export const darkPalette: Palette = {
   dark: true,
-  background: "#0e1514",
   panel: "#151e1d",
   lane: "#1d2827",
   ink: "#e8efec",
@@ -68,7 +62,7 @@ export const darkPalette: Palette = {
   accent: "#54c7b2",
   copper: "#e3935f",
   fault: "#e3935f",
-  selection: "#54c7b2",
+  sick: "#ff80ab",
   planes: { swim: "#73808b", gossip: "#56b4e9", sync: "#f0a13a", other: "#9a9a9a" },
   states: {
     unknown: "#2a3533",
@@ -80,9 +74,7 @@ export const darkPalette: Palette = {
   },
   commit: "#c99cf0",
   drop: "#ff6b5e",
-  missing: "#82908c",
   differs: "#f0b429",
-  extra: "#e58ac6",
   series: ["#56b4e9", "#f0a13a", "#2bbd8e", "#e58ac6", "#e8d04c", "#8ec9f0", "#a8a8a8", "#c99cf0"],
 };
 

@@ -98,3 +98,11 @@ export function hatch(
   ctx.stroke();
   ctx.restore();
 }
+
+/** A sick node's sign: a thick plus. */
+export function sickGlyph(ctx: Ctx, x: number, y: number, r: number, palette: Palette): void {
+  const arm = r * 0.36;
+  ctx.fillStyle = palette.sick;
+  ctx.fillRect(x - r, y - arm, 2 * r, 2 * arm);
+  ctx.fillRect(x - arm, y - r, 2 * arm, 2 * r);
+}

@@ -2,41 +2,24 @@
 import { escaped } from "../../sim/picture/svg.ts";
 import type { Ctx } from "./ctx.ts";
 
-interface Style {
-  fillStyle: string;
-  strokeStyle: string;
-  lineWidth: number;
-  globalAlpha: number;
-  font: string;
-  textAlign: CanvasTextAlign;
-  textBaseline: CanvasTextBaseline;
-  lineCap: CanvasLineCap;
-  lineJoin: CanvasLineJoin;
-  dash: readonly number[];
-  x: number;
-  y: number;
-  clip: string | null;
+/** What `save` and `restore` keep. */
+class DrawingState {
+  fillStyle = "#000000";
+  strokeStyle = "#000000";
+  lineWidth = 1;
+  globalAlpha = 1;
+  font = "10px sans-serif";
+  textAlign: CanvasTextAlign = "start";
+  textBaseline: CanvasTextBaseline = "alphabetic";
+  lineCap: CanvasLineCap = "butt";
+  lineJoin: CanvasLineJoin = "miter";
+  protected dash: readonly number[] = [];
+  protected origin = { x: 0, y: 0 };
+  protected clipId: string | null = null;
 }
 
-const initial: Style = {
-  fillStyle: "#000000",
-  strokeStyle: "#000000",
-  lineWidth: 1,
-  globalAlpha: 1,
-  font: "10px sans-serif",
-  textAlign: "start",
-  textBaseline: "alphabetic",
-  lineCap: "butt",
-  lineJoin: "miter",
-  dash: [],
-  x: 0,
-  y: 0,
-  clip: null,
-};
-
-export class SvgContext implements Ctx {
-  #style: Style = { ...initial };
-  #saved: Style[] = [];
+export class SvgContext extends DrawingState implements Ctx {
+  #saved: object[] = [];
   #path = "";
   #parts: string[] = [];
   #definitions: string[] = [];
@@ -44,76 +27,21 @@ export class SvgContext implements Ctx {
 
   /** @param measure returns the width of a text in a font, which needs a real canvas. */
   constructor(measure: (font: string, text: string) => TextMetrics) {
+    super();
     this.#measure = measure;
   }
 
-  get fillStyle(): string {
-    return this.#style.fillStyle;
-  }
-  set fillStyle(value: string | CanvasGradient | CanvasPattern) {
-    this.#style.fillStyle = typeof value === "string" ? value : "#888888";
-  }
-  get strokeStyle(): string {
-    return this.#style.strokeStyle;
-  }
-  set strokeStyle(value: string | CanvasGradient | CanvasPattern) {
-    this.#style.strokeStyle = typeof value === "string" ? value : "#888888";
-  }
-  get lineWidth(): number {
-    return this.#style.lineWidth;
-  }
-  set lineWidth(value: number) {
-    this.#style.lineWidth = value;
-  }
-  get globalAlpha(): number {
-    return this.#style.globalAlpha;
-  }
-  set globalAlpha(value: number) {
-    this.#style.globalAlpha = value;
-  }
-  get font(): string {
-    return this.#style.font;
-  }
-  set font(value: string) {
-    this.#style.font = value;
-  }
-  get textAlign(): CanvasTextAlign {
-    return this.#style.textAlign;
-  }
-  set textAlign(value: CanvasTextAlign) {
-    this.#style.textAlign = value;
-  }
-  get textBaseline(): CanvasTextBaseline {
-    return this.#style.textBaseline;
-  }
-  set textBaseline(value: CanvasTextBaseline) {
-    this.#style.textBaseline = value;
-  }
-  get lineCap(): CanvasLineCap {
-    return this.#style.lineCap;
-  }
-  set lineCap(value: CanvasLineCap) {
-    this.#style.lineCap = value;
-  }
-  get lineJoin(): CanvasLineJoin {
-    return this.#style.lineJoin;
-  }
-  set lineJoin(value: CanvasLineJoin) {
-    this.#style.lineJoin = value;
-  }
-
   save(): void {
-    this.#saved.push({ ...this.#style });
+    this.#saved.push(Object.assign({}, this));
   }
   restore(): void {
-    this.#style = this.#saved.pop() ?? this.#style;
+    Object.assign(this, this.#saved.pop());
   }
   translate(x: number, y: number): void {
-    this.#style.x += x;
-    this.#style.y += y;
+    this.origin = { x: this.origin.x + x, y: this.origin.y + y };
   }
   setLineDash(dash: Iterable<number>): void {
-    this.#style.dash = [...dash];
+    this.dash = [...dash];
   }
 
   beginPath(): void {
@@ -154,7 +82,7 @@ export class SvgContext implements Ctx {
     this.#add(`<path d="${this.#path}" fill="${escaped(this.fillStyle)}"/>`);
   }
   stroke(): void {
-    const { lineWidth, dash, lineCap, lineJoin } = this.#style;
+    const { lineWidth, dash, lineCap, lineJoin } = this;
     const dashes = dash.length > 0 ? ` stroke-dasharray="${dash.join(" ")}"` : "";
     const ends = `${lineCap === "butt" ? "" : ` stroke-linecap="${lineCap}"`}${lineJoin === "miter" ? "" : ` stroke-linejoin="${lineJoin}"`}`;
     this.#add(
@@ -163,9 +91,9 @@ export class SvgContext implements Ctx {
   }
   clip(): void {
     const id = `clip${this.#definitions.length}`;
-    const outer = this.#style.clip === null ? "" : ` clip-path="url(#${this.#style.clip})"`;
+    const outer = this.clipId === null ? "" : ` clip-path="url(#${this.clipId})"`;
     this.#definitions.push(`<clipPath id="${id}"><path d="${this.#path}"${outer}/></clipPath>`);
-    this.#style.clip = id;
+    this.clipId = id;
   }
   fillRect(x: number, y: number, width: number, height: number): void {
     this.beginPath();
@@ -178,7 +106,7 @@ export class SvgContext implements Ctx {
     this.stroke();
   }
   fillText(text: string, x: number, y: number): void {
-    const { textAlign, textBaseline, font } = this.#style;
+    const { textAlign, textBaseline, font } = this;
     const anchor =
       textAlign === "center"
         ? "middle"
@@ -217,15 +145,15 @@ export class SvgContext implements Ctx {
   }
 
   #add(element: string): void {
-    const { globalAlpha, clip } = this.#style;
+    const { globalAlpha, clipId } = this;
     const attributes =
       (globalAlpha < 1 ? ` opacity="${short(globalAlpha)}"` : "") +
-      (clip === null ? "" : ` clip-path="url(#${clip})"`);
+      (clipId === null ? "" : ` clip-path="url(#${clipId})"`);
     this.#parts.push(attributes === "" ? element : `<g${attributes}>${element}</g>`);
   }
 
   #point(x: number, y: number): string {
-    return `${short(x + this.#style.x)} ${short(y + this.#style.y)}`;
+    return `${short(x + this.origin.x)} ${short(y + this.origin.y)}`;
   }
 }
 

@@ -1,5 +1,6 @@
 /** Compares two traces: where they diverge, and how their outcomes differ. */
 import { Kind, planeNames, State } from "./kinds.ts";
+import { outcomeOf } from "./outcome.ts";
 import { endTime, type Trace } from "./trace.ts";
 import { eventsOf, type TraceIndex } from "./trace-index.ts";
 import { trafficPlanes } from "./traffic.ts";
@@ -67,7 +68,6 @@ export interface Metrics {
   readonly commits: number;
   readonly messages: number;
   readonly bytes: number;
-  readonly messagesByPlane: readonly number[];
   readonly bytesByPlane: readonly number[];
   readonly dropped: number;
   readonly violations: number;
@@ -75,9 +75,10 @@ export interface Metrics {
   readonly maxStates: number;
   /**
    * From the last write, fault or node start or stop until all running nodes agree; null if they
-   * never do.
+   * never do. If sides stay apart, until each agrees within itself.
    */
   readonly convergedAfterUs: number | null;
+  readonly staysApart: boolean;
   readonly falseDowns: number;
 }
 
@@ -87,7 +88,6 @@ export function metricsOf(trace: Trace, index: TraceIndex): Metrics {
     Array.from({ length: trafficPlanes }, (_, plane) =>
       values.subarray(plane * bins, (plane + 1) * bins).reduce((sum, x) => sum + x, 0),
     ).slice(0, planeNames.length);
-  const messagesByPlane = byPlane(messages);
   const bytesByPlane = byPlane(bytes);
   let commits = 0;
   let dropped = 0;
@@ -102,18 +102,25 @@ export function metricsOf(trace: Trace, index: TraceIndex): Metrics {
       disturbed = trace.t[i] as number;
     }
   }
+  const outcome = outcomeOf(trace, index);
+  const afterMs = outcome?.convergedAfterMs;
+  // Only real nodes and earlier releases leave this figure to the page.
+  const convergedAfterUs =
+    afterMs === undefined
+      ? convergedAfter(index, disturbed)
+      : afterMs && Math.round(afterMs * 1000);
   return {
     events: trace.count,
     durationUs: endTime(trace),
     commits,
-    messages: sum(messagesByPlane),
+    messages: sum(byPlane(messages)),
     bytes: sum(bytesByPlane),
-    messagesByPlane,
     bytesByPlane,
     dropped,
     violations,
     maxStates: index.agreement.distinct.reduce((most, x) => Math.max(most, x), 0),
-    convergedAfterUs: convergedAfter(index, disturbed),
+    convergedAfterUs,
+    staysApart: outcome?.apart !== undefined,
     falseDowns: countFalseDowns(trace, index),
   };
 }

@@ -2,7 +2,8 @@
 import { countUpTo } from "./count-up-to.ts";
 import { IntList } from "./grow.ts";
 import { neverLost } from "./held.ts";
-import { Kind } from "./kinds.ts";
+import { diskNames, Kind } from "./kinds.ts";
+import { isRebuild } from "./milestones.ts";
 import { regionAt, type Regions } from "./regions.ts";
 import { statusesAt, type Timeline } from "./timeline.ts";
 import { pairFirst, sideObject, type Trace } from "./trace.ts";
@@ -16,8 +17,12 @@ export interface AgreementSteps {
   readonly final: Int32Array<ArrayBuffer>;
   /** Different states among running nodes. */
   readonly distinct: Int32Array<ArrayBuffer>;
-  /** Hash id of the final state, −1 if there is none. */
-  readonly finalHash: number;
+}
+
+/** A version is due from its commit until its last copy is lost. Both lists are of events, ascending. */
+interface DueVersions {
+  readonly committed: Int32Array<ArrayBuffer>;
+  readonly lost: Int32Array<ArrayBuffer>;
 }
 
 /** Versions held over time: node n's steps are `start[n]` to `start[n + 1]`. */
@@ -27,11 +32,11 @@ export interface HeldSteps {
   readonly held: Int32Array<ArrayBuffer>;
   /** How many of those versions are regional. */
   readonly regional: Int32Array<ArrayBuffer>;
-  /** Commit events of the versions that survive to the end, ascending. */
+  /** Commit events, ascending. */
   readonly committed: Int32Array<ArrayBuffer>;
-  /** The same commits, split into the shared ones and those of each region. */
-  readonly shared: Int32Array<ArrayBuffer>;
-  readonly ofRegion: readonly Int32Array<ArrayBuffer>[];
+  /** The versions that every node should hold, and those of each region. */
+  readonly shared: DueVersions;
+  readonly ofRegion: readonly DueVersions[];
   readonly regions: Regions;
   /** The trace began mid-run, so earlier writes are known only from what other nodes hold. */
   readonly live: boolean;
@@ -107,7 +112,6 @@ export function buildAgreement(trace: Trace, timeline: Timeline, told: Uint8Arra
     live: steps.live.toArray(),
     final: steps.final.toArray(),
     distinct: steps.distinct.toArray(),
-    finalHash,
   };
 }
 
@@ -133,14 +137,22 @@ function findFinalHash(trace: Trace, timeline: Timeline): number {
   return best;
 }
 
+const changesHeld: readonly number[] = [Kind.commit, Kind.apply, Kind.state, Kind.move];
+
+/** A rebuild looks like such a crash, but the node is never without its data. */
+function losesDisk(trace: Trace, i: number): boolean {
+  const isLost = trace.kind[i] === Kind.crash && diskNames[trace.label[i] as number] === "lost";
+  return isLost && !isRebuild(trace, i);
+}
+
 /** @param lost by version, as `lostAt` has it. */
 export function buildHeldSteps(trace: Trace, lost: Int32Array, regions: Regions): HeldSteps {
   const nodes = trace.nodes.length;
   const start = new Int32Array(nodes + 1);
-  const counted = (kind: number): boolean =>
-    kind === Kind.commit || kind === Kind.apply || kind === Kind.state || kind === Kind.move;
+  const counted = (i: number): boolean =>
+    changesHeld.includes(trace.kind[i] as number) || losesDisk(trace, i);
   for (let i = 0; i < trace.count; i++)
-    if (counted(trace.kind[i] as number)) {
+    if (counted(i)) {
       const next = (trace.node[i] as number) + 1;
       start[next] = (start[next] as number) + 1;
     }
@@ -156,9 +168,10 @@ export function buildHeldSteps(trace: Trace, lost: Int32Array, regions: Regions)
   const tally = new RegionalTally(trace, regions);
   for (let i = 0; i < trace.count; i++) {
     const kind = trace.kind[i] as number;
-    if (!counted(kind)) continue;
+    if (!counted(i)) continue;
     const n = trace.node[i] as number;
     if (kind === Kind.state) now[n] = pairFirst(trace.aux[i] as number);
+    else if (kind === Kind.crash) now[n] = 0;
     else now[n] = (now[n] as number) + (kind === Kind.move ? -tally.of(n) : 1);
     tally.take(i);
     const at = next[n] as number;
@@ -166,19 +179,22 @@ export function buildHeldSteps(trace: Trace, lost: Int32Array, regions: Regions)
     event[at] = i;
     count[at] = now[n] as number;
     regional[at] = tally.of(n);
-    if (kind === Kind.commit && lost[trace.ref[i] as number] === neverLost) committed.push(i);
+    if (kind === Kind.commit) committed.push(i);
   }
   const commits = committed.toArray();
-  const commitsOf = (region: number): Int32Array<ArrayBuffer> =>
-    commits.filter((i) => regions.ofActor[trace.peer[i] as number] === region);
+  const dueIn = (region: number): DueVersions => {
+    const own = commits.filter((i) => regions.ofActor[trace.peer[i] as number] === region);
+    const losses = own.map((i) => Math.max(i, lost[trace.ref[i] as number] as number));
+    return { committed: own, lost: losses.filter((i) => i !== neverLost).sort() };
+  };
   return {
     start,
     event,
     held: count,
     regional,
     committed: commits,
-    shared: commitsOf(-1),
-    ofRegion: regions.names.map((_, region) => commitsOf(region)),
+    shared: dueIn(-1),
+    ofRegion: regions.names.map((_, region) => dueIn(region)),
     regions,
     live: trace.header.source === "live",
   };
@@ -202,12 +218,12 @@ class RegionalTally {
     return this.#counts[n] as number;
   }
 
-  /** @param i a commit, an apply, a state or a move */
+  /** @param i a commit, an apply, a state, a move or the loss of a disk */
   take(i: number): void {
     const { kind, node, peer, ref, heads: changes } = this.#trace;
     const { ofActor } = this.#regions;
     const n = node[i] as number;
-    if (kind[i] === Kind.move) this.#counts[n] = 0;
+    if (kind[i] === Kind.move || kind[i] === Kind.crash) this.#counts[n] = 0;
     else if (kind[i] === Kind.state) {
       const heads = (this.#heads[n] ??= new Map());
       const end = changes.offsets[(ref[i] as number) + 1] as number;
@@ -248,8 +264,12 @@ export function behind(steps: HeldSteps, n: number, event: number): number {
     return shared + own - heldCount(steps, n, event);
   }
   const own = steps.ofRegion[region];
-  const due = countUpTo(steps.shared, event) + (own === undefined ? 0 : countUpTo(own, event));
+  const due = countDue(steps.shared, event) + (own === undefined ? 0 : countDue(own, event));
   return Math.max(0, due - heldCount(steps, n, event));
+}
+
+function countDue({ committed, lost }: DueVersions, event: number): number {
+  return countUpTo(committed, event) - countUpTo(lost, event);
 }
 
 /** The step in force at `t`, −1 before the first. */

@@ -70,7 +70,7 @@ export function comparisonAt(
   event: number,
 ): Comparison {
   const statuses = statusesAt(index.timeline, trace.nodes.length, trace.t[event] ?? 0);
-  const nodes = among.filter((n) => statuses[n] !== "left" && statuses[n] !== "absent");
+  const nodes = among.filter((n) => !["left", "removed", "absent"].includes(statuses[n] ?? "up"));
   const hasRegional = index.regions.ofActor.some((region) => region >= 0);
   const byRegion: Vision[] = [];
   const references = nodes.map((n) => {

@@ -49,6 +49,11 @@ export function formatCount(n: number): string {
   return sign + String(Math.abs(Math.round(n))).replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
+/** A share as a percentage, without the noise of binary fractions: 0.07 is "7". */
+export function formatPercent(share: number): string {
+  return String(Number((share * 100).toPrecision(12)));
+}
+
 const ordinalRules = new Intl.PluralRules("en", { type: "ordinal" });
 const ordinalEndings: Readonly<Partial<Record<Intl.LDMLPluralRule, string>>> = {
   one: "st",

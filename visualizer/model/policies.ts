@@ -14,6 +14,10 @@ export class Policies {
     if (parsed.ok) for (const table of parsed.tables) this.#tables.set(table.name, table);
   }
 
+  get tables(): TableSchema[] {
+    return [...this.#tables.values()];
+  }
+
   table(name: string): TableSchema | undefined {
     return this.#tables.get(name);
   }

@@ -3,6 +3,8 @@
  * over the living slots (CR36, CR37). Here the winners are looked up among all writes instead of merged one by one, so
  * that the losers can be shown as well.
  */
+import { textOf } from "../../sim/history/operation.ts";
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import { isObject } from "../../core/base/is-object.ts";
 import { untagValue } from "../../core/trace/tagged-value.ts";
 import type { Value } from "../../core/crdt/value.ts";
@@ -93,9 +95,7 @@ export class RowReader {
   }
 
   #joinsOf(policy: string): Joins {
-    const joins = this.#joins.get(policy) ?? new Joins(this.trace, policy);
-    this.#joins.set(policy, joins);
-    return joins;
+    return getOrAdd(this.#joins, policy, () => new Joins(this.trace, policy));
   }
 
   /** The state of a cell by CR31; null unless it has a custom policy and was written. */
@@ -179,6 +179,13 @@ export class RowReader {
       this.#compareCells(row, life, a, b, differing);
     }
     return [...differing].sort((x, y) => x - y);
+  }
+
+  /** Whether a client reads the same values under both visions, although other inserts or writes may stand behind them. */
+  readsSame(row: number, a: Vision, b: Vision): boolean {
+    const [one, other] = [this.state(row, a), this.state(row, b)];
+    const values = ({ cells }: RowState): string => cells.map(({ value }) => textOf(value)).join();
+    return one.alive && other.alive && values(one) === values(other);
   }
 
   #compareCells(row: number, lives: Lengths, a: Vision, b: Vision, differing: Set<number>): void {

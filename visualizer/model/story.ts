@@ -126,7 +126,10 @@ function meeting(
   let met = to;
   for (const { n, known } of trace.nodes) {
     if (!known || told[n] !== 1 || then[n] !== "up") continue;
-    const due = written.filter((v) => isMeantFor(trace, regions, v, n, healed));
+    // A node that moves away never gets what it lacked of its former region.
+    const due = written.filter((v) =>
+      [healed, trace.count - 1].every((event) => isMeantFor(trace, regions, v, n, event)),
+    );
     if (due.length === 0) continue;
     const life = held.lives[n]?.find(
       (one) => one.to > healed && due.every((v) => (one.since[v] as number) >= 0),

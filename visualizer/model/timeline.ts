@@ -5,19 +5,22 @@
 import { isObject } from "../../core/base/is-object.ts";
 import { diskNames, Kind } from "./kinds.ts";
 import { heldDownSpans, seenCuts } from "./witnesses.ts";
+import { formatDuration, formatPercent } from "./format.ts";
+import { hostFaultText, sicknessOf } from "./words/fault-words.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 
 /**
  * `down` and `suspect` are other nodes' view of a silent node, which is all that a live trace knows
  * about it.
  */
-export type NodeStatus = "crashed" | "paused" | "left" | "absent" | "down" | "suspect";
+export type NodeStatus = "crashed" | "paused" | "left" | "removed" | "absent" | "down" | "suspect";
 
 export const statusText: Readonly<Record<NodeStatus | "up", string>> = {
   up: "running",
   crashed: "crashed",
   paused: "paused",
   left: "left",
+  removed: "removed from the cluster",
   absent: "not there yet",
   down: "considered down",
   suspect: "suspected",
@@ -46,6 +49,8 @@ export interface FaultBand {
   /** The nodes it is about, for faults of one or two. */
   readonly nodes: readonly number[];
   readonly text: string;
+  /** What ails its node, if it makes that sick. */
+  readonly sickness: string | null;
 }
 
 /**
@@ -107,7 +112,7 @@ export function buildTimeline(trace: Trace): Timeline {
         open(n, "paused", t);
         break;
       case Kind.leave:
-        open(n, "left", t);
+        open(n, sideObject(trace, trace.ref[i] as number)["removed"] ? "removed" : "left", t);
         break;
       case Kind.join:
         spans.push({ n, status: "absent", from: 0, to: t, disk: "" });
@@ -120,7 +125,7 @@ export function buildTimeline(trace: Trace): Timeline {
   if (trace.header.source === "live") {
     spans.push(...heldDownSpans(trace));
     for (const cut of seenCuts(trace)) {
-      const band = { id: "", kind: "partition", oneway: false, nodes: [], ...cut };
+      const band = { id: "", kind: "partition", oneway: false, nodes: [], sickness: null, ...cut };
       bands.push({ ...band, text: `${faultText(trace, band, {})}, as the nodes see it` });
     }
   }
@@ -149,6 +154,30 @@ export function bandsAt(timeline: Timeline, t: number): FaultBand[] {
   return timeline.bands.filter((band) => band.from <= t && t < band.to);
 }
 
+/** "disk full, writer hung"; empty if the node is healthy at `t`, or does not run. */
+export function sicknessAt(timeline: Timeline, n: number, t: number): string {
+  const bands = timeline.bands.filter(
+    ({ sickness, nodes, from, to }) => sickness !== null && nodes[0] === n && from <= t && t < to,
+  );
+  if (bands.length === 0 || statusAt(timeline, n, t) !== "up") return "";
+  return bands.map(({ sickness }) => sickness).join(", ");
+}
+
+/** "running", "crashed", or "running, but sick: disk full". */
+export function conditionText(timeline: Timeline, n: number, t: number): string {
+  const sickness = sicknessAt(timeline, n, t);
+  return sickness === "" ? statusText[statusAt(timeline, n, t)] : `running, but sick: ${sickness}`;
+}
+
+/** "n3 is sick: disk full", for each node that is at `t`. */
+export function sickLines(trace: Trace, timeline: Timeline, t: number): string[] {
+  const nodes = bandsAt(timeline, t).flatMap((band) => (band.sickness === null ? [] : band.nodes));
+  return [...new Set(nodes)].flatMap((n) => {
+    const sickness = sicknessAt(timeline, n, t);
+    return sickness === "" ? [] : [`${nodeName(trace, n)} is sick: ${sickness}`];
+  });
+}
+
 function readFault(trace: Trace, event: number): FaultBand {
   const object = sideObject(trace, trace.ref[event] as number);
   const fault = isObject(object["fault"]) ? object["fault"] : {};
@@ -160,7 +189,14 @@ function readFault(trace: Trace, event: number): FaultBand {
   const from = trace.t[event] as number;
   const oneway = fault["oneway"] === true;
   const band = { id: faultId(object["id"]), kind, from, to: from, event, groups, oneway, nodes };
-  return { ...band, text: orderText(trace, fault) ?? faultText(trace, band, fault) };
+  const text = orderText(trace, fault) ?? plainText(trace, fault) ?? faultText(trace, band, fault);
+  return { ...band, text, sickness: sicknessOf(fault) };
+}
+
+/** Null for the faults whose names say enough. */
+export function plainText(trace: Trace, fault: Readonly<Record<string, unknown>>): string | null {
+  const { node } = fault;
+  return typeof node === "number" ? hostFaultText(fault, nodeName(trace, node)) : null;
 }
 
 function faultId(id: unknown): string {
@@ -210,11 +246,19 @@ function faultText(
           fault[key] !== null &&
           fault[key] !== 0,
       )
-      .map((key) => (key === "cut" ? "cut" : `${key} ${JSON.stringify(fault[key])}`));
+      .map((key) => linkTrouble(key, fault[key]));
     return `link ${nodes.map((n) => nodeName(trace, n)).join(" → ")}: ${what.join(", ")}`;
   }
   const details = ["disk", "jumpMs", "factor"]
     .filter((key) => fault[key] !== undefined)
     .map((key) => `${key} ${String(fault[key])}`);
   return [kind, names(nodes), ...details].filter((part) => part !== "").join(" ");
+}
+
+function linkTrouble(key: string, value: unknown): string {
+  if (key === "cut") return "cut";
+  if (key === "loss") return `loss ${formatPercent(Number(value))} %`;
+  return typeof value === "number"
+    ? `latency ${formatDuration(value * 1000)}`
+    : `latency ${JSON.stringify(value)} ms`;
 }

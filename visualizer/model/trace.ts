@@ -2,6 +2,7 @@
  * A trace in columns: each has one slot per event, 35 bytes in total, and side tables for what is
  * rare or irregular. Plain data throughout, so that a worker can hand it over without copying.
  */
+import { countBefore } from "../../core/base/bisect.ts";
 import { countUpTo } from "./count-up-to.ts";
 import { Kind, type PlaneName, planeNames } from "./kinds.ts";
 
@@ -93,7 +94,6 @@ export interface Trace {
   readonly heads: HeadChanges;
   readonly rows: RowTable;
 
-  readonly bytesRead: number;
   readonly unknownKinds: readonly (readonly [kind: string, count: number])[];
   readonly problem: Problem | null;
   /** The last line is an `end`: the run was finished. */
@@ -182,14 +182,7 @@ export function sideObject(trace: Trace, index: number): Readonly<Record<string,
 
 /** The first event at or after `t`; `count` if there is none. */
 export function firstAt(trace: Trace, t: number): number {
-  let low = 0;
-  let high = trace.count;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((trace.t[middle] as number) < t) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countBefore(trace.t.subarray(0, trace.count), (time) => time < t);
 }
 
 /** The last event at or before `t`; −1 if there is none. */

@@ -47,11 +47,26 @@ export function cellPanel(scene: Scene, selection: CellSelection, app: AppApi): 
   return [
     h("h2", { class: "mono" }, explanation.title),
     h("p", { class: "cell-value" }, h("strong", { class: "mono" }, explanation.value), ` ${place}`),
+    sameValuesNote(scene, selection),
     columnTable(scene, selection, app),
     h("div", { class: "explanation" }, ...explanation.sentences.map((text) => h("p", {}, text))),
     h("h3", {}, "Candidates"),
     candidateTable(explanation.candidates, trace.versions.commit, app),
   ];
+}
+
+/** Explains a row that is marked as different although all its values are equal. */
+function sameValuesNote({ loaded, state }: Scene, { row, node }: CellSelection): Child {
+  const { index, trace, rows } = loaded;
+  if (node < 0) return null;
+  const here = nodeVision(index.held, node, state.event);
+  const reference = referenceVision(trace, index, state.reference, state.event, node);
+  if (rows.same(row, here, reference) || !rows.readsSame(row, here, reference)) return null;
+  const why =
+    rows.differingColumns(row, here, reference) === null
+      ? "Only its lives differ: the node lacks an insert or a delete of this key."
+      : "Only its stamps differ: the node lacks a write that changes no value.";
+  return h("p", { class: "note" }, `The row has the same values here. ${why}`);
 }
 
 /** Every column at the node beside the reference; each can be opened. */
@@ -80,12 +95,14 @@ function columnTable(
           `at ${nodeName(trace, node)}`,
           state.reference === "end" ? "at the end" : "merged",
         ];
+  const differs = (c: number): boolean =>
+    differing?.includes(c) ?? value(mine.cells, c) !== value(merged.cells, c);
   const open = (column: number): void => app.selectHere({ type: "cell", row, column, node });
   const lines = columns.map((name, column) =>
     h(
       "tr",
       {
-        class: differing === null || differing.includes(column) ? "differs" : "",
+        class: differs(column) ? "differs" : "",
         "aria-current": column === selection.column ? "true" : null,
       },
       h(

@@ -1,9 +1,10 @@
 /** The comparison bar: where two traces diverge, and the outcome of each. */
+import { formatDuration as formatMs } from "../../core/base/format-duration.ts";
 import type { AppApi } from "../app/app-api.ts";
 import type { Loaded } from "../app/loaded.ts";
 import { firstDifference, type Metrics, metricsOf, type Parting } from "../model/compare.ts";
 import { titleOf } from "../model/words/describe.ts";
-import { formatBytes, formatCount, formatDuration, formatTime } from "../model/format.ts";
+import { formatBytes, formatCount, formatTime } from "../model/format.ts";
 import { planeNames } from "../model/kinds.ts";
 import { h, replace } from "./dom.ts";
 import { iconButton, textButton } from "./widgets.ts";
@@ -74,8 +75,10 @@ export class CompareBar {
 function metricsTable(a: Loaded, b: Loaded): HTMLElement {
   const left = metricsOf(a.trace, a.index);
   const right = metricsOf(b.trace, b.index);
-  const converged = ({ convergedAfterUs }: Metrics): string =>
-    convergedAfterUs === null ? "never" : formatDuration(convergedAfterUs);
+  const converged = ({ convergedAfterUs, staysApart }: Metrics): string => {
+    if (staysApart) return "never: sides stay apart";
+    return convergedAfterUs === null ? "never" : formatMs(convergedAfterUs / 1000);
+  };
   const measures: [string, (metrics: Metrics) => string][] = [
     ["agree after", converged],
     ["most states", (m) => formatCount(m.maxStates)],

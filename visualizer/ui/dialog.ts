@@ -19,7 +19,10 @@ export class Dialog {
       ),
       this.body,
     );
-    this.element.addEventListener("close", () => this.element.remove());
+    this.element.addEventListener("close", () => {
+      // The event comes late, when a dialog that is kept may be open again.
+      if (!this.element.open) this.element.remove();
+    });
     // A press on the backdrop lands on the dialog element itself.
     this.element.addEventListener("pointerdown", (event) => {
       if (event.target === this.element) this.close();
@@ -35,6 +38,12 @@ export class Dialog {
 
   close(): void {
     this.element.close();
+  }
+
+  /** Closes it for a trace that is about to open. Space shall then play that, not press the dialog's button again. */
+  protected handOver(): void {
+    this.close();
+    if (document.activeElement instanceof HTMLElement) document.activeElement.blur();
   }
 }
 

@@ -2,8 +2,7 @@
 import type { AppApi } from "../app/app-api.ts";
 import { speeds } from "../app/state.ts";
 import { formatTime } from "../model/format.ts";
-import type { MarkKind } from "../model/marks.ts";
-import { nextMark } from "../model/marks.ts";
+import { type MarkKind, nextMark } from "../model/marks.ts";
 import { milestoneKinds } from "../model/milestones.ts";
 import type { Scene } from "../views/view.ts";
 import { h, icon, setText } from "./dom.ts";

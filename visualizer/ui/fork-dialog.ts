@@ -3,7 +3,7 @@
  */
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import type { AppApi } from "../app/app-api.ts";
-import { forkScenario, type ForkAddition } from "../app/fork.ts";
+import { forkScenario, type ForkAddition, sampleRow } from "../app/fork.ts";
 import type { Loaded } from "../app/loaded.ts";
 import { formatTime } from "../model/format.ts";
 import { nodeName } from "../model/trace.ts";
@@ -207,12 +207,15 @@ export class ForkDialog extends Dialog {
   }
 
   #fillWrite(node: HTMLSelectElement): void {
-    const { tables } = this.#loaded.trace.rows;
-    const table = choice(
-      (tables.length > 0 ? tables : [{ name: "kv" }]).map(({ name }) => [name, name] as const),
-      tables[0]?.name ?? "kv",
-    );
-    const json = textInput('{"k": "forked", "v": "what if"}', { class: "mono" });
+    const { tables } = this.#loaded.rows.policies;
+    const json = textInput("", { class: "mono" });
+    const propose = (name: string | undefined): void => {
+      const schema = tables.find((one) => one.name === name);
+      json.value = schema === undefined ? "{}" : JSON.stringify(sampleRow(schema));
+    };
+    const names = tables.map(({ name }) => [name, name] as const);
+    const table = choice(names, tables[0]?.name ?? "", propose);
+    propose(table.value);
     this.#fields.replaceChildren(
       row(field("Node", node), field("Table", table)),
       field("Row, as JSON", json),
@@ -252,7 +255,7 @@ export class ForkDialog extends Dialog {
       return;
     }
     this.#app.open({ type: "run", scenario, seed: seed ?? "1", nodes: null }, "b");
-    this.close();
+    this.handOver();
   }
 
   #complain(text: string): void {

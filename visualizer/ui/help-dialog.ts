@@ -3,7 +3,7 @@ import { type KeyAction, keyActions } from "../app/keys.ts";
 import type { Ctx } from "../draw/ctx.ts";
 import { milestoneGlyph } from "../draw/milestone-glyph.ts";
 import { type Palette, planeDash } from "../draw/palette.ts";
-import { cross, hatch, stateGlyph } from "../draw/shapes.ts";
+import { cross, hatch, sickGlyph, stateGlyph } from "../draw/shapes.ts";
 import { planeNames, stateNames } from "../model/kinds.ts";
 import { milestoneKinds, milestoneText } from "../model/milestones.ts";
 import { markSigns } from "../views/space-time/draw-marks.ts";
@@ -70,6 +70,7 @@ function signs(palette: Palette): HTMLElement[] {
     ["eager link of the broadcast tree", (ctx) => line(ctx, palette.planes.gossip, 2, [])],
     ["lazy link", (ctx) => line(ctx, palette.soft, 1, [1.5, 4])],
     ["the network is cut here", (ctx) => line(ctx, palette.ink, 2.5, [])],
+    ["node sick: it runs, but works badly", (ctx) => sickGlyph(ctx, 20, 10, 6, palette)],
     ["node crashed", (ctx) => hatch(ctx, 4, 3, 32, 14, palette.drop, 1)],
     ["node paused", (ctx) => hatch(ctx, 4, 3, 32, 14, palette.states.suspect, -1)],
     ...milestoneKinds.map((kind): [string, (ctx: Ctx) => void] => [

@@ -1,5 +1,6 @@
 /** The side panel: the selection, its causes and effects, and the events around the cursor. */
 import type { AppApi } from "../app/app-api.ts";
+import type { Loaded } from "../app/loaded.ts";
 import { buildCone, outcomesOf } from "../model/causality.ts";
 import { behind, heldCount } from "../model/convergence.ts";
 import { fieldsOf, titleOf, waitingText } from "../model/words/describe.ts";
@@ -8,12 +9,18 @@ import { Kind } from "../model/kinds.ts";
 import { stateOf, viewOf } from "../model/members.ts";
 import { localAt } from "../model/module-events.ts";
 import { regionNameAt } from "../model/regions.ts";
-import { type NodeStatus, statusAt, statusesAt, statusText } from "../model/timeline.ts";
-import { isMessage, nodeName, type Trace } from "../model/trace.ts";
-import { eventsOf, type TraceIndex } from "../model/trace-index.ts";
-import { outcomeOf } from "../model/outcome.ts";
+import {
+  conditionText,
+  type NodeStatus,
+  sickLines,
+  statusAt,
+  statusesAt,
+  statusText,
+} from "../model/timeline.ts";
+import { isMessage, nodeName, sideObject, type Trace } from "../model/trace.ts";
+import { eventsOf } from "../model/trace-index.ts";
 import { waitsAt } from "../model/waits.ts";
-import { disagreement } from "../../sim/measure/verdict.ts";
+import { writesText } from "../../sim/measure/verdict.ts";
 import type { Scene } from "../views/view.ts";
 import { cellPanel } from "./cell-panel.ts";
 import { type Child, h, replace } from "./dom.ts";
@@ -183,7 +190,7 @@ export class Inspector {
         this.#head("Node"),
         h("h2", {}, nodeName(trace, n)),
         fieldList([
-          { name: "now", value: statusText[status] },
+          { name: "now", value: conditionText(index.timeline, n, state.t) },
           {
             name: "state",
             value: localAt(trace, index.module, n, state.event)?.text ?? "–",
@@ -196,7 +203,7 @@ export class Inspector {
       this.#head("Node"),
       h("h2", {}, nodeName(trace, n)),
       fieldList([
-        { name: "now", value: statusText[status] },
+        { name: "now", value: conditionText(index.timeline, n, state.t) },
         { name: "region", value: regionNameAt(index.regions, n, state.event) || "–" },
         { name: "actor", value: actor ?? "–", mono: true },
         {
@@ -254,6 +261,8 @@ export class Inspector {
     const lags = running.map((n) => behind(index.heldSteps, n, state.event));
     const most = lags.reduce((max, lag) => Math.max(max, lag), 0);
     const { header } = trace;
+    const sick = sickLines(trace, index.timeline, state.t);
+    const writes = loaded.outcome?.writes;
     const fields = [
       ...(header.source === "live"
         ? [
@@ -270,12 +279,18 @@ export class Inspector {
       ...(running.length < lanes.length
         ? [{ name: "not running now", value: notRunning(trace, lanes, statuses) }]
         : []),
+      ...(sick.length > 0 ? [{ name: "sick now", value: sick.join("\n") }] : []),
+      ...(writes === undefined || header.module === "protocol"
+        ? []
+        : [{ name: "writes", value: writesText(writes) }]),
       { name: "events", value: formatCount(trace.count) },
       { name: "length", value: formatTime(loaded.end) },
     ];
     // With a single traced node, there is no way to know whether it is behind.
     if (loaded.told.length > 1 && header.module !== "protocol") {
-      const value = most === 0 ? "nobody" : `${formatCount(most)} version${most === 1 ? "" : "s"}`;
+      const name = nodeName(trace, running[lags.indexOf(most)] ?? 0);
+      const value =
+        most === 0 ? "nobody" : `${name}, by ${formatCount(most)} version${most === 1 ? "" : "s"}`;
       fields.push({ name: "furthest behind now", value });
     }
     if (loaded.traceHash !== null)
@@ -302,7 +317,7 @@ export class Inspector {
     return [
       h("header", { class: "inspect-head" }, h("span", { class: "kicker" }, "Trace")),
       h("h2", {}, loaded.name),
-      ...this.#verdict(trace, index),
+      ...this.#verdict(loaded),
       ...notes,
       ...storyList(loaded, this.#app),
       fieldList(fields),
@@ -315,31 +330,30 @@ export class Inspector {
     ];
   }
 
-  /** How a simulated run ended, with its violations, each linked to where it happened. */
-  #verdict(trace: Trace, index: TraceIndex): Child[] {
-    const found = index.marks.filter(({ kind }) => kind === "violation");
-    const outcome = outcomeOf(trace, found);
-    if (outcome === null && found.length === 0) return [];
-    if (trace.header.source === "live" && outcome !== null) {
-      const data = outcome.converged ? "the same data" : "different data";
+  /** How the run ended, with its violations, each linked to where it happened. */
+  #verdict({ trace, index, outcome }: Loaded): Child[] {
+    if (trace.header.source === "live" && trace.ended) {
+      const { converged } = sideObject(trace, trace.ref[trace.count - 1] as number);
+      const data = converged === true ? "the same data" : "different data";
       return [
         h("p", { class: "note" }, `When the recording ended, the followed nodes held ${data}.`),
       ];
     }
-    const apart = outcome === null ? null : disagreement(outcome);
-    // Only the module knows what agreement means in its protocol.
-    const silent =
-      outcome === null || (trace.header.module === "protocol" && !outcome.broken.has("module"));
-    const end = silent ? "" : `At the end ${apart ?? "all nodes agree"}.`;
+    const found = index.marks.filter(({ kind }) => kind === "violation");
+    if (outcome === null && found.length === 0) return [];
     const listed = found
       .slice(0, violationsListed)
       .map(({ event, text }) => this.#link(trace, event, text));
     const count = `${formatCount(found.length)} violation${found.length === 1 ? "" : "s"}.`;
+    const end = outcome === null ? "" : ` Verdict: ${outcome.verdict}.`;
+    const hasFailed = found.length > 0 || outcome?.ok !== true;
+    // Green is for a run in which every node was compared with every other.
+    const tone = hasFailed ? "warn" : (outcome.apart ?? outcome.stopped) ? "" : "good";
     return [
       h(
         "p",
-        { class: apart === null && found.length === 0 ? "note good" : "note warn" },
-        [found.length === 0 ? "No violation." : count, end].join(" ").trim(),
+        { class: `note verdict ${tone}` },
+        (found.length === 0 ? "No violation." : count) + end,
       ),
       listed.length === 0 ? null : h("ul", { class: "links" }, ...listed),
     ];

@@ -45,29 +45,29 @@ export class Minimap extends CanvasView {
 
   override update(scene: Scene): void {
     super.update(scene);
-    this.root.setAttribute("aria-valuemax", String(Math.round(scene.loaded.end)));
+    this.root.setAttribute("aria-valuemax", String(Math.round(this.#app.end)));
     this.root.setAttribute("aria-valuenow", String(Math.round(scene.state.t)));
     this.root.setAttribute("aria-valuetext", formatTime(scene.state.t));
   }
 
   protected baseKey({ loaded }: Scene): readonly unknown[] {
-    return [loaded];
+    return [loaded, this.#app.end];
   }
 
   protected drawBase(ctx: Ctx, size: Size, { loaded, palette }: Scene): void {
-    const { end, index } = loaded;
+    const [{ index }, { end }] = [loaded, this.#app];
     const top = barHeight + 2;
     const bottom = size.height - axisHeight - agreementHeight - 3;
     for (const band of index.timeline.bands) {
-      if (!isNetworkFault(band)) continue;
+      if (!isNetworkFault(band) && band.sickness === null) continue;
       const x = this.#x(band.from, end);
       const width = Math.max(1.5, this.#x(Math.min(band.to, end), end) - x);
-      ctx.globalAlpha = 0.28;
-      ctx.fillStyle = palette.fault;
+      ctx.globalAlpha = band.sickness === null ? 0.28 : 0.14;
+      ctx.fillStyle = band.sickness === null ? palette.fault : palette.sick;
       ctx.fillRect(x, top, width, bottom - top);
       ctx.globalAlpha = 1;
     }
-    this.#drawTraffic(ctx, size, loaded.index.traffic, top, bottom, palette);
+    this.#drawTraffic(ctx, this.#x(loaded.end, end) - pad, index.traffic, top, bottom, palette);
     if (loaded.trace.header.module !== "protocol")
       this.#drawAgreement(ctx, loaded, bottom + 2, palette);
     this.#drawAxis(ctx, size, end, palette);
@@ -80,14 +80,14 @@ export class Minimap extends CanvasView {
 
   #drawTraffic(
     ctx: Ctx,
-    size: Size,
+    length: number,
     traffic: Scene["loaded"]["index"]["traffic"],
     top: number,
     bottom: number,
     palette: Palette,
   ): void {
     const { bins, messages } = traffic;
-    const columns = Math.max(1, Math.min(bins, Math.floor((size.width - 2 * pad) / 2)));
+    const columns = Math.max(1, Math.min(bins, Math.floor(length / 2)));
     const planes = [
       palette.planes.swim,
       palette.planes.gossip,
@@ -106,7 +106,7 @@ export class Minimap extends CanvasView {
         most,
         counts.reduce((sum, column) => sum + (column[i] as number), 0),
       );
-    const width = (size.width - 2 * pad) / columns;
+    const width = length / columns;
     const base = new Float64Array(columns).fill(bottom);
     for (const [plane, column] of counts.entries()) {
       ctx.fillStyle = planes[plane] ?? palette.soft;
@@ -132,8 +132,8 @@ export class Minimap extends CanvasView {
   #drawAgreement(ctx: Ctx, loaded: Scene["loaded"], y: number, palette: Palette): void {
     const { t, distinct, live } = loaded.index.agreement;
     for (let i = 0; i < t.length; i++) {
-      const x = this.#x(t[i] as number, loaded.end);
-      const next = this.#x(i + 1 < t.length ? (t[i + 1] as number) : loaded.end, loaded.end);
+      const x = this.#x(t[i] as number, this.#app.end);
+      const next = this.#x(i + 1 < t.length ? (t[i + 1] as number) : loaded.end, this.#app.end);
       if (next - x < 0.1) continue;
       const states = distinct[i] as number;
       const apart =
@@ -202,8 +202,8 @@ export class Minimap extends CanvasView {
     }
   }
 
-  protected drawOverlay(ctx: Ctx, size: Size, { loaded, state, palette }: Scene): void {
-    const { end } = loaded;
+  protected drawOverlay(ctx: Ctx, size: Size, { state, palette }: Scene): void {
+    const { end } = this.#app;
     const from = Math.max(pad - 6, this.#x(state.from, end));
     const to = Math.min(size.width - pad + 6, Math.max(this.#x(state.to, end), from + 3));
     const bottom = size.height - axisHeight;
@@ -250,15 +250,15 @@ export class Minimap extends CanvasView {
   }
 
   #t(x: number): number {
-    const end = this.scene?.loaded.end ?? 1;
+    const { end } = this.#app;
     return Math.min(end, Math.max(0, ((x - pad) / (this.size.width - 2 * pad)) * end));
   }
 
   #gripAt(x: number, y: number): Grip {
     const { scene } = this;
     if (scene === null || y > barHeight + 2) return "scrub";
-    const from = this.#x(scene.state.from, scene.loaded.end);
-    const to = this.#x(scene.state.to, scene.loaded.end);
+    const from = this.#x(scene.state.from, this.#app.end);
+    const to = this.#x(scene.state.to, this.#app.end);
     if (Math.abs(x - from) < edgePx && to - from > edgePx) return "from";
     if (Math.abs(x - to) < edgePx && to - from > edgePx) return "to";
     return x > from - 4 && x < to + 4 ? "move" : "scrub";
@@ -286,7 +286,7 @@ export class Minimap extends CanvasView {
       this.root.style.setProperty("cursor", cursors[grip]);
       return;
     }
-    const by = ((x - this.#pressed.x) / (this.size.width - 2 * pad)) * scene.loaded.end;
+    const by = ((x - this.#pressed.x) / (this.size.width - 2 * pad)) * this.#app.end;
     const { from, to } = this.#pressed;
     if (this.#grip === "scrub") this.#app.moveTo(this.#t(x));
     else if (this.#grip === "move") this.#app.zoom(from + by, to + by);

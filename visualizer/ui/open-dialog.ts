@@ -18,7 +18,7 @@ export class OpenDialog extends Dialog {
         const chosen = file.files?.[0];
         if (chosen === undefined) return;
         app.openFile(chosen, side());
-        this.close();
+        this.handOver();
       },
     });
     const url = textInput("", { placeholder: "https://…/run.ndjson.gz", inputmode: "url" });
@@ -27,7 +27,7 @@ export class OpenDialog extends Dialog {
     const openUrl = (): void => {
       if (url.value.trim() === "") return;
       app.open({ type: "url", url: url.value.trim() }, side());
-      this.close();
+      this.handOver();
     };
     const connect = (): void => {
       if (live.value.trim() === "") return;
@@ -37,7 +37,7 @@ export class OpenDialog extends Dialog {
         side(),
         secret === "" ? undefined : secret,
       );
-      this.close();
+      this.handOver();
     };
     this.body.append(
       field("From this machine", file, "Plain or gzipped NDJSON. It stays in this browser."),

@@ -1,8 +1,11 @@
 /** Run a scenario in this page: a built-in one, changed by form or as JSON. */
-import { parseScenario, parseScenarioText } from "../../sim/scenario/parse.ts";
-import { buildScenario, builtIns, findBuiltIn } from "../../sim/built-in/built-in.ts";
+import { parseScenarioText } from "../../sim/scenario/parse.ts";
+import type { Scenario } from "../../sim/scenario/scenario.ts";
+import { type BuiltIn, buildScenario, builtIns, findBuiltIn } from "../../sim/built-in/built-in.ts";
 import type { AppApi } from "../app/app-api.ts";
 import type { Source } from "../app/source.ts";
+import type { Side } from "../app/state.ts";
+import { formatPercent } from "../model/format.ts";
 import { Dialog } from "./dialog.ts";
 import { h, setText } from "./dom.ts";
 import { choice, field, numberInput, row, textInput } from "./form.ts";
@@ -24,8 +27,11 @@ export class RunDialog extends Dialog {
   readonly #loss: HTMLInputElement;
   readonly #latency: readonly [HTMLInputElement, HTMLInputElement];
   readonly #duration: HTMLInputElement;
-  /** The JSON was edited, so it is run instead of the built-in scenario. */
-  #edited = false;
+  readonly #beside: HTMLButtonElement;
+  /** The fields that the user has set. They override the scenario, whatever its number of nodes. */
+  readonly #typed = new Set<HTMLInputElement>();
+  /** What the user has made of the JSON; null while it is a built-in scenario's. */
+  #ownText: string | null = null;
 
   constructor(app: AppApi) {
     super("Run a scenario in this page", "run");
@@ -33,25 +39,33 @@ export class RunDialog extends Dialog {
     this.#name = choice(
       builtIns.map(({ name }) => [name, name] as const),
       "split-heal",
-      () => this.#fill(),
+      () => this.#choose(),
     );
     this.#seed = textInput(String(1 + Math.floor(performance.now() % 997)));
     this.#nodes = numberInput(5, { min: 1, max: maxNodesHere });
-    this.#duration = numberInput(60, { min: 1, step: "any" });
+    this.#duration = numberInput(60, { min: 0.001, step: "any" });
     this.#loss = numberInput(0, { min: 0, max: 100, step: "any" });
     this.#latency = [
       numberInput(1, { min: 0, step: "any" }),
       numberInput(5, { min: 0, step: "any" }),
     ];
     this.#json = h("textarea", { rows: 14, spellcheck: "false", "aria-label": "Scenario as JSON" });
-    this.#nodes.addEventListener("change", () => this.#fill());
-    for (const input of [this.#duration, this.#loss, ...this.#latency])
-      input.addEventListener("change", () => this.#apply());
+    for (const input of [this.#nodes, this.#duration, this.#loss, ...this.#latency])
+      input.addEventListener("change", () => {
+        this.#typed.add(input);
+        this.#refresh();
+      });
     this.#json.addEventListener("input", () => {
-      this.#edited = true;
-      this.#check();
+      this.#ownText = this.#json.value;
+      this.#typed.clear();
+      this.#refresh();
     });
-    const run = (side: "a" | "b"): void => this.#run(side);
+    this.#beside = textButton(
+      "Run beside",
+      () => this.#run("b"),
+      { title: "Compare with the open trace" },
+      "compare",
+    );
     this.body.append(
       row(
         field("Scenario", this.#name),
@@ -70,82 +84,75 @@ export class RunDialog extends Dialog {
       h(
         "div",
         { class: "dialog-actions" },
-        textButton("Run", () => run("a"), { class: "button primary" }, "run"),
-        textButton(
-          "Run beside",
-          () => run("b"),
-          { disabled: app.loaded === null, title: "Compare with the open trace" },
-          "compare",
-        ),
+        textButton("Run", () => this.#run("a"), { class: "button primary" }, "run"),
+        this.#beside,
       ),
     );
-    this.#fill();
+    this.#choose();
   }
 
-  #built(): ScenarioJson | string {
-    const builtIn = findBuiltIn(this.#name.value);
-    if (builtIn === null) return "unknown scenario";
-    try {
-      const scenario = buildScenario(
-        builtIn,
-        this.#nodes.value === "" ? builtIn.nodes : Number(this.#nodes.value),
-      );
-      return JSON.parse(JSON.stringify(scenario)) as ScenarioJson;
-    } catch (error) {
-      return (error as Error).message;
-    }
+  override open(): this {
+    this.#beside.disabled = this.#app.loaded === null;
+    return super.open();
   }
 
-  /** From the built-in scenario into form and JSON. */
-  #fill(): void {
-    const builtIn = findBuiltIn(this.#name.value);
-    if (builtIn === null) return;
-    if (document.activeElement === this.#name || this.#json.value === "")
-      this.#nodes.value = String(builtIn.nodes);
-    const built = this.#built();
-    this.#edited = false;
+  /** Another scenario brings its own values. */
+  #choose(): void {
+    const builtIn = findBuiltIn(this.#name.value) as BuiltIn;
+    this.#typed.clear();
+    this.#ownText = null;
+    this.#nodes.value = String(builtIn.nodes);
     setText(this.#summary, builtIn.summary);
-    if (typeof built === "string") return this.#complain(built);
-    this.#complain(null);
-    this.#json.value = JSON.stringify(built, null, 2);
-    const network = built["network"] as { latencyMs: { min?: number; max?: number }; loss: number };
-    this.#duration.value = String((built["durationMs"] as number) / 1000);
-    this.#loss.value = String(network.loss * 100);
-    const uniform = network.latencyMs.min !== undefined;
-    for (const [i, input] of this.#latency.entries()) {
-      input.disabled = !uniform;
-      input.value = uniform ? String(i === 0 ? network.latencyMs.min : network.latencyMs.max) : "";
-    }
+    this.#refresh();
   }
 
-  /** From the form into the JSON. */
-  #apply(): void {
-    const json = this.#parsed();
-    if (json === null) return;
-    const network = (json["network"] ?? {}) as Record<string, unknown>;
-    network["loss"] = Number(this.#loss.value) / 100;
-    const [min, max] = this.#latency;
-    if (!min.disabled) network["latencyMs"] = { min: Number(min.value), max: Number(max.value) };
-    json["network"] = network;
-    json["durationMs"] = Number(this.#duration.value) * 1000;
-    this.#json.value = JSON.stringify(json, null, 2);
-    this.#edited = true;
-    this.#check();
-  }
-
-  #parsed(): ScenarioJson | null {
+  /** Brings the form, the JSON and the error up to date. Returns the scenario, or null if there is an error. */
+  #refresh(): ScenarioJson | null {
     try {
-      return JSON.parse(this.#json.value) as ScenarioJson;
-    } catch {
-      this.#check();
+      const scenario = this.#withTyped(this.#base());
+      const text = JSON.stringify(scenario, null, 2);
+      if (this.#ownText === null || this.#typed.size > 0) this.#json.value = text;
+      this.#show(parsedOrThrown(text));
+      this.#complain(null);
+      return scenario;
+    } catch (error) {
+      this.#complain((error as Error).message);
       return null;
     }
   }
 
-  #check(): boolean {
-    const parsed = parseScenarioText(this.#json.value, "scenario");
-    this.#complain(parsed.ok ? null : parsed.error);
-    return parsed.ok;
+  /** @throws Error with a line for the user */
+  #base(): ScenarioJson {
+    if (this.#ownText === null) {
+      const builtIn = findBuiltIn(this.#name.value) as BuiltIn;
+      return { ...buildScenario(builtIn, numberIn(this.#nodes)) };
+    }
+    parsedOrThrown(this.#ownText);
+    const own = JSON.parse(this.#ownText) as ScenarioJson;
+    return this.#typed.has(this.#nodes) ? { ...own, nodes: numberIn(this.#nodes) } : own;
+  }
+
+  #withTyped(base: ScenarioJson): ScenarioJson {
+    const [min, max] = this.#latency;
+    const isTyped = (input: HTMLInputElement): boolean => this.#typed.has(input);
+    const network = {
+      ...(base["network"] as object | undefined),
+      ...(isTyped(this.#loss) && { loss: Number((numberIn(this.#loss) / 100).toPrecision(12)) }),
+      ...(this.#latency.some(isTyped) && { latencyMs: { min: numberIn(min), max: numberIn(max) } }),
+    };
+    const duration = isTyped(this.#duration) && { durationMs: numberIn(this.#duration) * 1000 };
+    return { ...base, ...duration, network };
+  }
+
+  #show({ nodes, durationMs, network: { loss, latencyMs } }: Scenario): void {
+    this.#nodes.value = String(nodes.length);
+    this.#duration.value = String(durationMs / 1000);
+    this.#loss.value = formatPercent(loss);
+    const bounds = "min" in latencyMs ? [latencyMs.min, latencyMs.max] : [];
+    for (const [i, input] of this.#latency.entries()) {
+      input.disabled = bounds.length === 0;
+      input.value = String(bounds[i] ?? "");
+    }
   }
 
   #complain(error: string | null): void {
@@ -153,18 +160,18 @@ export class RunDialog extends Dialog {
     setText(this.#error, error ?? "");
   }
 
-  #run(side: "a" | "b"): void {
-    if (!this.#check()) return;
+  #run(side: Side): void {
+    const scenario = this.#refresh();
+    if (scenario === null) return;
     const seed = this.#seed.value.trim() === "" ? "1" : this.#seed.value.trim();
-    this.#app.open(this.#source(seed), side);
-    this.close();
+    this.#app.open(this.#source(scenario, seed), side);
+    this.handOver();
   }
 
   /** An unchanged built-in scenario is referenced by name; a changed one is included in full. */
-  #source(seed: string): Source {
-    const json = this.#parsed();
-    if (this.#edited && json !== null && parseScenario(json, "scenario").ok)
-      return { type: "run", scenario: json, seed, nodes: null };
+  #source(scenario: ScenarioJson, seed: string): Source {
+    if (this.#ownText !== null || [...this.#typed].some((input) => input !== this.#nodes))
+      return { type: "run", scenario, seed, nodes: null };
     const builtIn = findBuiltIn(this.#name.value);
     const nodes = Number(this.#nodes.value);
     return {
@@ -174,4 +181,19 @@ export class RunDialog extends Dialog {
       nodes: nodes === builtIn?.nodes ? null : nodes,
     };
   }
+}
+
+/** @throws RangeError in the field's own name and unit, which are not the scenario's */
+function numberIn(input: HTMLInputElement): number {
+  const { min, max, step, validity, value } = input;
+  if (value !== "" && validity.valid) return Number(value);
+  const what = step === "any" ? "a number" : "a whole number";
+  const range = max === "" ? `of at least ${min}` : `from ${min} to ${max}`;
+  throw new RangeError(`“${input.getAttribute("aria-label")}” must be ${what} ${range}.`);
+}
+
+function parsedOrThrown(text: string): Scenario {
+  const parsed = parseScenarioText(text, "scenario");
+  if (!parsed.ok) throw new Error(parsed.error);
+  return parsed.scenario;
 }

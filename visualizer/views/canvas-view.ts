@@ -108,9 +108,12 @@ export abstract class CanvasView implements View {
   }
 
   figure(kind: FigureWidth): Figure | null {
-    if (this.scene === null) return null;
-    const state = { ...this.scene.state, selection: null, loop: null, scroll: 0 };
-    const scene: Scene = { ...this.scene, state, palette: lightPalette, inPrint: true };
+    return this.scene === null ? null : this.figureOf(this.scene, kind);
+  }
+
+  protected figureOf(shown: Scene, kind: FigureWidth): Figure {
+    const state = { ...shown.state, selection: null, loop: null, scroll: 0 };
+    const scene: Scene = { ...shown, state, palette: lightPalette, inPrint: true };
     const width = figureWidths[kind];
     const size = { width, height: Math.round(this.figureHeight(width, scene)) };
     return {

@@ -60,8 +60,12 @@ export function messageSigns(
 }
 
 export function faultSigns({ loaded, state, palette }: Scene): LegendItem[] {
-  const seen = loaded.index.timeline.bands.some(
-    (band) => isNetworkFault(band) && band.to > state.from && band.from < state.to,
+  const seen = loaded.index.timeline.bands.filter(
+    (band) => band.to > state.from && band.from < state.to,
   );
-  return seen ? [["network fault", areaSign(palette.fault, 0.15)]] : [];
+  const items: LegendItem[] = [];
+  if (seen.some(isNetworkFault)) items.push(["network fault", areaSign(palette.fault, 0.15)]);
+  if (seen.some(({ sickness }) => sickness !== null))
+    items.push(["sick host", areaSign(palette.sick, 0.15)]);
+  return items;
 }

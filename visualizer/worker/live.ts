@@ -129,7 +129,7 @@ class Follower {
     const trace = builder.snapshot();
     const final = builder.problem !== null;
     const shift = this.#window.takeShift();
-    this.#post({ type: "trace", trace, index: buildIndex(trace), final, run: null, shift });
+    this.#post({ type: "trace", trace, index: buildIndex(trace), final, traceHash: null, shift });
     const after = performance.now();
     this.#next = after + Math.max(tellEveryMs, (after - before) * 10);
   }

@@ -21,17 +21,6 @@ export type Request =
       readonly nodes: number | null;
     };
 
-/** The simulator's summary of a run. */
-export interface RunSummary {
-  readonly traceHash: string;
-  readonly ok: boolean;
-  readonly converged: boolean;
-  readonly convergedAfterMs: number | null;
-  readonly virtualMs: number;
-  readonly wallMs: number;
-  readonly violations: readonly string[];
-}
-
 export type Reply =
   | {
       readonly type: "progress";
@@ -45,7 +34,8 @@ export type Reply =
       readonly index: TraceIndex;
       /** False: a live stream, more will come. */
       readonly final: boolean;
-      readonly run: RunSummary | null;
+      /** The simulator's hash of a run that was made in the page. */
+      readonly traceHash: string | null;
       /** How far a live trace has shifted since the last reply, by dropping its oldest events. */
       readonly shift: Shift;
     }

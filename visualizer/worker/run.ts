@@ -4,7 +4,7 @@ import type { Scenario } from "../../sim/scenario/scenario.ts";
 import { buildScenario, findBuiltIn, suggestScenario } from "../../sim/built-in/built-in.ts";
 import { createRun } from "../../sim/run/run.ts";
 import type { TraceBuilder } from "../model/ingest/ingest.ts";
-import type { Request, RunSummary } from "./protocol.ts";
+import type { Request } from "./protocol.ts";
 
 export type RunRequest = Extract<Request, { type: "run" }>;
 
@@ -13,12 +13,12 @@ const bunchCharacters = 65_536;
 /** Virtual time between two progress reports. */
 const stepUs = 250_000;
 
-/** @throws Error with one readable line for a scenario that is unknown or not valid. */
+/** Returns the hash of the trace. @throws Error with one readable line for a scenario that is unknown or not valid. */
 export function runInPage(
   request: RunRequest,
   builder: TraceBuilder,
   onProgress: (share: number | null, events: number) => void,
-): RunSummary {
+): string {
   const scenario = resolveScenario(request);
   const encoder = new TextEncoder();
   let bunch = "";
@@ -28,7 +28,6 @@ export function runInPage(
   };
   const run = createRun(scenario, {
     seed: request.seed,
-    wallClock: () => performance.now(),
     trace: (line) => {
       bunch += line;
       if (bunch.length >= bunchCharacters) flush();
@@ -38,16 +37,7 @@ export function runInPage(
   while (!run.step(run.nowUs + stepUs))
     onProgress(Math.min(0.98, (0.95 * run.nowUs) / expectedUs), builder.count);
   flush();
-  const result = run.result();
-  return {
-    traceHash: result.traceHash,
-    ok: result.ok,
-    converged: result.converged,
-    convergedAfterMs: result.convergedAfterMs,
-    virtualMs: result.virtualMs,
-    wallMs: result.wallMs,
-    violations: result.violations.map(({ check, detail }) => `${check}: ${detail}`),
-  };
+  return run.result().traceHash;
 }
 
 /** @throws Error with one readable line. */

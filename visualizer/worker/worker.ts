@@ -5,7 +5,7 @@ import { formatBytes, formatCount } from "../model/format.ts";
 import { noShift } from "../model/ingest/live-window.ts";
 import { followLive } from "./live.ts";
 import { loadStream } from "./load.ts";
-import { buffersOf, type Reply, type Request, type RunSummary } from "./protocol.ts";
+import { buffersOf, type Reply, type Request } from "./protocol.ts";
 import { runInPage } from "./run.ts";
 
 /** The part of a worker's global scope that is used here; the DOM's types describe a window's. */
@@ -87,17 +87,17 @@ async function load(
 function run(request: Extract<Request, { type: "run" }>, post: Post): void {
   const builder = new TraceBuilder();
   let told = 0;
-  const summary = runInPage(request, builder, (share, events) => {
+  const traceHash = runInPage(request, builder, (share, events) => {
     const now = performance.now();
     if (now - told < progressEveryMs) return;
     told = now;
     post({ type: "progress", share, text: `${formatCount(events)} events simulated` });
   });
   builder.end();
-  deliver(builder, post, summary);
+  deliver(builder, post, traceHash);
 }
 
-function deliver(builder: TraceBuilder, post: Post, summary: RunSummary | null): void {
+function deliver(builder: TraceBuilder, post: Post, traceHash: string | null): void {
   if (!builder.begun) {
     const why = builder.problem?.why ?? "the first line is not a trace header";
     throw new Error(`This is not a trace: ${why}.`);
@@ -108,7 +108,7 @@ function deliver(builder: TraceBuilder, post: Post, summary: RunSummary | null):
     trace,
     index: buildIndex(trace),
     final: true,
-    run: summary,
+    traceHash,
     shift: noShift,
   });
 }

@@ -1,3 +1,6 @@
+/** The clocks of a process: monotonic time, CPU time and wall-clock time. */
+import type { Now } from "../../../core/node/event.ts";
+
 /** A clock that all processes of a machine share and that never jumps, in milliseconds. */
 export function machineMs(): number {
   const time = process.hrtime();
@@ -21,4 +24,9 @@ export function beginWork(): () => number {
     const workedMs = (now.user + now.system - before.user - before.system) / 1000;
     return Math.min(pastMs, workedMs);
   };
+}
+
+/** The time as the state machines take it. */
+export function readClocks(): Now {
+  return { monoMs: performance.now(), wallMs: Date.now() };
 }

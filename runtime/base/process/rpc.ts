@@ -6,6 +6,9 @@
 type Args<Method> = Method extends (...args: infer List) => unknown ? List : never;
 type Result<Method> = Method extends (...args: never) => infer Value ? Awaited<Value> : never;
 
+/** A method as its caller sees it. */
+export type Remote<Method> = (...args: Args<Method>) => Promise<Result<Method>>;
+
 export interface Call<Api> {
   readonly type: "call";
   readonly id: number;
@@ -53,9 +56,7 @@ export class Calls<Api, Failure = never> {
   }
 
   /** A function that calls this method of the other side. */
-  method<Name extends keyof Api>(
-    name: Name,
-  ): (...args: Args<Api[Name]>) => Promise<Result<Api[Name]>> {
+  method<Name extends keyof Api>(name: Name): Remote<Api[Name]> {
     return (...args) => this.call(name, ...args);
   }
 

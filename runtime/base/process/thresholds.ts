@@ -38,9 +38,9 @@ const values = {
   /** A pack is full at this many versions or bytes. A larger one hardly compresses better, and must be read in full. */
   packVersions: [512, 1, 2, 3, 20],
   packBytes: [32 * KiB, 80, 400],
-  /** The number of packs examined in one step of merging packs. */
-  joinedPacks: [64, 2, 3],
-  /** Versions whose content is dropped in one step. Few, because a content may be large. */
+  /** The stamps of stripped versions in one row. All are written again when one goes. */
+  stampsInRow: [128, 1, 4, 8],
+  /** Versions whose content is dropped in one batch. Few, because a content may be large. */
   strippedVersions: [64, 1, 2],
   /** A redo record up to this size stays in its version's row permanently: writing another page costs more. */
   redoInRowBytes: [64, 0, 30],
@@ -102,13 +102,19 @@ const values = {
   idleFoldAtVersions: [128, 1, 4],
   /** A round of collection needs this many tombstones. */
   collectAtTombstones: [1000, 1, 5],
-  /** Clocks scanned for tombstones in one slice of upkeep. */
+  /** Or the file has grown by this much. */
+  collectAtGrowthBytes: [32 * MiB, MiB],
+  /** Tombstones dropped in one step of a purge. */
   collectClocks: [2048, 1, 4],
+  /** A table with more rows with tombstones than this is scanned by a purge. */
+  listedTombstones: [16_384, 1, 6],
   /** Expired answers deleted in one slice of upkeep. */
   expiredAnswers: [5000, 1, 3],
   /** With this many free pages the file is shrunk, `vacuumPages` at a time. */
   vacuumAtPages: [256, 1, 4],
   vacuumPages: [64, 1, 2],
+  /** The pages, or stored rows, that one step of erasing works on. */
+  erasedPages: [1024, 3, 16],
   /** A smaller write-ahead log is left alone. */
   walCopyBytes: [4 * MiB, 0, 64 * KiB],
   /** While writes go on, a checkpoint waits until it has this many pages to copy. */

@@ -58,6 +58,8 @@ type Values = Record<string, unknown>;
 const configFile = "patina.toml";
 /** The host's key until it has joined. A second attempt with the same key takes no second name or use of the token. */
 const applicantFile = "joining.key";
+/** A new authority until both of its files are written. One of them alone would look like half of an operator's own. */
+const authorityFile = "founding.key";
 const ofMember = {
   "gossip.auto_renew": true,
   "gossip.tls.ca_file": "ca.pem",
@@ -83,12 +85,16 @@ export async function foundCluster(
   const own = await applicant(restored ? [] : [db.path], terminal);
   const nowMs = Date.now();
   if (!existsSync("ca.pem") && !existsSync("ca.key")) {
-    const made = await makeLastingAuthority(cluster, nowMs);
-    write({ "ca.key": made.key, "ca.pem": made.cert });
+    write({ [authorityFile]: JSON.stringify(await makeLastingAuthority(cluster, nowMs)) });
     if (restored !== null)
       terminal.talk(
         "The folder had no ca.pem and ca.key, so the cluster has a new certificate authority, and its former API tokens do not work. To keep both, restore into an empty folder, and copy the saved files there before --init.",
       );
+  }
+  if (existsSync(authorityFile)) {
+    const made = JSON.parse(readFileSync(authorityFile, "utf8")) as KeyAndCertificate;
+    write({ "ca.key": made.key, "ca.pem": made.cert });
+    rmSync(authorityFile);
   }
   const hint = "an authority of your own needs both ca.pem and ca.key";
   const ca = readTextFile("ca.pem", hint);

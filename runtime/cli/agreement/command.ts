@@ -16,10 +16,7 @@ const run = async (order: AgreementOrder | null, flags: Flags, terminal: Termina
   (await import("./agreement.ts")).agreementCommand(order, flags, terminal);
 
 const voterList = ["<nodes...>", "three or five running nodes, by name or gossip address"] as const;
-const force = [
-  "--force",
-  "go on although some nodes are down, stopped or run an older release",
-] as const;
+const force = ["--force", "go on although some nodes are down, stopped or do not answer"] as const;
 
 export const add: AddCommand = (program) => {
   const agreement = program

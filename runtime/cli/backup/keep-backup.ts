@@ -1,7 +1,7 @@
 /** `patina backup PLACE`: adds a backup to a backup folder or bucket now. It reads the node's files directly. */
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { makeBackup } from "../../engine/backup/make-backup.ts";
 import { openTarget } from "../../engine/backup/open-target.ts";
 import { collectUnfinished } from "../../engine/backup/retention.ts";
@@ -24,6 +24,7 @@ import { runningPid } from "../../node/pid-file.ts";
 import { readIsComplete, readIsRestored } from "../../engine/store/database/complete.ts";
 import { reseedIdOf } from "../../engine/store/database/reseed-id.ts";
 import { closedFolderMode } from "../../engine/store/file/private-files.ts";
+import { syncFolder } from "../../engine/store/file/sync.ts";
 
 /** @throws CliError */
 export async function backupToTarget(
@@ -98,6 +99,7 @@ function createFolder(path: string, database: string): void {
   try {
     mkdirSync(path, closedFolderMode);
     copyOwner(database, path);
+    syncFolder(dirname(path));
   } catch (error) {
     throw new CliError(exitCodes.failure, `cannot create ${path}: ${systemReason(error)}`);
   }

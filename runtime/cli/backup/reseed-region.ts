@@ -3,6 +3,7 @@
  * node of each other region restores that region's versions from a backup made there.
  */
 import { existsSync, renameSync } from "node:fs";
+import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import { reseededEra } from "../../../core/node/collection.ts";
 import { regionalVersions } from "../../../core/rejoin/copy-region.ts";
@@ -21,6 +22,7 @@ import {
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { giveToNode } from "./restore.ts";
 import { closeKeepingLog } from "../../engine/store/file/kept-log.ts";
+import { syncFolder } from "../../engine/store/file/sync.ts";
 
 export type RegionBrought = "taken" | "held" | "waits";
 
@@ -62,7 +64,7 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
   const from = openStoreFile(backup, { name });
   const waiting = waitingRegionOf(path);
   let into: SqliteStore | null = null;
-  let outcome: RegionBrought | "refused";
+  let outcome: RegionBrought | "refused" | "unfit";
   try {
     into = openStoreFile(path, { name });
     const { engine } = into;
@@ -75,6 +77,10 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
     else if (from.collection.region === undefined || hasRegionalTables(into))
       outcome = takeRegionBackup(from, into);
     else outcome = regionalVersions(into).length === 0 ? "waits" : "refused";
+    if (outcome === "unfit") {
+      const why = `the backup has regional tables or columns that ${path} lacks; add them to the schema, and run this again`;
+      throw new CliError(exitCodes.failure, why);
+    }
     if (outcome === "refused") {
       const why =
         `${regionText(into.region)} already has rows from another backup, or has purged ` +
@@ -90,6 +96,7 @@ export function bringRegion(backup: string, { db: { path }, name }: NodeConfig):
   else if (!existsSync(waiting)) {
     renameSync(backup, waiting);
     giveToNode(waiting);
+    syncFolder(dirname(waiting));
   }
   return outcome;
 }
@@ -102,7 +109,7 @@ function besideWaiting(
   waiting: string,
   second: SqliteStore,
   into: SqliteStore,
-): RegionBrought | "refused" {
+): RegionBrought | "refused" | "unfit" {
   const first = openStoreFile(waiting);
   try {
     const added = VersionSet.of(regionalVersions(second)).without(

@@ -159,7 +159,7 @@ export function cliErrorOf(error: PatinaError): CliError {
 /** Replaces the node's hints, written for HTTP clients, with ones that name options and commands. */
 export function hintOf({ code, hint }: PatinaError): string | null {
   if (code === "unauthorized")
-    return "give one with --token, --token-file or PATINA_TOKEN; on a host that has patina.token, run the command in that folder, or with sudo if the node is a service";
+    return "give one with --token, --token-file or PATINA_TOKEN; on a host that has patina.token, run the command in that folder without --api-addr and PATINA_API_ADDR, or with sudo if the node is a service";
   return code === "not_readonly" ? "use patina exec for statements that write" : hint;
 }
 

@@ -23,7 +23,6 @@ export function headersForNode(
   if (project === null || project.devConfig === null) return () => headers;
   let hasStarted = false;
   return () => {
-    // The other project may have an older release, which ignores the header.
     hasStarted ||= isDevRunning(project.folder);
     if (hasStarted) return headers;
     const where = project.folder === process.cwd() ? "this folder" : project.folder;

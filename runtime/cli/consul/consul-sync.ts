@@ -51,7 +51,7 @@ export class ConsulSync {
     clearInterval(this.#heartbeats ?? undefined);
   }
 
-  /** A node without the catalog, or of an older release, refuses it. The rounds report any other failure. */
+  /** A node without the catalog refuses it. The rounds report any other failure. */
   async #beat(): Promise<void> {
     if (!this.#isAgentUp) return;
     await this.#client.changeServices("heartbeat", { id: mirrorCheckId }).catch(() => {});

@@ -1,15 +1,13 @@
 /** The summary of `patina demo`: a chart of the run, then its results in words and figures. */
 import type { RunResult } from "../../../sim/measure/result.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
-import { disagreement } from "../../../sim/measure/verdict.ts";
+import { verdictOf } from "../../../sim/measure/verdict.ts";
 import { formatTable } from "../common/table.ts";
 import type { DemoStory } from "./demo.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { shadeMissing, sparkline, timeScale } from "./picture.ts";
 import type { Paint } from "../common/terminal.ts";
-import { outcomeOf } from "../sim/sim-text.ts";
-import { slots } from "../sim/timeline.ts";
-import type { Moment } from "../sim/timeline.ts";
+import { type Moment, slots } from "../sim/timeline.ts";
 
 /** The maximum width of a chart, in columns. Wider charts are no easier to read. */
 const widestStrip = 100;
@@ -126,7 +124,7 @@ function outcome(result: RunResult, paint: Paint): { paintMark: string; words: s
   }
   const why = result.converged
     ? `${plural(result.violations.length, "violation")} found`
-    : disagreement(outcomeOf(result));
+    : verdictOf(result);
   return { paintMark: paint("red", "✗"), words: `The experiment failed: ${why}.` };
 }
 

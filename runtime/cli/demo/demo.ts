@@ -5,21 +5,18 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RunResult } from "../../../sim/measure/result.ts";
-import { createRun } from "../../../sim/run/run.ts";
-import type { Run } from "../../../sim/run/run.ts";
+import { createRun, type Run } from "../../../sim/run/run.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { clusterText, DemoCluster } from "./demo-cluster.ts";
 import { createFolder } from "./demo-folder.ts";
 import { proxyDemo } from "./proxy-demo.ts";
 import { demoText, groupText } from "./demo-text.ts";
-import { exitCodes } from "../common/exit-codes.ts";
-import type { ExitCode } from "../common/exit-codes.ts";
+import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
 import { OutputFile, assertWritable } from "../common/output-file.ts";
 import { resolveScenario } from "../sim/scenario-source.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { sampleRun } from "../sim/timeline.ts";
-import type { Moment } from "../sim/timeline.ts";
+import { type Moment, sampleRun } from "../sim/timeline.ts";
 
 export interface DemoFlags {
   readonly nodes?: number;

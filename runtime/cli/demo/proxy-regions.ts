@@ -139,7 +139,7 @@ export class ProxyRegions {
   /** What the host's node says about stalled members; null if it knows of none. */
   async stallSeenBy(host: Host): Promise<string | null> {
     const { problems } = await this.#cluster.node(hosts.indexOf(host)).status();
-    return problems?.find(({ code }) => code === "member_stalled")?.message ?? null;
+    return problems.find(({ code }) => code === "member_stalled")?.message ?? null;
   }
 
   async stop(): Promise<void> {

@@ -38,11 +38,8 @@ export async function checkNode(config: NodeConfig, token?: string): Promise<Nod
     );
     const { counters = {} } = status;
     if (status.problems !== undefined) return { findings: [...passed, ...findings], counters };
-    const remedy =
-      status.version === undefined
-        ? "set PATINA_TOKEN to one of its API tokens"
-        : `it runs Patina ${status.version}; restart it with this release`;
-    const partial = `the node does not list all of its problems: ${remedy}`;
+    const partial =
+      "the node does not list all of its problems: set PATINA_TOKEN to one of its API tokens";
     return { findings: [...passed, ...findings, finding("node", "warning", partial)], counters };
   } catch (error) {
     const isExpected = error instanceof PatinaError || error instanceof CliError;

@@ -1,7 +1,6 @@
 /** A thread that runs cells of experiments. */
 import { parentPort } from "node:worker_threads";
-import { type CellTask, runCell } from "./experiment-cell.ts";
-import type { CellAnswer } from "./experiment-cell.ts";
+import { type CellAnswer, type CellTask, runCell } from "./experiment-cell.ts";
 import type { AnswerMessage, TaskMessage } from "../common/thread-pool.ts";
 
 parentPort?.on("message", async ({ index, task }: TaskMessage<CellTask>) => {

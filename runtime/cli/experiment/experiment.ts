@@ -20,8 +20,7 @@ import {
   type Shard,
 } from "../../../experiments/framework/results.ts";
 import { nearest } from "../../../core/base/nearest.ts";
-import { exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
-import type { ExitCode } from "../common/exit-codes.ts";
+import { type ExitCode, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { formatTable } from "../common/table.ts";
 import { mergeShards, readShard } from "./experiment-merge.ts";
 import { runCells } from "./experiment-run.ts";

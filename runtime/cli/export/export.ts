@@ -44,6 +44,7 @@ import { type TableRow, tablesByQuery } from "./read-tables.ts";
 import { addPositions } from "./sequence-positions.ts";
 import { type ExportFormat, exportWriter } from "./text-formats.ts";
 import { ownerOnly } from "../../engine/store/file/private-files.ts";
+import { syncFolder } from "../../engine/store/file/sync.ts";
 
 type Format = "sqlite" | "postgres" | ExportFormat;
 
@@ -212,6 +213,7 @@ async function withOutput(
       chmodSync(draft, old !== undefined && (old.mode & 0o007) === 0 ? old.mode : ownerOnly);
       renameSync(draft, path);
     });
+    syncFolder(dirname(path));
   } catch (error) {
     const { code, syscall } = error as NodeJS.ErrnoException;
     // The reader has had enough, as `head` does.

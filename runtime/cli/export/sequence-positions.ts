@@ -6,8 +6,6 @@ import type { PatinaClient } from "../../client/client.ts";
 import type { Status } from "../../client/wire/node-status.ts";
 import type { ExportPlan } from "./export-plan.ts";
 
-/** The age of a status that does not state its own, as that of 0.5.0. */
-const usualAgeMs = 1000;
 const pollMs = 250;
 const patienceMs = 120_000;
 
@@ -15,13 +13,13 @@ const patienceMs = 120_000;
  * The sequences as they are now. While its writer is busy, a node reports older positions, from which an import would
  * give numbers again. @returns undefined if the writer stays busy
  */
-async function currentSequences(client: PatinaClient): Promise<Status["sequences"]> {
+async function currentSequences(client: PatinaClient): Promise<Status["sequences"] | undefined> {
   const beganMs = performance.now();
   for (let waitedMs = 0; waitedMs < patienceMs; ) {
     await sleep(pollMs);
     waitedMs = performance.now() - beganMs;
     const { db, sequences } = await client.status();
-    if ((db.age_ms ?? usualAgeMs) <= waitedMs) return sequences;
+    if (db.age_ms <= waitedMs) return sequences;
   }
   return undefined;
 }

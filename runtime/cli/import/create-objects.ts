@@ -31,7 +31,7 @@ export async function createObjects(
       { name: "the cluster's schema", text: textOf(base) },
       { name: "the imported schema", text: textOf(objects.map(({ sql }) => sql)) },
     ];
-    const { plan, loses, nodes, notes = [] } = await planChange(client, { base, files });
+    const { plan, loses, nodes, notes } = await planChange(client, { base, files });
     if (loses.length > 0) {
       throw new CliError(
         exitCodes.schemaRefused,

@@ -28,6 +28,7 @@ import { CliError, exitCodes, systemReason, usageError } from "../common/exit-co
 import { headBytes, type Input } from "./input.ts";
 import type { Group, ImportFlags } from "./source.ts";
 import { tableOf } from "./statements.ts";
+import { makeFolder, syncFolder } from "../../engine/store/file/sync.ts";
 
 export interface Batch {
   readonly groups: number;
@@ -129,7 +130,7 @@ export class Journal {
   /** Node.js has no file locks, so these are SQLite's. They end with the process. @returns false if one is taken. */
   #lock(folder: string): boolean {
     return this.#change(() => {
-      mkdirSync(folder, { recursive: true, mode: 0o700 });
+      makeFolder(folder, 0o700);
       try {
         for (const path of [this.#path, this.#otherPath].sort()) {
           const lock = new Database(join(folder, digest(relative(folder, path))), { timeout: 0 });
@@ -191,8 +192,9 @@ export class Journal {
 
   add(line: Line): void {
     this.#change(() => {
-      mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 });
+      makeFolder(dirname(this.#path), 0o700);
       appendFileSync(this.#path, `\n${JSON.stringify(line)}`, { flush: typeof line === "object" });
+      if (!this.#isLinked) syncFolder(dirname(this.#path));
     });
     if (!this.#isLinked) this.#link();
   }

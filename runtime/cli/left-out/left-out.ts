@@ -28,8 +28,6 @@ export interface LeftOutFlags extends NodeFlags {
 }
 
 async function entriesOf(client: PatinaClient): Promise<Entry[]> {
-  // Nodes of earlier releases have no such table.
-  if ((await client.status()).db.left_out === undefined) return [];
   const answer = await client.query(`SELECT * FROM ${leftOutTable} ORDER BY id`);
   return await answer.objects<Entry>().all();
 }

@@ -20,7 +20,7 @@ export async function quarantineCommand(
     for (const line of await withNode(flags, (client) => client.retryVersions(), 0))
       terminal.talk(line);
   const { db } = await withNode(flags, (client) => client.status());
-  const { failed = 0, failed_versions: versions = [] } = db;
+  const { failed, failed_versions: versions } = db;
   if (flags.json === true) terminal.print(JSON.stringify({ failed, versions }));
   else if (failed === 0) terminal.talk("no version has failed to merge on this node");
   else {

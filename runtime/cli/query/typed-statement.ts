@@ -1,5 +1,5 @@
 /** Builds a statement from command-line parameters. A parameter for a TEXT column is passed exactly as typed. */
-import { type PatinaClient, PatinaError, type Sql } from "../../client/client.ts";
+import type { PatinaClient, Sql } from "../../client/client.ts";
 import { parameterOf } from "./parameters.ts";
 
 /** @param text every parameter is text. @throws PatinaError */
@@ -13,19 +13,9 @@ export async function typedStatement(
   if (text === true) return [sql, typed];
   const parameters = typed.map(parameterOf);
   if (parameters.every((value, i) => value === typed[i])) return [sql, parameters];
-  const texts = await textParameters(client, sql);
+  const texts = await client.textParameters(sql);
   const values = parameters.map((value, i) =>
     texts.includes(i + 1) ? (typed[i] as string) : value,
   );
   return [sql, values];
-}
-
-async function textParameters(client: PatinaClient, sql: string): Promise<readonly number[]> {
-  try {
-    return await client.textParameters(sql);
-  } catch (error) {
-    // Older nodes do not have this endpoint.
-    if (error instanceof PatinaError && error.status === 404) return [];
-    throw error;
-  }
 }

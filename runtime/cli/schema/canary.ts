@@ -40,7 +40,7 @@ function secondsOf(text: string): number {
 
 /** @throws CliError */
 export async function canaryListCommand(flags: CanaryFlags, terminal: Terminal): Promise<ExitCode> {
-  const { canaries = [] } = await withNode(flags, (client) => client.status());
+  const { canaries } = await withNode(flags, (client) => client.status());
   if (flags.json === true) terminal.print(JSON.stringify({ canaries }));
   else if (canaries.length === 0) terminal.talk("no table is a canary");
   else {

@@ -50,10 +50,10 @@ export async function changeSchema(
 }
 
 async function confirm(plan: SchemaPlan, consent: Consent, terminal: Terminal): Promise<void> {
-  const { loses, anew } = plan;
+  const { loses, rewrites } = plan;
   const { yes = false, allowDestructive = false, ask } = consent;
   const destroys = destroyedBy(plan).length > 0;
-  const isDestructive = loses.length > 0 || anew.length > 0;
+  const isDestructive = loses.length > 0 || rewrites.length > 0;
   const text = planLines(plan).join("\n");
   if (yes && (allowDestructive || !isDestructive)) return terminal.talk(text);
   // Even with --quiet, nobody should decide without the plan.
@@ -64,7 +64,7 @@ async function confirm(plan: SchemaPlan, consent: Consent, terminal: Terminal): 
       ...(isDestructive && !allowDestructive ? ["--allow-destructive"] : []),
     ];
     const effect = isDestructive ? `${worstEffect(plan)} and ` : "";
-    const renames = plan.notes?.filter((note) => note.includes("patina: was")) ?? [];
+    const renames = plan.notes.filter((note) => note.includes("patina: was"));
     throw unchanged([`the change ${effect}needs ${flags.join(" ")}`, ...renames].join("; "));
   }
   const answer = await ask(

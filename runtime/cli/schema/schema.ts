@@ -54,7 +54,7 @@ export async function schemaPlanCommand(
     );
     return exitCodes.ok;
   }
-  const isDestructive = plan.loses.length > 0 || plan.anew.length > 0;
+  const isDestructive = plan.loses.length > 0 || plan.rewrites.length > 0;
   const allow = isDestructive ? "--allow-destructive " : "";
   terminal.print(
     `to apply: patina schema apply ${allow}--plan ${plan.plan} ${paths.map(shellWord).join(" ")}`,
@@ -138,7 +138,7 @@ export async function schemaShowCommand(flags: SchemaFlags, terminal: Terminal):
   return exitCodes.ok;
 }
 
-function filesOf(paths: readonly string[]): readonly SchemaSource[] {
+export function filesOf(paths: readonly string[]): readonly SchemaSource[] {
   try {
     return readSchemaFiles(paths, "");
   } catch (error) {

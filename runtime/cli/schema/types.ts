@@ -1,8 +1,6 @@
 /** `patina types`: generates TypeScript types from schema files, or from a node's tables. */
 import { actorId } from "../../../core/base/ids.ts";
 import type { Value } from "../../client/client.ts";
-import { ConfigError } from "../../engine/config/config-error.ts";
-import { readSchemaFiles } from "../../engine/config/schema-files.ts";
 import { SchemaRefusedError } from "../../engine/store/schema/schema-refusal.ts";
 import { formatRefusal, type SchemaSource } from "../../../core/schema/schema-source.ts";
 import { SqliteStore } from "../../engine/store/sqlite-store.ts";
@@ -11,6 +9,7 @@ import type { Terminal } from "../common/terminal.ts";
 import { isDevNode, type NodeFlags, withNode } from "../common/find-node.ts";
 import { catalogIn } from "../../engine/catalog/schema.ts";
 import { objectsOf } from "./schema-model.ts";
+import { filesOf } from "./schema.ts";
 import { tablesOf, typesOf } from "./table-types.ts";
 
 export interface TypesFlags extends NodeFlags {
@@ -49,22 +48,13 @@ export async function typesCommand(
 }
 
 function ofFiles(paths: readonly string[]): Rows {
-  const store = openInMemory(schemaOf(paths));
+  const store = openInMemory(filesOf(paths));
   let rows: Rows = [];
   store.transact(Date.now(), (transaction) => {
     rows = transaction.all(columnsSql);
   });
   store.close();
   return rows;
-}
-
-function schemaOf(paths: readonly string[]): SchemaSource[] {
-  try {
-    return readSchemaFiles(paths, "");
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    throw new CliError(exitCodes.usage, error.message);
-  }
 }
 
 /** Loads the schema as a node would, so that the same errors are raised here. */

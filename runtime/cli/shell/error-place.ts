@@ -1,4 +1,5 @@
 /** Points at the place of an error in a statement. The API reports only SQLite's message, which quotes a token. */
+import { countBefore } from "../../../core/base/bisect.ts";
 import { widthOf } from "../common/table.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { SchemaError, type Token, tokenize } from "../../../core/sql/sql-tokens.ts";
@@ -79,11 +80,6 @@ function firstFailing(
   message: string,
 ): number | null {
   const fails = ({ at }: Token): boolean => prepareError(sql.slice(0, at + length)) === message;
-  let [low, high] = [0, candidates.length - 1];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (fails(candidates[middle] as Token)) high = middle;
-    else low = middle + 1;
-  }
-  return candidates[low]?.at ?? null;
+  const earlier = countBefore(candidates.slice(0, -1), (token) => !fails(token));
+  return candidates[earlier]?.at ?? null;
 }

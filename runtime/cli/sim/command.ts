@@ -37,10 +37,15 @@ export const add: AddCommand = (program) => {
     .enablePositionalOptions()
     .argument(
       "[scenario...]",
-      "built-in names (see --list) or scenario files, run one after another; with --use, swarm by default",
+      "built-in names (see --list) or scenario files, run one after another; by default swarm with --use, and program-faults with programs",
     )
     .option("--list", "list the built-in scenarios")
     .option("--use <FILE>", "load a module with your own clients, properties, faults and more")
+    .option(
+      "--program <FILE>",
+      "run this file on every host, with any arguments in the same word; may be repeated",
+      repeated,
+    )
     .option(
       "--workload <NAME>",
       "clients and a checker for the module's protocol, or else for Patina: unique-ids, broadcast, counter, set, log, kv or lock",

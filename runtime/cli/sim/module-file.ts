@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import fs, { readFileSync, realpathSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
-import { basename, extname, resolve } from "node:path";
+import { basename, dirname, extname, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule } from "../../../sim/module/read-module.ts";
@@ -11,6 +11,7 @@ import { describeError } from "../../../sim/protocol/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { readWorkloadOptions } from "../../../sim/workloads/read-workload.ts";
 import { interceptOutsideCalls, watchOutsideCalls } from "../../lab/run/outside-calls.ts";
+import { withProgramFiles } from "../../lab/run/program-files.ts";
 import type { ProtocolFiles } from "../../lab/run/protocol-files.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { hookUserImports, loadError } from "../../engine/config/user-module.ts";
@@ -36,11 +37,14 @@ export function moduleFingerprint(path: string): string[] {
 /** @throws CliError if the file does not exist (exit 2), or is not a valid module (exit 3) */
 export async function moduleOf(plan: {
   readonly use: string | null;
+  readonly program?: readonly string[];
   readonly workload?: string;
   readonly baseline?: boolean;
   readonly tolerates?: Tolerance;
   readonly doublecheck: boolean;
 }): Promise<SimModule | undefined> {
+  if (plan.program !== undefined)
+    return withPrograms((await moduleOf({ ...plan, program: undefined })) ?? {}, plan.program);
   if (plan.use === null)
     return plan.workload === undefined ? undefined : withWorkload({}, plan.workload);
   interceptOutsideCalls();
@@ -62,6 +66,24 @@ export function planned(
   return plan.workload === undefined ? module : withWorkload(module, plan.workload);
 }
 
+/** @param commands the values of `--program`: a file, and then its arguments */
+function withPrograms(module: SimModule, commands: readonly string[]): SimModule {
+  const programs = { ...module.programs };
+  for (const command of commands) {
+    const [run = "", ...args] = fs.existsSync(command) ? [command] : command.trim().split(/\s+/);
+    const stem = basename(run, extname(run));
+    let name = stem;
+    for (let copy = 2; Object.hasOwn(programs, name); copy++) name = `${stem}-${copy}`;
+    programs[name] = { run, args };
+  }
+  try {
+    return withProgramFiles(readModule({ ...module, programs }));
+  } catch (error) {
+    if (!(error instanceof ScenarioError)) throw error;
+    throw usageError(error.message.replace(/^programs\S*/, "--program:"));
+  }
+}
+
 /** If the module names the same workload, its options stay. */
 function withWorkload(module: SimModule, name: string): SimModule {
   const { workload, params = {} } = module;
@@ -76,7 +98,7 @@ function withWorkload(module: SimModule, name: string): SimModule {
 async function load(path: string): Promise<SimModule> {
   const exported = await defaultExportOf(path, "--use", "defineModule({ … })");
   try {
-    const module = readModule(exported);
+    const module = withProgramFiles(readModule(exported), dirname(path));
     if ((module.protocol ?? module.detector ?? module.dissemination) === undefined) return module;
     const files = await filesFor(path, module);
     protocols.set(path, files);

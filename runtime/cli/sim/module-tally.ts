@@ -2,6 +2,7 @@
 import { addDetection, type DetectionReport } from "../../../sim/measure/detection.ts";
 import { countUntested, type UntestedCounts } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
+import { mergeOutcomes, type Outcomes } from "../../../sim/module/outcomes.ts";
 import { TimerCounts } from "../../../sim/protocol/timer-counts.ts";
 import type { Lines } from "../../lab/run/protocol-files.ts";
 import { median } from "../common/format.ts";
@@ -15,6 +16,7 @@ export interface ModuleTotals {
   readonly filteredBy?: RunResult["filteredBy"];
   /** For each `sometimes` property, the number of runs in which it was true. */
   readonly sometimes?: Readonly<Record<string, number>>;
+  readonly outcomes?: Outcomes;
   /** Computed over the runs that have a value; null if none has. A shard also has the `values`. */
   readonly metrics?: Readonly<Record<string, MetricSummary | null>>;
   /** The measures of a workload, as `metrics`. */
@@ -66,6 +68,7 @@ export class ModuleTally {
   #detection: DetectionReport | undefined;
   #builtInDetection: DetectionReport | undefined;
   #lasting: LastingCounts | undefined;
+  #outcomes: Outcomes = {};
   #isOwn = false;
 
   /** Adds a run, or the report of a shard. */
@@ -79,6 +82,7 @@ export class ModuleTally {
     for (const [text, runs] of warned ?? [])
       this.#warned.set(text, (this.#warned.get(text) ?? 0) + runs);
     this.#addReach(part);
+    this.#outcomes = mergeOutcomes(this.#outcomes, part.outcomes);
     if ("lasting" in part) this.#lasting = addLasting(this.#lasting, part.lasting);
     this.#detection = addDetection(this.#detection, part.detection);
     this.#builtInDetection = addDetection(this.#builtInDetection, part.builtInDetection);
@@ -156,6 +160,7 @@ export class ModuleTally {
             ),
           }),
       ...(this.#sometimes.size === 0 ? {} : { sometimes: Object.fromEntries(this.#sometimes) }),
+      ...(Object.keys(this.#outcomes).length > 0 && { outcomes: this.#outcomes }),
       ...(this.#metrics.size > 0 && { metrics: summaries(this.#metrics, isShard, runs) }),
       ...(this.#workload.size > 0 && { workload: summaries(this.#workload, isShard, runs) }),
       ...(Object.keys(this.#untested).length > 0 && { untested: this.#untested }),

@@ -7,6 +7,7 @@ import type {
   WorkloadReport,
 } from "../../../sim/measure/result.ts";
 import { isMistake } from "../../../sim/measure/sql-errors.ts";
+import { neverSeen } from "../../../sim/module/outcomes.ts";
 import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
 import type { Paint } from "../common/terminal.ts";
@@ -75,6 +76,7 @@ export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
           `${name}: ${runs === 0 ? paint("red", "never") : `in ${plural(runs, "run")}`}`,
       ),
     ),
+    ...listed("never seen", neverSeen(totals.outcomes)),
     ...listed("metrics", summaryLines(metrics)),
     ...listed("workload", summaryLines(workload)),
     ...listed("", hasWorkload ? ["times leave out calls that failed or timed out"] : []),
@@ -162,16 +164,6 @@ function untestedFacts(untested: Untested | UntestedCounts | undefined, paint: P
   );
   const remedy = `if that is intended: --set 'expect.allow=${JSON.stringify(Object.keys(untested))}'`;
   return listed("untested", [...lines.map((line) => paint("yellow", line)), remedy]);
-}
-
-/** How a run of a module's own protocol ended. */
-export function ownVerdict({ converged, convergedAfterMs, violations }: RunResult): string {
-  if (convergedAfterMs !== null) {
-    return `settled ${formatDuration(convergedAfterMs)} after the last disturbance`;
-  }
-  if (converged) return "ran to completion";
-  const hasThrown = violations.some(({ check }) => check === "module");
-  return hasThrown ? "the run was aborted by an error in the module" : "did not settle in time";
 }
 
 /** The summary for a module's own protocol, which omits the facts about Patina's data. */

@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
+import { swarm, withCallFaults } from "../../../sim/built-in/swarm.ts";
 import { withLastingFault } from "../../../sim/run/lasting.ts";
 import { type Reached, SituationWatch } from "../../../sim/search/situations.ts";
 import { stretched } from "../../../sim/run/stretch.ts";
@@ -11,8 +12,7 @@ import { firstSqlEntry } from "../../../sim/run/needs-sql.ts";
 import { excused, judged } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
-import { createRun } from "../../../sim/run/run.ts";
-import type { Progress, Run } from "../../../sim/run/run.ts";
+import { createRun, type Progress, type Run } from "../../../sim/run/run.ts";
 import { StartError } from "../../../sim/run/whole-run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
@@ -38,6 +38,8 @@ export interface RunPlan {
   readonly store: string;
   /** The module's path as typed. */
   readonly use: string | null;
+  /** The values of `--program`. */
+  readonly program?: readonly string[];
   readonly workload?: string;
   /** Whether Patina takes the place of the module's protocol. */
   readonly baseline?: boolean;
@@ -88,6 +90,7 @@ export function commandOf(plan: RunPlan, nodes: number | null): string {
 /** The options that name the module and the store. With a module, the store is always named. */
 export function ownWords({
   use,
+  program = [],
   workload,
   baseline,
   tolerates,
@@ -95,6 +98,7 @@ export function ownWords({
   store,
 }: RunPlan): string[] {
   const chosen = workload === undefined ? [] : ["--workload", workload];
+  for (const command of program) chosen.push("--program", command);
   if (baseline === true) chosen.push("--baseline");
   if (tolerates !== undefined) chosen.push("--tolerates", tolerates);
   if (strategy !== undefined) chosen.push("--strategy", strategy);
@@ -173,8 +177,11 @@ export async function runSeed(
   files: Files,
   progress?: (progress: Progress) => void,
 ): Promise<SeedRun> {
-  const usual = resolveScenario(plan.source, nodesOfSeed(plan.nodes, seed), seed);
+  const resolved = resolveScenario(plan.source, nodesOfSeed(plan.nodes, seed), seed);
   const module = await moduleOf(plan);
+  const isDefault = plan.source.kind === "drawn" && plan.source.name === swarm.name;
+  const callsPatina = module?.clients !== undefined && module.protocol === undefined;
+  const usual = isDefault && callsPatina ? withCallFaults(resolved, seed) : resolved;
   const own = plan.baseline === true ? undefined : protocols.get(plan.use);
   if (own === undefined) {
     const result = await despiteSuspension(() =>

@@ -15,6 +15,7 @@ import { readText } from "../../engine/config/read-text.ts";
 import { type Changes, ScenarioBase } from "../../lab/study/change.ts";
 import { cellText } from "../../lab/study/design.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { programFaults, programFaultsScenario } from "../../../sim/built-in/program-faults.ts";
 import { sickHosts, sickHostsScenario } from "../../../sim/built-in/sick-hosts.ts";
 
 /** `set` has the values that replace the scenario's. */
@@ -39,6 +40,7 @@ const draws = new Map<string, Draw>([
   [randomSchemas.name, drawScenario],
   [swarm.name, swarmScenario],
   [sickHosts.name, sickHostsScenario],
+  [programFaults.name, programFaultsScenario],
 ]);
 
 /** The minimum and maximum number of nodes; null for the scenario's own number. */

@@ -1,15 +1,13 @@
 /** `patina sim merge`: combines the shards of one sweep into a single report. */
 import { statSync } from "node:fs";
-import { exitCodes, usageError } from "../common/exit-codes.ts";
-import type { ExitCode } from "../common/exit-codes.ts";
+import { type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { readJsonFile } from "../common/json-file.ts";
 import { mergeFolders } from "./search/merge-folders.ts";
 import { type PlotFlags, plotOptionsOf } from "./plot-options.ts";
 import { checkPlotFlags, checkStudyFiles, type SimFlags } from "./sim-options.ts";
 import { sweepText } from "./sim-text.ts";
 import { mergeStudies, printStudy } from "./study.ts";
-import { isShardReport, mergeReports } from "./sweep-report.ts";
-import type { SweepReport } from "./sweep-report.ts";
+import { isShardReport, mergeReports, type SweepReport } from "./sweep-report.ts";
 import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
 

@@ -2,11 +2,13 @@
 import { randomInt } from "node:crypto";
 import type { SimModule } from "../../../sim/module/api.ts";
 import { withModule } from "../../../sim/module/read-module.ts";
+import { programFaults } from "../../../sim/built-in/program-faults.ts";
 import { swarm } from "../../../sim/built-in/swarm.ts";
 import { storeFor } from "../../../sim/run/needs-sql.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { bridges } from "../../../sim/scenario/resize.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
+import { wholeDefaultsOf } from "../../../sim/scenario/whole-nodes.ts";
 import type { Changes } from "../../lab/study/change.ts";
 import { cellsOf, designOf } from "../../lab/study/design.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
@@ -14,10 +16,8 @@ import { assertWritable, insertBeforeExtension } from "../common/output-file.ts"
 import { asUsage, readChanges } from "./key-values.ts";
 import { moduleOf } from "./module-file.ts";
 import type { PlotFlags } from "./plot-options.ts";
-import type { RunPlan } from "./run-task.ts";
-import { checkStoreFits } from "./run-task.ts";
-import { openScenario, resolveScenario } from "./scenario-source.ts";
-import type { NodeRange } from "./scenario-source.ts";
+import { checkStoreFits, type RunPlan } from "./run-task.ts";
+import { type NodeRange, openScenario, resolveScenario } from "./scenario-source.ts";
 import { strategyOf } from "./search/strategy-file.ts";
 import { checkStoreName } from "./stores.ts";
 import type { PlannedStudy, StudyFiles } from "./study.ts";
@@ -42,6 +42,7 @@ export interface SimFlags extends PlotFlags {
   readonly csv?: string;
   readonly store?: string;
   readonly use?: string;
+  readonly program?: readonly string[];
   readonly workload?: string;
   readonly trace?: string;
   readonly dump?: string;
@@ -89,7 +90,7 @@ export async function planScenarios(
   words: readonly string[],
   flags: SimFlags,
 ): Promise<PlannedScenario[]> {
-  if (words.length === 0 && (flags.use ?? flags.workload) === undefined)
+  if (words.length === 0 && (flags.use ?? flags.workload ?? flags.program) === undefined)
     throw usageError("no scenario given; see `patina sim --list` for the built-in ones");
   const isPlotted = (flags.plot ?? flags.cdf ?? flags.overTime) !== undefined;
   const isStudy =
@@ -118,7 +119,7 @@ export async function planScenarios(
   const { variants } = readChanges(flags);
   for (const variant of variants.length > 0 ? variants : [undefined]) {
     const { use = null, workload, baseline, doublecheck = false } = { ...flags, ...variant?.flags };
-    const module = await moduleOf({ use, workload, baseline, doublecheck });
+    const module = await moduleOf({ use, program: flags.program, workload, baseline, doublecheck });
     if (baseline === true && module?.workload === undefined)
       throw usageError("a baseline needs a workload: add --workload NAME");
     modules.set(variant?.name, module);
@@ -127,7 +128,11 @@ export async function planScenarios(
   // A merge policy is best tested by long partitions, purges and snapshots.
   const usual = modules.values().some((one) => one?.policies) ? "forgotten-rows" : swarm.name;
   // The default faults strike at single messages, which a whole node sends in one stream.
-  const unnamed = flags.wholeNodes === true ? "split-heal" : usual;
+  const isWhole = flags.wholeNodes ?? modules.values().some(asksForWholeNodes);
+  const hasPrograms = modules.values().some((one) => one?.programs !== undefined);
+  const hasClients = modules.values().some((one) => one?.clients !== undefined);
+  const ofWhole = hasClients ? programFaults.name : "split-heal";
+  const unnamed = hasPrograms ? programFaults.name : isWhole ? ofWhole : usual;
   const planned = (words.length === 0 ? [unnamed] : words).map((word) =>
     planScenario(word, words.length > 1, isStudy, flags, drawn, modules),
   );
@@ -183,6 +188,7 @@ function planScenario(
       nodes,
       store: flags.store ?? storeFor(scenario, module),
       use: flags.use ?? null,
+      program: flags.program,
       workload: flags.workload,
       baseline: flags.baseline,
       tolerates: flags.tolerates,
@@ -203,7 +209,8 @@ function planScenario(
     checkStoreFits(scenario, plan);
     return plan;
   };
-  const fixed = { ...set, ...(flags.wholeNodes && { wholeNodes: true }) };
+  const isImplied = given.wholeNodes !== true && modules.values().some(asksForWholeNodes);
+  const fixed = { ...set, ...((flags.wholeNodes ?? isImplied) && { wholeNodes: true }) };
   const cells = cellsOf(vary).map((values) => ({ values, plan: planOf({ ...fixed, ...values }) }));
   const seed = flags.seed ?? given.seed ?? drawn ?? "";
   return {
@@ -217,6 +224,10 @@ function planScenario(
     study: design && { design, cells, csv: own(flags.csv), plot: own(flags.plot) },
     notes: [...notes],
   };
+}
+
+function asksForWholeNodes(module: SimModule | undefined): boolean {
+  return wholeDefaultsOf(module).wholeNodes === true;
 }
 
 function notesOn(scenario: Scenario, given: Scenario, text: string): string[] {

@@ -1,15 +1,13 @@
 /** `patina sim --shrink FILE`: from a failing run to a small scenario file that still fails. */
 import { statSync, writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
-import { shrinkWith } from "../../../sim/shrink/shrink.ts";
-import type { ScenarioSize, ShrinkProgress } from "../../../sim/shrink/shrink.ts";
+import { type ScenarioSize, type ShrinkProgress, shrinkWith } from "../../../sim/shrink/shrink.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { shortStory } from "../../lab/run/short-story.ts";
 import { despiteSuspension, guardOf } from "../../lab/run/guard.ts";
 import { formatCount, plural } from "../common/format.ts";
-import { ownWords, runSeed } from "./run-task.ts";
-import type { RunPlan } from "./run-task.ts";
+import { ownWords, type RunPlan, runSeed } from "./run-task.ts";
 import { withoutModuleDefaults } from "./saved-scenario.ts";
 import { strategyOf } from "./search/strategy-file.ts";
 import { withStores } from "./stores.ts";

@@ -1,11 +1,11 @@
 /** What `patina sim` prints for people. */
 import type { RunResult, Times } from "../../../sim/measure/result.ts";
 import { failingReasons } from "../../../sim/measure/untested.ts";
-import { disagreement, type Outcome } from "../../../sim/measure/verdict.ts";
+import { verdictOf, wasEndedEarly, writesText } from "../../../sim/measure/verdict.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import { neverHappened } from "./module-tally.ts";
-import { listed, ownFacts, ownVerdict, runFacts, sweepFacts } from "./module-text.ts";
+import { listed, ownFacts, runFacts, sweepFacts } from "./module-text.ts";
 import type { TaskResult } from "./run-task.ts";
 import { eachKindFirst } from "./search/failure-kinds.ts";
 import type { SweepReport } from "./sweep-report.ts";
@@ -22,17 +22,9 @@ export function runText(
   omitted: readonly string[] = [],
 ): string[] {
   const lines = [verdict(result, paint)];
-  const { writes } = result;
-  const lost = `${formatCount(writes.lost)} lost`;
   const all: (readonly [string, string])[] = [
     ["time", `${formatDuration(result.virtualMs)} virtual in ${formatDuration(result.wallMs)}`],
-    [
-      "writes",
-      `${ackedText(writes)}, ${formatCount(writes.failed)} failed, ${lost}` +
-        (writes.lostWithDisk === 0
-          ? ""
-          : `, ${formatCount(writes.lostWithDisk)} lost with the only disk that held them`),
-    ],
+    ["writes", writesText(result.writes)],
     ...runFacts(result, paint),
     ["messages", trafficText(result)],
     ...droppedFacts(result),
@@ -85,9 +77,8 @@ function windowFacts({ window }: RunResult): (readonly [string, string])[] {
 
 function hashText(result: RunResult): string {
   if (result.stateHash !== "") return result.stateHash;
-  if (result.sides !== undefined) return "none: the sides stay apart";
-  const { broken } = outcomeOf(result);
-  if (broken.has("no-crash") || broken.has("module")) return "none: the run was ended early";
+  if (result.apart !== undefined) return "none: the sides stay apart";
+  if (wasEndedEarly(result)) return "none: the run was ended early";
   return result.convergedAfterMs === null ? "none: the nodes differ" : "none: no node is running";
 }
 
@@ -115,24 +106,9 @@ function verdict(result: TaskResult, paint: Paint): string {
       : result.doublecheck.equal
         ? "; both runs identical"
         : "; the two runs DIFFER";
-  const agreement =
-    result.ownProtocol === true
-      ? ownVerdict(result)
-      : !result.converged || result.convergedAfterMs === null
-        ? (disagreement(outcomeOf(result)) ?? "")
-        : `${result.sides === undefined ? "all agree" : `each of ${result.sides} sides agrees`} ${formatDuration(result.convergedAfterMs)} after the last disturbance`;
   const found =
     result.violations.length === 0 ? "" : `; ${plural(result.violations.length, "violation")}`;
-  return `${mark(result.ok, paint)} ${title}: ${result.untested === undefined ? agreement : "tested nothing"}${found}${twice}`;
-}
-
-/** The part of a result that `disagreement` needs. */
-export function outcomeOf({ converged, stateHash, violations }: RunResult): Outcome {
-  return {
-    converged,
-    sameHash: stateHash !== "",
-    broken: new Set(violations.map(({ check }) => check)),
-  };
+  return `${mark(result.ok, paint)} ${title}: ${verdictOf(result)}${found}${twice}`;
 }
 
 function mark(ok: boolean, paint: Paint): string {

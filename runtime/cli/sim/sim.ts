@@ -2,13 +2,11 @@
 import type { Progress } from "../../../sim/run/run.ts";
 import { randomSchemas } from "../../../sim/random-schema/scenario.ts";
 import { builtIns } from "../../../sim/built-in/built-in.ts";
-import { CliError, exitCodes } from "../common/exit-codes.ts";
-import type { ExitCode } from "../common/exit-codes.ts";
+import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatCount, plural } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import { runAlone } from "./run-task.ts";
-import { isSweep, planScenarios } from "./sim-options.ts";
-import type { PlannedScenario, SimFlags } from "./sim-options.ts";
+import { isSweep, type PlannedScenario, planScenarios, type SimFlags } from "./sim-options.ts";
 import { CorpusFolder } from "./search/corpus-folder.ts";
 import { runText, sweepText } from "./sim-text.ts";
 import { sweep } from "./sweep.ts";

@@ -1,13 +1,13 @@
 /** The stores that simulated nodes can keep their data in, by the name that `--store` takes. */
 import { nearest } from "../../../core/base/nearest.ts";
-import type { GivenStoreFactory } from "../../../sim/store/store-factory.ts";
+import type { StoreFactory } from "../../../sim/store/store-factory.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
 import { allowAwait } from "../../lab/run/allow-await.ts";
 import { usageError } from "../common/exit-codes.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 
 interface OpenStores {
-  readonly factory: GivenStoreFactory;
+  readonly factory: StoreFactory;
   /** Closes the stores made so far. */
   clear(): void;
   /** Removes the stores' files from the real disk. */
@@ -38,7 +38,7 @@ export function checkStoreName(name: string): void {
 export async function withStores<T>(
   name: string,
   { wholeNodes }: Scenario,
-  work: (factory: GivenStoreFactory, clear: () => void) => T,
+  work: (factory: StoreFactory, clear: () => void) => T,
 ): Promise<T> {
   checkStoreName(name);
   if (wholeNodes === true) {

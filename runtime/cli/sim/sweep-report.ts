@@ -91,10 +91,6 @@ export class SweepTally {
     return this.#failedByKind.values().reduce((a, b) => a + b, 0);
   }
 
-  get messages(): number {
-    return this.#messages;
-  }
-
   add(result: TaskResult): void {
     this.#runs++;
     this.#count(result);

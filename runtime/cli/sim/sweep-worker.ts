@@ -2,8 +2,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { CliError } from "../common/exit-codes.ts";
 import { startCoverage } from "./coverage.ts";
-import { runOfSweep } from "./run-task.ts";
-import type { RunPlan, TaskResult } from "./run-task.ts";
+import { runOfSweep, type RunPlan, type TaskResult } from "./run-task.ts";
 import { collectYoungGeneration } from "../../lab/run/sim-engine.ts";
 import type { AnswerMessage, TaskMessage } from "../common/thread-pool.ts";
 

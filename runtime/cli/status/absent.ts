@@ -1,16 +1,6 @@
 /** The parts of `patina members` that concern the absent members. */
-import { type AbsentMember, type PatinaClient, PatinaError } from "../../client/client.ts";
+import type { AbsentMember } from "../../client/client.ts";
 import { formatTable } from "../common/table.ts";
-
-/** Nodes up to release 0.5.0 do not have the route. */
-export async function absentOf(client: PatinaClient): Promise<readonly AbsentMember[]> {
-  try {
-    return await client.absentMembers();
-  } catch (error) {
-    if (error instanceof PatinaError && error.status === 404) return [];
-    throw error;
-  }
-}
 
 export function absentLines(absent: readonly AbsentMember[]): string[] {
   if (absent.length === 0) return [];

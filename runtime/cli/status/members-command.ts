@@ -36,7 +36,7 @@ export const add: AddCommand = (program) => {
     .option("--signer-key <FILE>", "sign with this key instead")
     .option("--signer-cert <FILE>", "its certificate and any intermediates")
     .option("--keep-writes", "keep the later writes that this node has applied")
-    .option("--force", "go on despite an unknown name, another region, a backlog or older nodes")
+    .option("--force", "go on despite an unknown name, another region or a backlog")
     .nodeOptions()
     .outputOptions()
     .examples("patina members revoke edge-7")

@@ -5,7 +5,7 @@ import { formatTable } from "../common/table.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
-import { absentLines, absentOf } from "./absent.ts";
+import { absentLines } from "./absent.ts";
 import type { Style, Terminal } from "../common/terminal.ts";
 
 export interface MembersFlags extends NodeFlags {
@@ -28,7 +28,7 @@ export async function membersCommand(flags: MembersFlags, terminal: Terminal): P
       }
       return exitCodes.ok;
     }
-    const [members, absent] = await Promise.all([client.members(), absentOf(client)]);
+    const [members, absent] = await Promise.all([client.members(), client.absentMembers()]);
     if (flags.json === true) terminal.print(JSON.stringify({ members, absent }));
     else if (members.length === 0) terminal.talk("the node knows no other member");
     else {
@@ -97,7 +97,7 @@ function statusLines(status: Status): string[] {
   // Some are never empty, such as the list of members.
   const busy = queues.filter(({ size, max }) => size > max / 10);
   const ready = status.ready ? "ready" : `not ready: ${status.unready ?? "no reason given"}`;
-  const fresh = status.fresh_author ?? null;
+  const fresh = status.fresh_author;
   const rows = [
     ["node", `${status.name} (${ready}), Patina ${status.version}`],
     ["actor", `${status.actor_id}${fresh === null ? "" : ` (fresh: ${fresh})`}`],
@@ -108,7 +108,7 @@ function statusLines(status: Status): string[] {
     ["connections", connectionsOf(counters)],
     ["schema", `${schema.hash} (${schema.tables.join(", ")})`],
     ["gaps", String(status.gaps)],
-    ...(db.waiting ?? []).map(({ actor_id, versions, waits_for, since_ms }) => [
+    ...db.waiting.map(({ actor_id, versions, waits_for, since_ms }) => [
       "  waiting",
       `${plural(versions, "version")} of ${actor_id.slice(0, 8)}, since ${new Date(since_ms).toISOString().slice(0, 19)}Z, for ${waits_for}`,
     ]),
@@ -119,9 +119,9 @@ function statusLines(status: Status): string[] {
       "database",
       `${formatCount(db.rows)} rows, ${formatBytes(db.bytes)}, log ${formatBytes(db.wal_bytes)}`,
     ],
+    ...purgeRows(counters),
     ["conflicts", `${db.conflicts}, quarantined versions ${db.quarantined}`],
-    ...namingRows(db.named_lives),
-    ...(status.canaries ?? []).map(({ table, first, held }) => [
+    ...status.canaries.map(({ table, first, held }) => [
       "canary",
       `${table}, first on ${first.join(", ")}; ${formatCount(held)} versions held back here`,
     ]),
@@ -132,9 +132,7 @@ function statusLines(status: Status): string[] {
   return formatTable(rows, ["left", "left"]);
 }
 
-function problemRows({ problems, version }: Status): string[][] {
-  if (problems === undefined)
-    return [["problems", `not listed by Patina ${version}; see patina status --json`]];
+function problemRows({ problems }: Status): string[][] {
   return [
     ["problems", problems.length === 0 ? "none" : String(problems.length)],
     ...problems.flatMap(({ code, severity, message, remedy }) => [
@@ -144,14 +142,13 @@ function problemRows({ problems, version }: Status): string[][] {
   ];
 }
 
-function namingRows(naming: Status["db"]["named_lives"]): string[][] {
-  if (naming === undefined) return [];
-  const text = {
-    used: "in use",
-    allowed: "from the next insert on",
-    waiting: `not yet: ${naming.reason}`,
-  }[naming.state];
-  return [["named lives", text]];
+function purgeRows(counters: Status["counters"]): string[][] {
+  const { db_purge_timestamp_seconds: at, db_unerased_seconds: age = 0 } = counters;
+  if (at === undefined) return [];
+  const last = at === 0 ? "none" : `${new Date(at * 1000).toISOString().slice(0, 19)}Z`;
+  const rest =
+    age === 0 ? "" : `; the oldest write not yet erased is ${formatDuration(age * 1000)} old`;
+  return [["last purge", `${last}${rest}`]];
 }
 
 function catalogRows(catalog: Status["catalog"]): string[][] {

@@ -1,4 +1,5 @@
 /** The live queries of one template. Each is subscribed to once, and kept for as long as the template uses it. */
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { LiveConnection, Parameters, PatinaClient, RowObject } from "../../client/client.ts";
 import { statementText } from "../../client/statement-text.ts";
 
@@ -44,11 +45,7 @@ export class LiveAnswers {
     parameters: Parameters,
   ): Promise<readonly RowObject[]> {
     const text = statementText([sql, parameters]);
-    let answer = this.#answers.get(text);
-    if (answer === undefined) {
-      answer = this.#follow(client, text, sql, parameters);
-      this.#answers.set(text, answer);
-    }
+    const answer = getOrAdd(this.#answers, text, () => this.#follow(client, text, sql, parameters));
     answer.asked = this.#rendering;
     return await answer.rows;
   }

@@ -16,8 +16,7 @@ import type { CertificateInfo } from "../../engine/security/certificate-info.ts"
 import { makeAuthority, makeNodeCertificate } from "../../engine/security/certificates.ts";
 import type { KeyAndCertificate } from "../../engine/security/certificates.ts";
 import { runningConfigOf } from "../common/config-source.ts";
-import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
-import type { ExitCode } from "../common/exit-codes.ts";
+import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { ignoreInGit, isInRepository } from "../common/git-ignore.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { reloadBySignal } from "../common/reload-by-signal.ts";
@@ -191,7 +190,7 @@ function configuredNode(
   return { ca, cert, key, db: db.path, advertised, copied: credentialsFolder.test(cert) };
 }
 
-/** The originals next to the configuration, where the systemd unit of earlier releases loads them from; null if missing. */
+/** The originals next to the configuration, from which systemd makes its copies; null if missing. */
 function originalsOf(
   copies: { readonly cert: string; readonly key: string },
   config: string,

@@ -112,7 +112,7 @@ function listOf(list: string | undefined): string[] {
     .filter((name) => name !== "");
 }
 
-/** Only those that were given, since older releases refuse these settings. @throws CliError */
+/** Only those that were given. @throws CliError */
 function keyRightsOf(flags: TokenCreateFlags): Record<string, string[]> {
   const given = { read_keys: flags.readKeys, write_keys: flags.writeKeys, locks: flags.locks };
   const lists = keyRights.map((right) => [right, listOf(given[right])] as const);

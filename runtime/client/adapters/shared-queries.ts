@@ -2,6 +2,7 @@
  * Live queries for UIs. Components with the same query share one subscription, which briefly outlives its last
  * listener.
  */
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { PatinaClient } from "../client.ts";
 import type { LiveConnection, LiveFollower } from "../live-follower.ts";
 import type { LiveQuery } from "../live-query.ts";
@@ -156,16 +157,12 @@ export function queryStore(
   statement: Sql,
   options: ValueOptions,
 ): QueryStore {
-  let queries = all.get(client);
-  if (queries === undefined) all.set(client, (queries = new Map<string, SharedQuery>()));
-  const shared = queries;
+  const shared = getOrAdd(all, client, () => new Map<string, SharedQuery>());
   return {
     state: () => shared.get(key)?.state ?? loading,
     refetch: async () => await shared.get(key)?.refetch(),
     subscribe: (changed) => {
-      let query = shared.get(key);
-      if (query === undefined)
-        shared.set(key, (query = new SharedQuery(client, statement, options)));
+      const query = getOrAdd(shared, key, () => new SharedQuery(client, statement, options));
       return query.join(changed, () => void shared.delete(key));
     },
   };

@@ -2,6 +2,7 @@
  * Diffs two ordered lists into changes, each with the position that its row has at that point. The longest subsequence
  * of rows that keep their relative order stays in place, so that as few rows as possible move.
  */
+import { countBefore } from "../../../core/base/bisect.ts";
 import type { LiveRow } from "./live-row.ts";
 import type { ResultChange } from "./result-list.ts";
 import type { Steps } from "./steps.ts";
@@ -42,12 +43,7 @@ function longestRun(from: Int32Array): Uint8Array {
   const previous = new Int32Array(from.length).fill(-1);
   from.forEach((was, i) => {
     if (was < 0) return;
-    let [low, high] = [0, ends.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((from[ends[middle] as number] as number) < was) low = middle + 1;
-      else high = middle;
-    }
+    const low = countBefore(ends, (end) => (from[end] as number) < was);
     if (low > 0) previous[i] = ends[low - 1] as number;
     ends[low] = i;
   });

@@ -43,6 +43,32 @@ export interface AbsentMember {
   };
 }
 
+/** Which members have erased the values that were deleted or overwritten before a purge was asked for. */
+export interface PurgeReport {
+  /** Whether all members have. Forgotten ones do not count. */
+  readonly erased: boolean;
+  readonly members: readonly {
+    /** Null if the node knows only the address. */
+    readonly name: string | null;
+    readonly addr: string;
+    /**
+     * `waiting`: the members have not agreed on the purge yet. `erasing`: the member is at work, or something holds it up.
+     * `keeping`: it has erased them, except from copies that it keeps on purpose. `older`: it runs a release that cannot erase, so that the others are `blocked`.
+     */
+    readonly state:
+      | "erased"
+      | "waiting"
+      | "erasing"
+      | "keeping"
+      | "blocked"
+      | "older"
+      | "absent"
+      | "forgotten";
+    /** Why the member may still hold the values; null if it has erased them. */
+    readonly reason: string | null;
+  }[];
+}
+
 /** Something that is wrong, as one node sees it. */
 export interface Problem {
   /** Stable, such as `member_down`. Later releases add codes. */
@@ -59,8 +85,8 @@ export interface Status {
   readonly version: string;
   readonly name: string;
   readonly actor_id: string;
-  /** Why the node switched to a new actor; null or absent if it did not. */
-  readonly fresh_author?: string | null;
+  /** Why the node switched to a new actor; null if it did not. */
+  readonly fresh_author: string | null;
   readonly node_id: string;
   readonly cluster_id: number;
   readonly region: string;
@@ -69,36 +95,30 @@ export interface Status {
   readonly ready: boolean;
   /** Why the node is not ready. */
   readonly unready: string | null;
-  /** Why the node refuses reads; null if it has a complete copy of the cluster's data. Absent on older nodes. */
+  /** Why the node refuses reads; null if it has a complete copy of the cluster's data. Absent on nodes of 0.6.0. */
   readonly unreadable?: string | null;
-  /** What is wrong, errors first; empty in a healthy cluster. Absent on older nodes. */
-  readonly problems?: readonly Problem[];
-  /** Where the node is in its life cycle. Absent on older nodes. */
-  readonly phase?: "joining" | "ready" | "behind" | "leaving";
+  /** What is wrong, errors first; empty in a healthy cluster. */
+  readonly problems: readonly Problem[];
+  /** Where the node is in its life cycle. */
+  readonly phase: "joining" | "ready" | "behind" | "leaving";
   /** Why changes from peers cannot be stored; null if they can. */
   readonly store_failing: string | null;
   readonly schema: { readonly hash: string; readonly tables: readonly string[] };
-  /** Nodes whose schema files differ, and how. Absent on older nodes. */
-  readonly schema_differences?: readonly string[];
-  /**
-   * How the node's schema files differ from the cluster's schema, and which parts the node cannot apply. Absent on
-   * older nodes.
-   */
-  readonly schema_trouble?: readonly string[];
-  /**
-   * Canary tables: which nodes apply their versions first, and how many this node holds back. Absent on older nodes.
-   */
-  readonly canaries?: readonly {
+  /** Nodes whose schema files differ, and how. */
+  readonly schema_differences: readonly string[];
+  /** How the node's schema files differ from the cluster's schema, and which parts the node cannot apply. */
+  readonly schema_trouble: readonly string[];
+  /** Canary tables: which nodes apply their versions first, and how many this node holds back. */
+  readonly canaries: readonly {
     readonly table: string;
     readonly first: readonly string[];
     readonly held: number;
     /** Seconds that each version is held back. If absent, versions are held until released. */
     readonly after?: number;
   }[];
-  /** The addresses of the peers that answer pings, but take no data. Absent on older nodes. */
-  readonly stalled_peers?: readonly string[];
-  /** Absent on older nodes. */
-  readonly sequences?: readonly {
+  /** The addresses of the peers that answer pings, but take no data. */
+  readonly stalled_peers: readonly string[];
+  readonly sequences: readonly {
     readonly name: string;
     /** This node gives no lower number. */
     readonly next: number;
@@ -107,8 +127,8 @@ export interface Status {
     /** The highest number that any node may have given. */
     readonly last: number;
   }[];
-  /** Null on a node without `[catalog]`. Absent on older nodes. */
-  readonly catalog?: {
+  /** Null on a node without `[catalog]`. */
+  readonly catalog: {
     /** The cluster's service instances by state. */
     readonly instances: Readonly<Record<"passing" | "warning" | "critical", number>>;
     /** The node's own health checks by status. */
@@ -137,10 +157,10 @@ export interface Status {
     readonly wal_bytes: number;
     readonly rows: number;
     readonly conflicts: number;
-    /** Entries of `patina_left_out`: writes that could not be applied. Absent on older nodes. */
-    readonly left_out?: number;
-    /** Versions that have arrived and wait for an earlier write, by author, the longest wait first. Absent on older nodes. */
-    readonly waiting?: readonly {
+    /** Entries of `patina_left_out`: writes that could not be applied. */
+    readonly left_out: number;
+    /** Versions that have arrived and wait for an earlier write, by author, the longest wait first. */
+    readonly waiting: readonly {
       readonly actor_id: string;
       readonly versions: number;
       readonly cause: "version" | "row" | "schema" | "migration";
@@ -150,27 +170,18 @@ export interface Status {
       readonly since_ms: number;
     }[];
     readonly quarantined: number;
-    /** What the schema lacks to apply the quarantined versions. Absent on older nodes. */
-    readonly quarantined_for?: readonly string[];
-    /** How many of the quarantined versions failed to merge, and the first 20. Absent on older nodes. */
-    readonly failed?: number;
-    readonly failed_versions?: readonly {
+    /** What the schema lacks to apply the quarantined versions. */
+    readonly quarantined_for: readonly string[];
+    /** How many of the quarantined versions failed to merge, and the first 20. */
+    readonly failed: number;
+    readonly failed_versions: readonly {
       readonly actor: string;
       readonly version: number;
       readonly why: string;
     }[];
     readonly state_hash: string;
-    /** How old the sizes and counts here, and `sequences`, are at most. Absent on older nodes. */
-    readonly age_ms?: number;
-    /** Whether the node names the lives of rows, which release 0.5.0 cannot read. Absent on older nodes. */
-    readonly named_lives?: {
-      /** `used`: the database has named lives. `allowed`: it will with the next insert. */
-      readonly state: "used" | "allowed" | "waiting";
-      /** Why the node is `waiting`; otherwise null. */
-      readonly reason: string | null;
-      /** The address of a member that the node is waiting for; null if there is none. */
-      readonly waits_for: string | null;
-    };
+    /** How old the sizes and counts here, and `sequences`, are at most. */
+    readonly age_ms: number;
   };
   readonly counters: Readonly<Record<string, number>>;
 }
@@ -204,8 +215,8 @@ export interface TableList {
       /** Present for a column that SET can only add to, or reset with `counter_reset`. */
       readonly counter?: true;
     }[];
-    /** Its foreign keys to listed tables. Nodes on earlier releases leave this out. */
-    readonly references?: readonly {
+    /** Its foreign keys to listed tables. */
+    readonly references: readonly {
       readonly columns: readonly string[];
       readonly table: string;
       readonly to: readonly string[];
@@ -239,19 +250,17 @@ export interface SchemaPlan {
   readonly steps: readonly string[];
   /** The rows and values that would be dropped, replaced, filled in or set aside. Any of that needs `allowDestructive`. */
   readonly loses: readonly string[];
-  /** The entries of `loses` as counts, in the same order. Nodes on earlier releases send neither this nor `notes`. */
-  readonly effects?: readonly {
+  /** The entries of `loses` as counts, in the same order. */
+  readonly effects: readonly {
     readonly kind: "dropped" | "replaced" | "filled" | "aside";
     readonly table: string;
     readonly column: string | null;
     readonly count: number;
   }[];
   /** Warnings that do not require `allowDestructive`. */
-  readonly notes?: readonly string[];
+  readonly notes: readonly string[];
   /** Tables that cannot be altered in place. Each node recreates them, which also needs `allowDestructive`. */
-  readonly rewrites?: readonly string[];
-  /** The older name of `rewrites`. */
-  readonly anew: readonly string[];
+  readonly rewrites: readonly string[];
   /** An estimate of the seconds for which the rewrites block writes on each node. Absent if there are none. */
   readonly pause?: number;
   /** Nodes that will not apply the change at once, and why. */

@@ -5,11 +5,11 @@ export function planLines(plan: SchemaPlan): string[] {
   return [
     ...plan.steps,
     ...plan.loses.map((line, i) => {
-      const kind = plan.effects?.[i]?.kind ?? "dropped";
+      const kind = plan.effects[i]?.kind ?? "dropped";
       return `${kind === "dropped" ? "drops data" : "changes rows"}: ${line}`;
     }),
-    ...(plan.notes ?? []),
-    ...plan.anew.map((table) => `rewrites table ${table}; writes are blocked meanwhile`),
+    ...plan.notes,
+    ...plan.rewrites.map((table) => `rewrites table ${table}; writes are blocked meanwhile`),
     ...(plan.pause === undefined
       ? []
       : [
@@ -26,5 +26,5 @@ export function planLines(plan: SchemaPlan): string[] {
 
 /** The entries of `loses` by which rows or values are lost. Filling a new column loses none. */
 export function destroyedBy({ loses, effects }: SchemaPlan): string[] {
-  return loses.filter((_, i) => effects?.[i]?.kind !== "filled");
+  return loses.filter((_, i) => effects[i]?.kind !== "filled");
 }

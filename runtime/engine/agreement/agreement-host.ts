@@ -50,10 +50,13 @@ export class AgreementHost {
   #file: VoterFile | null = null;
   #writes: Write[] = [];
   #writing: Promise<void> | null = null;
+  /** The calls of `erase` that wait for their turn among the writes. */
+  readonly #erasures: PromiseWithResolvers<void>[] = [];
   readonly #asked = new Map<number, Command>();
   #published: Group | null = null;
   #reported: Group | null = null;
   #written: readonly Head[] = [];
+  #isOpening = false;
   #isTickDue = false;
   #dropped = 0;
   #reopen: NodeJS.Timeout | undefined;
@@ -83,6 +86,7 @@ export class AgreementHost {
   /** Starts from the file. If that fails, it is tried again later. */
   async open(whyVoid?: string): Promise<void> {
     const { path, address, clusterId } = this.#options;
+    this.#isOpening = true;
     await this.#writing;
     const file = new VoterFile(path, { address, clusterId });
     try {
@@ -97,6 +101,7 @@ export class AgreementHost {
       await file.close();
       this.#fail((error as Error).message);
     }
+    this.#isOpening = false;
   }
 
   /** Resolves when this node has handed its leadership over, or has given up on that. */
@@ -104,6 +109,17 @@ export class AgreementHost {
     this.#handle({ type: "resign" });
     for (let ms = 0; this.#machine.role === "leader" && ms < 2 * config.electionMs; ms += 10)
       await sleep(10);
+  }
+
+  /** Removes former values from the file, after a purge. @throws Error if the file cannot be used now */
+  erase(): Promise<void> {
+    // A rewrite would bring back a file that is being set aside.
+    if (this.#file === null || this.#isOpening)
+      return Promise.reject(new Error("the voter's file is not open"));
+    const erasure = Promise.withResolvers<void>();
+    this.#erasures.push(erasure);
+    this.#writing ??= this.#write(this.#file);
+    return erasure.promise;
   }
 
   close(): void {
@@ -185,14 +201,17 @@ export class AgreementHost {
 
   async #write(file: VoterFile): Promise<void> {
     try {
-      while (this.#writes.length > 0) {
+      while (this.#writes.length + this.#erasures.length > 0) {
+        if (this.#erasures.length > 0)
+          await file.erase().then(() => this.#erasures.shift()?.resolve());
         const writes = this.#writes.splice(0);
-        await file.write(writes);
+        if (writes.length > 0) await file.write(writes);
         for (let i = 0; i < writes.length && this.#file === file; i++)
           this.#handle({ type: "stored" });
       }
     } catch (error) {
       if (this.#file === file) this.#fail((error as Error).message);
+      for (const { reject } of this.#erasures.splice(0)) reject(error);
     }
     this.#writing = null;
   }

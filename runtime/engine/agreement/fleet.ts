@@ -103,8 +103,8 @@ export class Fleet {
     );
     if (silent.size === 0 || force) return found;
     throw refusal(
-      `these nodes are down, stopped or run an older release: ${[...silent].join(", ")}`,
-      "start or upgrade them, or run patina members forget; with --force, what their clients write under agreed prefixes while they are cut off is acknowledged and then lost",
+      `these nodes are down, stopped or do not answer: ${[...silent].join(", ")}`,
+      "start them, or run patina members forget; with --force, what their clients write under agreed prefixes while they are cut off is acknowledged and then lost",
     );
   }
 
@@ -130,7 +130,7 @@ export class Fleet {
       } catch {
         throw refusal(
           `${name} cannot become a voter`,
-          "it must be reachable and not leaving, run this release with [catalog], and have room on its disk",
+          "it must be reachable and not leaving, run with [catalog], and have room on its disk",
         );
       }
     };

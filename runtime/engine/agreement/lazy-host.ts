@@ -27,6 +27,12 @@ export class LazyHost {
     else if (this.#early.push(act) === 1) void this.#load();
   }
 
+  /** See `AgreementHost.erase`. */
+  async erase(): Promise<void> {
+    if (existsSync(this.#options.path))
+      await new Promise((resolve) => this.use((host) => resolve(host.erase())));
+  }
+
   /** @returns whether this message of the `host` channel has agreement's kind */
   heard(from: Address, bytes: Uint8Array): boolean {
     if (bytes[1] !== 32) return false;

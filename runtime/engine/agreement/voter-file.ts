@@ -36,7 +36,7 @@ const head = Buffer.from(magic + String.fromCharCode(version));
 const slackBytes = 4 * 2 ** 20;
 
 export interface Owner {
-  /** Only older releases compare it. */
+  /** Where the voter ran. It is stored, but not compared: a voter may move. */
   readonly address: string;
   /** The reseed id, if there is one. */
   readonly clusterId: number;
@@ -55,6 +55,8 @@ export class VoterFile {
   /** Random for each rewrite, so that the mark of an earlier file is not taken for this one's. */
   #edition = 0;
   #length = 0;
+  /** What the file has besides the rows; null while there is no file. */
+  #last: Omit<Stored, "changes"> | null = null;
   #maxLength = 0;
   /** The highest index found on opening. Files that are set aside keep it in their names. A later group must begin above it. */
   voidIndex = 0;
@@ -87,6 +89,7 @@ export class VoterFile {
     }
     // After a failed sync the system's cache can hold pages that it will never write, so a second sync proves nothing.
     await this.#rewrite(found);
+    this.#last = { hardState: found.hardState, position: found.position };
     return found;
   }
 
@@ -97,6 +100,7 @@ export class VoterFile {
       for (const change of changes) this.#apply(change);
     }
     const [file, last] = [this.#file, writes.at(-1) as Write];
+    this.#last = { hardState: last.hardState, position: last.position };
     if (file === null || this.#length > this.#maxLength || writes.some(({ isWhole }) => isWhole))
       return await this.#rewrite({ ...last, changes: [...this.#rows.values()] });
     const bytes = record(await encode({ ...last, changes: writes.flatMap((one) => one.changes) }));
@@ -105,6 +109,12 @@ export class VoterFile {
     const mark = this.#mark();
     this.#length += bytes.length;
     await rename(mark, this.#mark());
+  }
+
+  /** Rewrites the file without the values that were overwritten or deleted. Counts as a call of `write`. */
+  async erase(): Promise<void> {
+    if (this.#last !== null)
+      await this.#rewrite({ ...this.#last, changes: [...this.#rows.values()] });
   }
 
   async close(): Promise<void> {

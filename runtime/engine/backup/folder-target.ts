@@ -1,4 +1,5 @@
 /** Backups in a folder, which may be mounted from another machine. */
+import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { writeGently } from "../store/file/gentle-sync.ts";
@@ -88,7 +89,12 @@ export class FolderTarget implements Target {
   }
 
   async remove(shelf: Shelf, name: string): Promise<void> {
-    await this.#explained("remove from", () => rm(join(this.place, shelf, name), { force: true }));
+    await this.#explained("remove from", async () => {
+      const folder = join(this.place, shelf);
+      await rm(join(folder, name), { force: true });
+      // A backup must not come back after a power loss, since its packs are removed next.
+      if (shelf === "backups" && existsSync(folder)) syncFolder(folder);
+    });
   }
 
   async removeUnfinished(beforeMs: number): Promise<void> {
@@ -111,6 +117,8 @@ export class FolderTarget implements Target {
     // A new backup shares packs with older ones, whose modes may be wider.
     if (created === undefined) closeToOthers(folder);
     else if (this.#database !== null) copyOwner(this.#database, folder);
+    // Also if the folder was there: the process that made it may have been killed.
+    syncFolder(this.place);
     return folder;
   }
 

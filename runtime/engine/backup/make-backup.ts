@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { zstdCompressSync } from "node:zlib";
 import { assert } from "../../../core/base/assert.ts";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { isInFuture } from "../../../core/clock/stored-time.ts";
 import { writeGently } from "../store/file/gentle-sync.ts";
 import { copyOwner } from "../store/copies/backup-access.ts";
@@ -74,6 +75,8 @@ export interface Made {
 
 /** A pack with less than this share still in use is not reused, so that it can eventually be removed. */
 const minUsedShare = 0.5;
+/** Nor is an older one that has any unused block, since that may have values which a purge has erased since. */
+const maxPartlyUsedMs = 7 * 86_400_000;
 /** How many recent backups are tried as a base. */
 const maxBases = 3;
 /** Blocks processed before yielding to the event loop. */
@@ -240,7 +243,7 @@ async function findBase(
     if (nowMs - timeOf(name) > maxBaseAgeMs(keepDays)) return null;
     const stored = new Map((await target.list("packs")).map((pack) => [pack.name, pack.bytes]));
     const lost = manifest.head.packs.filter((pack) => stored.get(pack.name) !== pack.bytes);
-    const worthy = worthReusing(manifest, stored);
+    const worthy = worthReusing(manifest, stored, nowMs);
     const { usable, damaged } = await verifyPacks(target, manifest, worthy, nowMs, verifyBytes);
     return {
       manifest,
@@ -255,6 +258,7 @@ async function findBase(
 function worthReusing(
   { head, blocks }: Manifest,
   stored: ReadonlyMap<string, number>,
+  nowMs: number,
 ): readonly Pack[] {
   const used = new Map<number, number>();
   const unique = new Map(blocks.map((block) => [block.digest, block]));
@@ -262,7 +266,8 @@ function worthReusing(
   const kept = [...used.keys()]
     .filter((pack) => {
       const { name, bytes } = head.packs[pack] as Head["packs"][number];
-      return stored.get(name) === bytes && (used.get(pack) as number) >= bytes * minUsedShare;
+      const share = nowMs - timeOf(name) > maxPartlyUsedMs ? 1 : minUsedShare;
+      return stored.get(name) === bytes && (used.get(pack) as number) >= bytes * share;
     })
     .sort((a, b) => (used.get(b) as number) - (used.get(a) as number));
   const worthy =
@@ -328,11 +333,7 @@ class Packs {
 
   take(digest: string, { pack: reused, at, bytes }: PlaceOf): Block {
     const { name } = reused;
-    let pack = this.#numbers.get(name);
-    if (pack === undefined) {
-      pack = this.list.push(reused) - 1;
-      this.#numbers.set(name, pack);
-    }
+    const pack = getOrAdd(this.#numbers, name, () => this.list.push(reused) - 1);
     return { digest, pack, at, bytes };
   }
 

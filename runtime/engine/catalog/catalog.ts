@@ -257,7 +257,7 @@ export class Catalog {
   whenReadable(timeoutMs: number | null = null): Promise<void> | null {
     if (isReadable(this.node)) return this.unready === null ? this.completing() : null;
     this.#isComplete = false;
-    return Promise.resolve(this.node.awaitReadable?.(timeoutMs)).then(async () => {
+    return this.node.awaitReadable(timeoutMs).then(async () => {
       await this.completing();
     });
   }

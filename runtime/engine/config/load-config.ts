@@ -7,7 +7,6 @@ import { existsSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type BaseIssue, safeParse } from "valibot";
-import type { Optional } from "../../../core/base/optional.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { nearest } from "../../../core/base/nearest.ts";
 import { isAddress } from "./backup-place.ts";
@@ -55,33 +54,6 @@ export interface LoadedConfig {
   readonly overridden?: readonly string[];
   /** The files from which tokens' hashes were read. */
   readonly hashFiles?: readonly string[];
-}
-
-/** A configuration built by a program. Optional fields get their defaults. */
-export interface GivenConfig extends Omit<LoadedConfig, "config"> {
-  readonly config: Optional<
-    Omit<NodeConfig, "db" | "gossip" | "api">,
-    "adminPath" | "backup" | "subscriptions" | "memoryBytes"
-  > & {
-    readonly db: Optional<NodeConfig["db"], "idempotencyHours" | "forgetAfterMinutes">;
-    readonly gossip: Optional<NodeConfig["gossip"], "reseedId">;
-    readonly api: Optional<
-      NodeConfig["api"],
-      "heldBytes" | "maxStreams" | "corsOrigins" | "workers"
-    >;
-  };
-}
-
-export function completeConfig(given: GivenConfig): LoadedConfig {
-  const { config } = given;
-  const values = Object.keys(settings).map(
-    (key) => [key, withDefault(key, process.cwd())] as const,
-  );
-  const defaults = assemble(new Map(values));
-  const db = { ...defaults.db, ...config.db };
-  const gossip = { ...defaults.gossip, ...config.gossip };
-  const api = { ...defaults.api, ...config.api };
-  return { ...given, config: { ...defaults, ...config, db, gossip, api } };
 }
 
 export const usualFiles: readonly string[] = ["patina.toml", "/etc/patina/config.toml"];
@@ -281,9 +253,9 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       mergeModules: get("db.merge_modules"),
       scrubHours: get("db.scrub_hours"),
       idempotencyHours: get("db.idempotency_hours"),
+      purgeWithinMinutes: get("db.purge_within_minutes"),
       forgetAfterMinutes: get("db.forget_after_minutes"),
       forgetStoppedAfterMinutes: get("db.forget_stopped_after_minutes"),
-      allowDowngrade: get("db.allow_downgrade"),
     },
     gossip: {
       addr: get("gossip.addr"),

@@ -12,11 +12,10 @@ export interface NodeConfig {
     readonly mergeModules?: readonly string[] | undefined;
     readonly idempotencyHours: number;
     /** A node that is away for longer no longer stops the others from purging tombstones. 0 keeps them forever. */
+    readonly purgeWithinMinutes: number;
     readonly forgetAfterMinutes: number;
     /** Default: `forgetAfterMinutes`. */
     readonly forgetStoppedAfterMinutes?: number | undefined;
-    /** Keeps all members from beginning to name lives, which release 0.5.0 cannot read. Default: false. */
-    readonly allowDowngrade?: boolean | undefined;
   };
   readonly gossip: {
     readonly addr: string;
@@ -27,8 +26,9 @@ export interface NodeConfig {
     readonly newCluster?: boolean | undefined;
     /** Seeds in another cluster, whose rows are to be merged with this one's. */
     readonly mergeWith?: readonly string[] | undefined;
+    /** The id that signatures cover. It never changes. */
     readonly clusterId: number;
-    /** The id of the reseed that reset the cluster to a snapshot; null if not set. */
+    /** The id used between peers since a reseed reset the cluster to a snapshot; null: `clusterId` is used. */
     readonly reseedId: number | null;
     readonly region: string;
     readonly profile: "lan" | "wan" | "fast";

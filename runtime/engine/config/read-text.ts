@@ -1,4 +1,8 @@
-/** Reads text files however an editor saved them: UTF-8 or UTF-16, with or without a byte-order mark. */
+/**
+ * Turns the bytes of users' files into text, however an editor saved them: UTF-8 or UTF-16, with or without a byte-order
+ * mark. Invalid bytes are an error, never replaced. Libraries that detect encodings would not do: they take UTF-8 with
+ * one damaged byte for a code page.
+ */
 import { readFileSync } from "node:fs";
 
 /** The file can be read, but not as text. */
@@ -12,50 +16,71 @@ export function readText(path: string): string {
 }
 
 /** @throws NotTextError */
-export function textOf(bytes: Uint8Array): string {
-  const encoding = encodingOf(bytes);
-  try {
-    // Strips a byte-order mark.
-    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    // With CR-only line endings the file would be a single line, and the first comment would hide the rest.
-    return text.includes("\n") ? text : text.replaceAll("\r", "\n");
-  } catch {
-    throw new NotTextError(
-      encoding === "utf-8"
-        ? `is not UTF-8 (${firstInvalidLine(bytes)}): save it as UTF-8`
-        : `has a ${encoding.toUpperCase()} byte order mark but is not valid ` +
-            `${encoding.toUpperCase()}: save it as UTF-8`,
-    );
+export function textOf(bytes: Buffer): string {
+  const decoder = new StrictDecoder(encodingOf(bytes));
+  return withLineFeeds(decoder.decode(bytes) + decoder.decode(null));
+}
+
+/** With CR-only line endings a file would be a single line, and the first comment would hide the rest. */
+export function withLineFeeds(text: string): string {
+  return text.includes("\n") ? text : text.replaceAll("\r", "\n");
+}
+
+export function markedEncoding(head: Buffer): string | undefined {
+  const mark = head.toString("hex", 0, 3);
+  if (mark === "efbbbf") return "utf-8";
+  if (mark.startsWith("fffe")) return "utf-16le";
+  return mark.startsWith("feff") ? "utf-16be" : undefined;
+}
+
+/** Without a byte-order mark, UTF-16 shows by its zeros: one in each digit, delimiter and Latin letter. */
+export function encodingOf(head: Buffer): string {
+  const wide = (bytes: Buffer): string | undefined => {
+    const zeros = (side: number): number => bytes.filter((b, i) => !b && i % 2 === side).length;
+    const [even, odd] = [zeros(0), zeros(1)];
+    if (Math.max(even, odd) < Math.max(2, bytes.length / 8, 8 * Math.min(even, odd))) return;
+    return odd > even ? "utf-16le" : "utf-16be";
+  };
+  return (
+    markedEncoding(head) ?? wide(head.subarray(0, 1024)) ?? wide(head.subarray(0, 4)) ?? "utf-8"
+  );
+}
+
+/** Decodes a text piece by piece, without its byte-order mark, and counts its lines. */
+export class StrictDecoder {
+  readonly encoding: string;
+  /** The line that has been reached; after an error, the one with the invalid bytes. */
+  line: number;
+  readonly #decoder;
+  #hasBegun = false;
+
+  /** @throws RangeError if the encoding is unknown */
+  constructor(encoding: string, line = 1) {
+    this.#decoder = new TextDecoder(encoding, { fatal: true });
+    this.encoding = this.#decoder.encoding;
+    this.line = line;
   }
-}
 
-export function encodingOf([first, second, third, fourth]: Uint8Array):
-  | "utf-8"
-  | "utf-16le"
-  | "utf-16be" {
-  if (first === 0xff && second === 0xfe) return "utf-16le";
-  if (first === 0xfe && second === 0xff) return "utf-16be";
-  // No byte-order mark: such files start with ASCII characters, which UTF-16 pairs with a zero byte.
-  if (first !== 0 && second === 0 && third !== 0 && fourth === 0) return "utf-16le";
-  if (first === 0 && second !== 0 && third === 0 && fourth !== 0) return "utf-16be";
-  return "utf-8";
-}
-
-/** Locates the first line that is not valid UTF-8. Usually it has an accented letter in a legacy code page. */
-function firstInvalidLine(bytes: Uint8Array): string {
-  const decoder = new TextDecoder("utf-8", { fatal: true });
-  let line = 1;
-  for (let from = 0; from < bytes.length; line++) {
-    const newline = bytes.indexOf(0x0a, from);
-    const to = newline < 0 ? bytes.length : newline + 1;
-    const part = bytes.subarray(from, to);
+  /** @param piece null at the end @throws NotTextError */
+  decode(piece: Uint8Array | null): string {
     try {
-      decoder.decode(part);
+      const text = this.#decoder.decode(piece ?? undefined, { stream: piece !== null });
+      this.line += lineBreaks(text);
+      this.#hasBegun = true;
+      return text;
     } catch {
-      const odd = part.find((byte) => byte >= 0x80) ?? 0;
-      return `byte 0x${odd.toString(16)} in line ${line}`;
+      const loose = new TextDecoder(this.encoding).decode(piece ?? undefined);
+      // A later piece may begin inside a character.
+      const at = loose.indexOf("\ufffd", this.#hasBegun ? 3 : 0);
+      this.line += lineBreaks(loose.slice(0, Math.max(0, at)));
+      const name = this.encoding.toUpperCase();
+      throw new NotTextError(`is not ${name} (line ${this.line}): save it as UTF-8`);
     }
-    from = to;
   }
-  return "the last character is truncated";
+}
+
+export function lineBreaks(text: string): number {
+  let count = 0;
+  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count++;
+  return count;
 }

@@ -223,22 +223,23 @@ export const settings: Readonly<Record<string, Setting>> = {
     initial: 24,
     about: "how long a repeated idempotency key returns the stored result instead of running again",
   },
+  "db.purge_within_minutes": {
+    form: "number",
+    schema: whole(1, 525_600),
+    initial: 60,
+    about:
+      "the time within which a purge erases a deleted or overwritten value, unless it has to wait",
+  },
   "db.forget_after_minutes": {
     form: "number",
     schema: whole(0, 525_600),
     initial: 10_080,
-    about: "how long the purging of deleted rows waits for an absent node; 0: never purge",
+    about: "how long a purge waits for an absent node; 0: never purge, and erase nothing",
   },
   "db.forget_stopped_after_minutes": {
     form: "number",
     schema: whole(1, 525_600),
     about: "a shorter wait for a node that was shut down; default: db.forget_after_minutes",
-  },
-  "db.allow_downgrade": {
-    form: "flag",
-    schema: flag,
-    initial: false,
-    about: "true: keep the whole cluster from naming lives, so that nodes can return to 0.5.0",
   },
   "gossip.addr": {
     form: "text",

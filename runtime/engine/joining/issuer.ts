@@ -156,7 +156,7 @@ export class Issuer {
     if (!isVerified || !isOfNode || path === null || whyUnfit(own, path.slice(1)) !== null)
       throw refused("the certificate is not a member's, from this issuer's authority");
     await this.#checkMember(own);
-    // The hosts of a certificate made by hand are kept, since older releases and API clients check them.
+    // The hosts of a certificate made by hand are kept, since API clients check them.
     const subject = { name, role: "member", hosts } as const;
     const hasLapsed = nowMs() > expiresMs + (role === null ? 0 : renewExpiredMs);
     const token = hasLapsed ? this.#tokenForLapsed(name, secret) : null;
@@ -196,7 +196,7 @@ export class Issuer {
     if (nextKey === undefined)
       throw new JoinError(
         "rekey",
-        "the authority is being replaced; upgrade this node, so that it can follow",
+        "the authority is being replaced, so the request must name a new key",
       );
     const next = { publicKey: createPublicKey(nextKey) };
     await this.#give(name, [own, next]);

@@ -63,6 +63,8 @@ export class Ledger {
       if (process.getuid?.() === 0) chownSync(path, uid, gid);
     }
     this.#db = new Database(path, { timeout: 1000 });
+    // A commit is the removal of the journal. With less than EXTRA, a power loss could bring back a withdrawn or used token.
+    this.#db.exec("PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON");
     this.#db.exec(layout);
     if (this.#lacksMadeMs()) {
       // The node and a command may open the file at once.

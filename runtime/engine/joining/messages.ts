@@ -23,8 +23,7 @@ export type Request = v.InferOutput<typeof requestSchema>;
 export const directionsSchema = v.object({ ca: v.string(), issuers: v.array(v.string()) });
 export type Directions = v.InferOutput<typeof directionsSchema>;
 
-/** Issuers up to 0.4.0 send no `ca`. */
-export const renewedSchema = v.object({ cert: v.string(), ca: v.optional(v.string()) });
+export const renewedSchema = v.object({ cert: v.string(), ca: v.string() });
 
 export const welcomeSchema = v.object({
   cert: v.string(),
@@ -51,6 +50,7 @@ export const sharedSettings = [
   ...equalSettings,
   "gossip.broadcast",
   "gossip.silent_after_ms",
+  "db.purge_within_minutes",
   "db.forget_after_minutes",
   "db.forget_stopped_after_minutes",
   "catalog.enabled",

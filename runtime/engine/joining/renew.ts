@@ -101,7 +101,7 @@ export async function renew(config: NodeConfig, circumstances: Circumstances): P
   }
   const ask = (nextKey?: string) =>
     askIssuer(search, tls, { type: "renew", secret: token?.secret, nextKey }, renewedSchema);
-  const { cert, ca = tls.ca } = await ask().catch((error: unknown) => {
+  const { cert, ca } = await ask().catch((error: unknown) => {
     if (!(error instanceof JoinError) || error.code !== "rekey") throw error;
     return ask(nextKeyOf(files).export({ type: "spki", format: "pem" }));
   });

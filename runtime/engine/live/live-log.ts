@@ -14,6 +14,7 @@ import type { LiveChange, LiveRow } from "../../client/wire/live-row.ts";
 import type { Db, Statement } from "../../base/sqlite/db.ts";
 import { createLike } from "../store/copies/backup-access.ts";
 import { readBootId } from "../store/database/renewal.ts";
+import { type Erasing, FreeSpace } from "../store/erase/free-space.ts";
 import { finish, partsOf, type Steps } from "../../client/wire/steps.ts";
 
 /** The version of the tables below. A file with another version is recreated. */
@@ -76,6 +77,7 @@ const changesAfter =
 export class LiveLog {
   readonly #path: string | null;
   #db: Db;
+  #freeSpace: FreeSpace;
   readonly #prepared = new Map<string, Statement>();
   #writing = false;
 
@@ -86,6 +88,7 @@ export class LiveLog {
   constructor(path: string | null, database?: string) {
     this.#path = path;
     this.#db = openLog(path, database);
+    this.#freeSpace = new FreeSpace(this.#db);
   }
 
   /** Loads the stored subscriptions one at a time, and deletes those that are not wanted without reading their rows. */
@@ -224,6 +227,29 @@ export class LiveLog {
     this.#write("DELETE FROM subscription WHERE n = ?", n);
   }
 
+  /**
+   * Deletes each subscription's changes up to the given one, and all other subscriptions, and leaves no trace of them in
+   * the file.
+   */
+  *erase(upTo: ReadonlyMap<number, number>): Erasing {
+    const db = this.#db;
+    const stored = this.#statement("SELECT n FROM subscription").pluck().all() as number[];
+    const work = stored.map((n) => {
+      const to = upTo.get(n);
+      return to === undefined ? this.forget(n) : this.#deleteChanges(n, to, Infinity);
+    });
+    for (const steps of [...work, this.#freeSpace.clear()]) {
+      for (let isDone = false; !isDone; ) {
+        this.flush();
+        // The log has been closed, or its file deleted.
+        if (!db.open) return;
+        const { done = false, value } = steps.next();
+        isDone = done;
+        if (!done) yield value ?? null;
+      }
+    }
+  }
+
   get bytes(): number {
     const pragma = (name: string): number => this.#db.pragma(name, { simple: true }) as number;
     return (pragma("page_count") - pragma("freelist_count")) * pragma("page_size");
@@ -244,15 +270,17 @@ export class LiveLog {
   close(): void {
     if (!this.#db.open) return;
     this.flush();
+    this.#freeSpace.stop();
     this.#db.pragma("synchronous = FULL");
     this.#db.exec("UPDATE life SET clean = 1");
     this.#db.pragma("wal_checkpoint(TRUNCATE)");
-    this.#db.close();
+    this.abandon();
   }
 
   /** Leaves the file as a crash would: for tests. */
   abandon(): void {
     this.#db.close();
+    this.#freeSpace.close();
   }
 
   #pages(n: number, at: number): LiveRow[] {
@@ -287,9 +315,10 @@ export class LiveLog {
   #fallBackToMemory(): void {
     this.#writing = false;
     this.#prepared.clear();
-    this.#db.close();
+    this.abandon();
     if (this.#path !== null) removeLog(this.#path);
     this.#db = openLog(null);
+    this.#freeSpace = new FreeSpace(this.#db);
   }
 
   #statement(sql: string): Statement {
@@ -362,6 +391,8 @@ export function removeLog(path: string): void {
 }
 
 function setUp(db: Db): Db {
+  // For `FreeSpace`. Takes effect only on a file with no pages yet.
+  db.pragma("auto_vacuum = INCREMENTAL");
   db.pragma("journal_mode = WAL");
   db.pragma("synchronous = OFF");
   return db;

@@ -31,6 +31,9 @@ export interface LiveOptions {
 
 export type ActorVersions = Readonly<Record<string, number>>;
 
+/** For each subscription, by id, the change after which its stored rows are current. */
+export type Renewed = ReadonlyMap<string, number>;
+
 /** Asks for the next page of a listener that has not caught up. @param after its last change, if it has one. */
 export type PageRequest = readonly [listener: number, after: number | null];
 
@@ -47,6 +50,9 @@ export interface LiveCalls {
   follow(listener: number, asked: LiveRequest | string, start: LiveStart): Promise<Following>;
   find(id: string): LiveRequest | null;
   list(): readonly LiveInfo[];
+  /** The two steps of `erase-log.ts`. */
+  renewRows(): Promise<Renewed>;
+  eraseChanges(renewed: Renewed): Promise<void>;
   ping(): void;
   close(): void;
 }

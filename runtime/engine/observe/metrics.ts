@@ -191,20 +191,16 @@ export class NodeMetrics {
     this.#set(
       "patina_db_left_out",
       "Writes that were left out by a rebuild, or because an earlier write was lost.",
-      db.leftOut ?? 0,
+      db.leftOut,
     );
     this.#set(
       "patina_db_quarantined_versions",
       "Versions that wait for a table or column that this node lacks, or whose merge failed.",
       db.quarantined,
     );
-    this.#set(
-      "patina_db_failed_versions",
-      "Quarantined versions whose merge failed.",
-      db.failed ?? 0,
-    );
+    this.#set("patina_db_failed_versions", "Quarantined versions whose merge failed.", db.failed);
     this.#written.reset();
-    for (const { table, ...rows } of db.writes ?? [])
+    for (const { table, ...rows } of db.writes)
       for (const [source, count] of Object.entries(rows))
         this.#written.inc({ table, source }, count);
     const states = this.#labelled("patina_members", "Members by state.", ["state"]);
@@ -214,7 +210,7 @@ export class NodeMetrics {
     ]);
     for (const [actor, version] of Object.entries(status.heads)) heads.set({ actor }, version);
     this.#takeProblems(status);
-    this.#takeWaiting(db.waiting ?? []);
+    this.#takeWaiting(db.waiting);
     this.#takeLag(lag);
     if (status.catalog) this.#takeCatalog(status.catalog);
     this.#takeQueues(status.queues);

@@ -26,9 +26,11 @@ export const problemKinds = {
   member_silent: ["warning", "members"],
   member_stalled: ["warning", "members"],
   member_too_old: ["warning", "members"],
+  release_too_old: ["warning", "members"],
   peer_stalled: ["error", "peers"],
   other_authority: ["warning", "cluster"],
   other_cluster: ["warning", "cluster"],
+  snapshot_refuted: ["warning", "cluster"],
   actors_many: ["warning", "cluster"],
   actors_exhausted: ["error", "cluster"],
 

@@ -3,25 +3,18 @@
  * HTTP. Without a configured endpoint, the libraries are not loaded and nothing is recorded.
  */
 import type { Context, Span, Tracer } from "@opentelemetry/api";
-
-export interface WriteSpan {
-  /** The transaction is durable here. `version`: null when nothing replicated changed. */
-  committed(version: number | null, statements: number): void;
-  failed(error: string): void;
-  /** Ends the span, with how many of the wanted members have applied the write. */
-  spread(applied: number, wanted: number): void;
-}
+import type { WriteObserver } from "../service/client-service.ts";
 
 export interface Spans {
   /** Whether spans are exported at all. */
   readonly active: boolean;
   /** @param traceparent the W3C header of the request, if there was one. */
-  write(traceparent: string | null): WriteSpan;
+  write(traceparent: string | null): WriteObserver;
   /** Flushes pending spans. */
   close(): Promise<void>;
 }
 
-const noSpan: WriteSpan = { committed() {}, failed() {}, spread() {} };
+const noSpan: WriteObserver = { committed() {}, failed() {}, spread() {} };
 
 export const noSpans: Spans = {
   active: false,
@@ -80,7 +73,7 @@ interface Tools {
   fail(span: Span, message: string): void;
 }
 
-function openSpan(tracer: Tracer, parent: Context, tools: Tools): WriteSpan {
+function openSpan(tracer: Tracer, parent: Context, tools: Tools): WriteObserver {
   const span = tracer.startSpan("patina.write", {}, parent);
   const commit = tracer.startSpan("patina.commit", {}, tools.childOf(span));
   let spread: Span | null = null;

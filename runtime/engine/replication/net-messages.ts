@@ -2,7 +2,10 @@
  * The messages between the main thread and the network thread. Client transactions do not pass through here: the main
  * thread sends them straight to the writer process.
  */
+import type { ReceivedSnapshot } from "../writer/rebuild/peer-file.ts";
+import type { Expected, Unused } from "../writer/rebuild/verify-snapshot.ts";
 import type { Address } from "../../../core/base/ids.ts";
+import type { PurgeDelay } from "../../../core/collect/schedule.ts";
 import type { LifeState } from "../../../core/life/life-cycle.ts";
 import type { HostInput, HostOutput } from "../agreement/agreement-host.ts";
 import type { TransportStats, TransportTls, Visit } from "../transport/transport.ts";
@@ -10,70 +13,33 @@ import type { SocketKey } from "../../base/process/private-socket.ts";
 import type { LiveEvent } from "../observe/live-trace.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { LiveQuery } from "../../../core/wire/host-messages.ts";
-import type { Call, Reply } from "../../base/process/rpc.ts";
+import type { Call, Calls, Reply } from "../../base/process/rpc.ts";
 import type { NetRequests } from "./thread/net-requests.ts";
-import type { Mention, StoredSchema, StoreInfo } from "../writer/messages.ts";
+import type { Mention, OpenStore, StoredSchema, StoreInfo } from "../writer/messages.ts";
 import type { MemberInfo, NodeStatus, SchemaPlan } from "../service/node-service.ts";
 import type { LockCalls } from "../service/locks/cluster-locks.ts";
 import type { TurnCalls } from "../service/turn/node-turn.ts";
 import type { Decree } from "../../../core/wire/decree-messages.ts";
 import type { Exclusion } from "../security/rulings.ts";
 import type { OwnNote } from "../../../core/stall/own-notes.ts";
+import type { NodeConfig } from "../config/node-config.ts";
 
 /** What the network thread is started with. */
 export interface NetOptions {
-  readonly db: {
-    readonly path: string;
-    readonly synchronous: "full" | "normal";
-    /** The size of the writer's page cache. */
-    readonly pagesKiB: number;
-    /** See `fitPeerBuffers`. Default: Infinity. */
-    readonly bufferBytes?: number | undefined;
-    readonly scrubHours: number;
-    /** Files that define custom merge policies. */
-    readonly mergeModules?: readonly string[] | undefined;
-    readonly idempotencyHours: number;
-    readonly forgetAfterMinutes: number;
-    /** Default: `forgetAfterMinutes`. */
-    readonly forgetStoppedAfterMinutes?: number | undefined;
-    /** Keeps all members from beginning to name lives, which release 0.5.0 cannot read. Default: false. */
-    readonly allowDowngrade?: boolean | undefined;
-  };
+  readonly db: NodeConfig["db"] & Pick<OpenStore, "pagesKiB" | "bufferBytes">;
   /** The socket on which the writer process connects to the main thread. */
   readonly clientSocket: SocketKey;
   readonly schema: readonly SchemaSource[];
   readonly name: string;
-  readonly gossip: {
-    readonly addr: string;
-    readonly externalAddr: string | null;
-    readonly bootstrap: readonly string[];
+  readonly gossip: NodeConfig["gossip"] & {
     /** Where a node that renews its certificate last saw other members. */
     readonly contacts?: readonly string[];
-    /** See `LifeCycle.isNewCluster`. */
-    readonly newCluster?: boolean | undefined;
     /** Whether `bootstrap` consists of the contacts, because no seeds are configured. */
     readonly bootstrapsByContacts?: boolean;
-    readonly mergeWith?: readonly string[] | undefined;
-    /** The id that signatures cover. It never changes. */
-    readonly clusterId: number;
-    /** The id used between peers since the cluster was restored from a snapshot; null: `clusterId` is used. */
-    readonly reseedId: number | null;
-    readonly region: string;
-    readonly profile: "lan" | "wan" | "fast";
-    readonly broadcast: "tree" | "flood";
-    readonly batchMs?: number | undefined;
-    readonly silentAfterMs?: number | undefined;
-    readonly detectorModule?: string | undefined;
-    readonly maxMtu?: number | undefined;
-    readonly transport: "auto" | "quic" | "tcp";
   };
   readonly tls: TransportTls | null;
   /** Those that the node has stored. */
   readonly decrees?: readonly Decree[];
-  /** With TLS: whether versions are signed, and only signed ones accepted. */
-  readonly sign: boolean;
-  /** Allows running without TLS on addresses other than loopback. */
-  readonly plaintextAnywhere: boolean;
   /** Without TLS: false if the node must stay alone (`config/plaintext-peers.ts`). */
   readonly admitsPeers?: boolean;
 }
@@ -90,59 +56,21 @@ export interface NetStatus
   readonly retired: readonly string[];
   /** The members that have been down since before the running nodes started, and so are in no member list. */
   readonly unlisted?: readonly { addr: string; name: string; state: "down" | "left" }[];
-  /** Why this node's rounds of tombstone collection keep failing. */
-  readonly whyNoPurge?: string | null;
+  readonly purgeDelay?: PurgeDelay | null;
   /** How old `store` is at most. */
   readonly storeAgeMs?: number;
-  readonly namedLives?: NodeStatus["db"]["namedLives"];
-  /** The names of the running members that cannot read the named lives in this node's database. */
+  /** The names of the running members whose release cannot use a snapshot of this node's database. */
   readonly olderMembers?: readonly string[];
+  /** The nodes that were lately refused because their release is too old. */
+  readonly oldNodes?: readonly string[];
   readonly store: StoreInfo | null;
   readonly transport: TransportStats | null;
   /** The network thread's recent event loop delay, in ms. */
   readonly loopDelay: { readonly p99: number; readonly max: number };
 }
 
-/** The methods of `NetRequests` that the main thread calls. */
-export type NetCalls = Pick<
-  NetRequests,
-  | "waitApplied"
-  | "unapplied"
-  | "ownHeads"
-  | "waitPeers"
-  | "checkMajority"
-  | "status"
-  | "migrate"
-  | "planSchema"
-  | "operate"
-  | "acquireLocks"
-  | "releaseLocks"
-  | "confirmLocks"
-  | "locksHoldUp"
-  | "holdTurn"
-  | "releaseTurn"
-  | "terminateSession"
-  | "tablesOf"
-  | "origins"
-  | "awaitedMembers"
-  | "forgetMember"
-  | "revokeMember"
-  | "publishDecrees"
-  | "endorse"
-  | "isRevoked"
-  | "handOver"
-  | "stay"
-  | "canVoidKey"
-  | "voidKey"
-  | "check"
-  | "rotate"
-  | "admitPeers"
-  | "hasSigned"
-  | "askSchema"
-  | "hintSchema"
-  | "askLive"
-  | "writerState"
->;
+/** The main thread calls the methods of `NetRequests` as they are. */
+export type NetCalls = NetRequests;
 
 export type NetCommand =
   | Call<NetCalls>
@@ -158,8 +86,8 @@ export type NetCommand =
       readonly id: number;
       readonly queries: readonly LiveQuery[];
     }
-  /** The received snapshot is unusable. */
-  | { readonly type: "refuseSnapshot"; readonly why: string }
+  /** The received snapshot is not installed. If it is unconfirmed, its file is now at `path`. */
+  | { readonly type: "snapshotUnused"; readonly verdict: Unused; readonly path: string }
   /** What to announce without the disk (`core/stall`). */
   | { readonly type: "stall"; readonly stall: NonNullable<MemberInfo["stall"]> | null }
   | {
@@ -191,15 +119,15 @@ export type NetLogLevel = "debug" | "info" | "warn" | "error";
 
 /** A snapshot of a peer's database, in a local file. */
 export interface PeerSnapshot {
-  readonly from: Address;
-  readonly path: string;
-  /** The era of tombstone collection that enough members report. */
-  readonly era: number;
-  /** The file's SHA-256 in hex, according to the sender. */
-  readonly digest: string;
+  readonly received: ReceivedSnapshot;
+  /** The unconfirmed snapshots of other members. */
+  readonly earlier: readonly ReceivedSnapshot[];
+  readonly expected: Expected;
+  /** The file's SHA-256 in hex, according to the sender; null if that was checked before. */
+  readonly digest: string | null;
 }
 
-/** What the network thread asks of the main thread. */
+/** What the network thread asks of the main thread about certificates and members. */
 export interface MainCalls {
   visited(visit: Visit): Promise<string>;
   metIssuer(name: string, address: string): void;
@@ -209,6 +137,15 @@ export interface MainCalls {
   /** The list has changed. @returns why it could not be stored, or null */
   decreed(decrees: readonly Decree[]): string | null;
 }
+
+/** All that the network thread asks of the main thread. */
+export interface CallsOfNet extends MainCalls, TurnCalls, LockCalls {
+  /** Of the log of live queries. */
+  erase(): Promise<void>;
+}
+
+/** The network thread's handle on the main thread. */
+export type MainThread = Calls<CallsOfNet, string>;
 
 /** What a node reports once it has opened its database and listens for peers. */
 export type Started = {
@@ -227,7 +164,7 @@ export type Started = {
 };
 
 export type NetReport =
-  | Call<MainCalls & TurnCalls & LockCalls>
+  | Call<CallsOfNet>
   | Started
   /** The cluster's schema has changed, and this node has applied it. */
   | { readonly type: "schema"; readonly schema: StoredSchema }
@@ -268,9 +205,10 @@ export type NetReport =
   | { readonly type: "failed"; readonly why: string; readonly code: NetFailure }
   /** The hash of a peer's schema that differs from this node's; null once it matches again. */
   | { readonly type: "otherSchema"; readonly peer: string; readonly hash: string | null }
-  /** A peer reports a schema difference that the hash does not cover. */
   | { readonly type: "majority"; readonly lostForMs: number | null }
+  /** A peer reports a schema difference that the hash does not cover. */
   | { readonly type: "schemaHint"; readonly peer: string }
+  | { readonly type: "incrementsDue"; readonly ids: readonly number[] }
   /** A peer asks which live queries name one of these tables and views. */
   | {
       readonly type: "liveAsked";

@@ -4,6 +4,7 @@
  * peer confirms it, or when it was claimed a while ago and no peer has served the content since, although they are
  * asked for it constantly.
  */
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { ActorId, Address } from "../../../core/base/ids.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
 import type { VersionRange } from "../../../core/node/store.ts";
@@ -62,13 +63,8 @@ export class MarkerWitnesses {
 
   #recordRange(nowMs: number, peer: Address, range: VersionRange): VersionRange[] {
     const { actor, from, to } = range;
-    let byPeer = this.#claims.get(actor);
-    if (byPeer === undefined) {
-      byPeer = new Map();
-      this.#claims.set(actor, byPeer);
-    }
-    const own = byPeer.get(peer) ?? { old: new IntervalSet(), recent: [] };
-    byPeer.set(peer, own);
+    const byPeer = getOrAdd(this.#claims, actor, () => new Map());
+    const own = getOrAdd(byPeer, peer, () => ({ old: new IntervalSet(), recent: [] }));
     age(nowMs, own);
     const believed = IntervalSet.of(own.old.within(from, to));
     for (const [who, { old, recent }] of byPeer) {

@@ -63,6 +63,7 @@ import type { CellOrigin } from "../store/merge/row-origins.ts";
 import { LockHolders } from "./locks/lock-holders.ts";
 import { type TransactionLimits, transactionLimits } from "./transaction-log.ts";
 import { TimeSlice } from "../../base/process/time-slice.ts";
+import type { PurgeReport } from "../../client/wire/node-status.ts";
 import type { RevokeAnswer, RevokeRequest } from "../../client/wire/revocation.ts";
 import type { ClusterLocks } from "./locks/cluster-locks.ts";
 import type { NodeTurn } from "./turn/node-turn.ts";
@@ -118,7 +119,9 @@ export interface WriteRequest {
 
 /** Follows a write until every member has applied it, for traces. */
 export interface WriteObserver {
+  /** The transaction is durable here. `version`: null when nothing replicated changed. */
   committed(version: number | null, statements: number): void;
+  /** The last call, with how many of the wanted members have applied the write. */
   spread(applied: number, wanted: number): void;
   failed(why: string): void;
 }
@@ -580,7 +583,7 @@ export class ClientService {
       throw new ServiceError("not_found", `no such replicated table: ${table}`);
     const slot = this.slots.take("writer");
     try {
-      const origins = await this.node.origins?.(name, key);
+      const origins = await this.node.origins(name, key);
       if (origins) return origins;
       throw new ServiceError("not_found", `no row with this key in ${name}`, {
         hint: "send one value per key column, in the order of the PRIMARY KEY clause",
@@ -660,10 +663,7 @@ export class ClientService {
   async changeCatalog(caller: Caller, command: CatalogCommand): Promise<readonly string[]> {
     const slot = command.action === "heartbeat" ? null : this.slots.take("catalog");
     try {
-      const changes = await this.node.changeCatalog?.(
-        this.permissions.principalOf(caller),
-        command,
-      );
+      const changes = await this.node.changeCatalog(this.permissions.principalOf(caller), command);
       if (changes) return changes;
       throw new ServiceError("refused", catalogOff.message, catalogOff);
     } finally {
@@ -674,41 +674,40 @@ export class ClientService {
   /** See `NodeService.forgetMember`. */
   async forgetMember(caller: Caller, name: string, force = false): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");
-    const addresses = await this.node.forgetMember?.(name, force);
-    if (addresses?.length) return addresses;
+    const addresses = await this.node.forgetMember(name, force);
+    if (addresses.length > 0) return addresses;
     throw new ServiceError("not_found", `no such member: ${name}`, {
       hint: "give a name or gossip address that patina members or patina doctor shows",
     });
   }
 
+  /** See `NodeService.purge`. */
+  async purge(caller: Caller, timeoutMs: number): Promise<PurgeReport> {
+    this.permissions.access(caller, "admin");
+    return await this.node.purge(timeoutMs);
+  }
+
   /** See `NodeService.terminateSession`. */
   async terminateSession(caller: Caller, id: number): Promise<string> {
     this.permissions.access(caller, "admin");
-    const done = await this.node.terminateSession?.(id);
-    if (done === undefined) throw new ServiceError("refused", "this node has no sessions");
-    return done;
+    return await this.node.terminateSession(id);
   }
 
   /** See `NodeService.revokeMember`. */
   async revokeMember(caller: Caller, request: RevokeRequest): Promise<RevokeAnswer> {
     this.permissions.access(caller, "admin");
-    const answer = await this.node.revokeMember?.(request);
-    if (answer === undefined) throw new ServiceError("refused", "this node cannot revoke members");
-    return answer;
+    return await this.node.revokeMember(request);
   }
 
   /** See `NodeService.decrees`. */
   async decrees(caller: Caller, signed: readonly SignedDecree[]): Promise<DecreesAnswer> {
     this.permissions.access(caller, "admin");
-    const answer = await this.node.decrees?.(signed);
-    if (answer === undefined) throw new ServiceError("refused", "this node keeps no decrees");
-    return answer;
+    return await this.node.decrees(signed);
   }
 
   /** See `NodeService.leave`. */
   async leave(caller: Caller, force: boolean): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");
-    if (this.node.leave === undefined) throw new ServiceError("refused", "this node cannot leave");
     return await this.node.leave(force);
   }
 

@@ -44,7 +44,7 @@ export class LiveService {
   ): Promise<LiveSubscription> {
     const { node, binder, held, permissions } = this.#parts;
     if (sizeOfStatements([asked]) > maxStatementLength) throw tooLong();
-    if (!isReadable(node)) await node.awaitReadable?.();
+    if (!isReadable(node)) await node.awaitReadable();
     const statement = binder.bind(asked);
     const check = this.#readCheck(caller, statement);
     const guarded = new GuardedSink(sink, permissions, caller);
@@ -75,7 +75,7 @@ export class LiveService {
   ): Promise<LiveSubscription> {
     const { node, permissions, held } = this.#parts;
     permissions.access(caller, "token");
-    if (!isReadable(node)) await node.awaitReadable?.();
+    if (!isReadable(node)) await node.awaitReadable();
     const request = await node.live.find(id);
     if (request === null) {
       throw new ServiceError("not_found", `could not find subscription with id ${id}`);
@@ -102,7 +102,7 @@ export class LiveService {
     sink: UpdateSink,
   ): Promise<LiveSubscription> {
     const { node, permissions, held } = this.#parts;
-    if (!isReadable(node)) await node.awaitReadable?.();
+    if (!isReadable(node)) await node.awaitReadable();
     const statement = { sql: `SELECT 1 FROM ${quoteName(table)}`, parameters: [] };
     const check = async (): Promise<string> => {
       const { inspection } = await permissions.statement(caller, statement, "stream");

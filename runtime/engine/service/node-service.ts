@@ -4,13 +4,18 @@
  */
 import type { AwaitedMember } from "../../../core/members/waiting.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { AgreementStatus, Member, Problem, Status } from "../../client/wire/node-status.ts";
-import type { WriteLimit } from "../rights/authenticator.ts";
+import type {
+  AgreementStatus,
+  Member,
+  Problem,
+  PurgeReport,
+  Status,
+} from "../../client/wire/node-status.ts";
+import type { Principal, WriteLimit } from "../rights/authenticator.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { RowEffect } from "../store/plan/row-effects.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { GeneratedKeys } from "../store/tables/key-runs.ts";
-import type { Principal } from "../rights/authenticator.ts";
 import type { AgreementApi, AgreementOrder } from "./agreement-service.ts";
 import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
 import type { LiveQueries } from "./live.ts";
@@ -392,7 +397,7 @@ export interface NodeStatus {
   /** What is wrong, errors first. */
   readonly problems?: readonly NodeProblem[];
   /** The addresses of the peers that answer pings, but take no data. */
-  readonly stalledPeers?: readonly string[];
+  readonly stalledPeers: readonly string[];
   readonly version: string;
   readonly name: string;
   readonly actorId: string;
@@ -406,19 +411,19 @@ export interface NodeStatus {
   /** Why the node is not ready; null if it is. */
   readonly unready: string | null;
   /** See `NodeService.unreadable`. */
-  readonly unreadable?: string | null;
-  readonly phase?: "joining" | "ready" | "behind" | "leaving";
+  readonly unreadable: string | null;
+  readonly phase: "joining" | "ready" | "behind" | "leaving";
   /** Why writes cannot be stored, such as a full disk; null if they can. */
   readonly storeFailing: string | null;
   readonly schema: { readonly hash: string; readonly tables: readonly string[] };
   /** Nodes whose schema differs from this node's, and how. */
-  readonly schemaDifferences?: readonly string[];
+  readonly schemaDifferences: readonly string[];
   /** How the node's schema files differ from the cluster's schema, and which parts the node cannot apply. */
-  readonly schemaTrouble?: readonly string[];
-  readonly canaries?: readonly CanaryInfo[];
-  readonly sequences?: Required<Status>["sequences"];
+  readonly schemaTrouble: readonly string[];
+  readonly canaries: readonly CanaryInfo[];
+  readonly sequences: Status["sequences"];
   /** Null on a node without `[catalog]`. */
-  readonly catalog?: CatalogStatus | null;
+  readonly catalog: CatalogStatus | null;
   readonly members: Readonly<Record<MemberInfo["state"], number>>;
   readonly lag: readonly PeerLag[];
   /** The 99th percentile of replication lag over all authors, in seconds. */
@@ -434,25 +439,24 @@ export interface NodeStatus {
     readonly walBytes: number;
     readonly conflicts: number;
     /** The number of rows in `patina_left_out`. */
-    readonly leftOut?: number;
-    readonly ageMs?: Status["db"]["age_ms"];
-    readonly namedLives?: Status["db"]["named_lives"];
+    readonly leftOut: number;
+    readonly ageMs: Status["db"]["age_ms"];
     /** The rows written to each replicated table since the writer process started. */
-    readonly writes?: readonly {
+    readonly writes: readonly {
       readonly table: string;
       readonly local: number;
       readonly peer: number;
     }[];
     /** The writes that have arrived and wait for an earlier one, by author. */
-    readonly waiting?: readonly WaitingWrites[];
+    readonly waiting: readonly WaitingWrites[];
     readonly quarantined: number;
     /** The tables and columns that the quarantined versions need. */
     readonly quarantinedFor: readonly string[];
     /** Why the merge modules would refuse writes that the node has already applied. */
-    readonly unacceptedWrites?: readonly string[];
+    readonly unacceptedWrites: readonly string[];
     /** How many of the quarantined versions failed to merge, and the first 20. */
-    readonly failed?: number;
-    readonly failedVersions?: Status["db"]["failed_versions"];
+    readonly failed: number;
+    readonly failedVersions: Status["db"]["failed_versions"];
     readonly stateHash: string;
     readonly rows: number;
   };
@@ -489,11 +493,11 @@ export interface SchemaPlan {
   /** The rows and values that would be dropped, replaced, filled in or set aside, one line each. */
   readonly loses: readonly string[];
   /** The entries of `loses` as counts, in the same order. */
-  readonly effects?: readonly RowEffect[];
+  readonly effects: readonly RowEffect[];
   /** Warnings that do not require `destructive`. */
-  readonly notes?: readonly string[];
+  readonly notes: readonly string[];
   /** Tables that cannot be altered in place: each node recreates them. */
-  readonly anew: readonly string[];
+  readonly rewrites: readonly string[];
   /** An estimate of the seconds for which the rewrites block writes on each node. Absent if there are none. */
   readonly pause?: number;
   /** Lower-case names of the objects that will change or be dropped, and of the views that read them. */
@@ -514,7 +518,7 @@ export interface SchemaPlan {
 export interface SchemaChangeOptions {
   /** The plan's `state`: the change is refused if the schema or the files differ. Null skips the check. */
   readonly state: string | null;
-  /** Allows what the plan lists in `loses` and `anew`. */
+  /** Allows what the plan lists in `loses` and `rewrites`. */
   readonly destructive: boolean;
   /** Allows converting or copying rows while members are absent. */
   readonly absent?: boolean;
@@ -546,7 +550,7 @@ export interface CanaryOrder {
 /** The state of a canary table on this node. */
 export type CanaryInfo = Required<Status>["canaries"][number];
 
-/** The operations of a running node. */
+/** The operations of a running node. The optional members depend on whether it runs in this process. */
 export interface NodeService {
   readonly actorId: string;
   /**
@@ -557,19 +561,19 @@ export interface NodeService {
   /** Whether it has joined and needs no rebuild. It may still be unready, because its disk fails or it stops. */
   readonly hasCaughtUp?: boolean;
   /** Why the node turns readers away; null if it has a complete copy of its cluster's data. */
-  readonly unreadable?: string | null;
+  readonly unreadable: string | null;
   /** Resolves when `unreadable` is null. Waits 5 s at most, or less with a timeout. @throws ServiceError */
-  awaitReadable?(timeoutMs?: number | null): Promise<void>;
+  awaitReadable(timeoutMs?: number | null): Promise<void>;
   /** Listens for `unreadable` becoming null, or ceasing to be. Returns a function that unsubscribes. */
   onReadable?(changed: () => void): () => void;
   /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
   readonly clockOffSeconds: number | null;
   /** Whether the node sheds work, because timers or answers are late. */
-  readonly sheds?: boolean;
+  readonly sheds: boolean;
   /** Running peers whose tables or UNIQUE indexes differ from this node's. */
-  readonly schemaDifferingPeers?: number;
+  readonly schemaDifferingPeers: number;
   /** Why the service catalog cannot be read or written; null if it can, or is off. */
-  readonly catalogFailure?: string | null;
+  readonly catalogFailure: string | null;
   /**
    * If the node runs in another process: refreshes the cached properties above and `members`. They are at most a second
    * old anyway.
@@ -600,9 +604,9 @@ export interface NodeService {
     wish?: ChangeFilter,
   ): () => void;
   readonly live: LiveQueries;
-  readonly agreement?: AgreementApi;
+  readonly agreement: AgreementApi;
   /** Carries out the order, if any. @returns the status afterwards @throws ServiceError */
-  orderAgreement?(order: AgreementOrder | null): Promise<AgreementStatus>;
+  orderAgreement(order: AgreementOrder | null): Promise<AgreementStatus>;
   /** Waits until the version is applied here. @returns false when time ran out first. */
   waitApplied(actorId: string, version: number, timeoutMs: number): Promise<boolean>;
   /**
@@ -626,25 +630,27 @@ export interface NodeService {
    */
   catchUpWithMajority?(timeoutMs: number): Promise<boolean>;
   /** Which versions wrote a row's values; null if the replicated table has no such row. @throws ServiceError */
-  origins?(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
+  origins(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
   /** What waits for each absent member. */
-  awaitedMembers?(): Promise<readonly AwaitedMember[]>;
+  awaitedMembers(): Promise<readonly AwaitedMember[]>;
   /**
    * Tells the cluster that an absent member is gone for good.
    * @param force even if this node does not reach a majority @returns its addresses @throws ServiceError
    */
-  forgetMember?(nameOrAddress: string, force?: boolean): Promise<readonly string[]>;
+  forgetMember(nameOrAddress: string, force?: boolean): Promise<readonly string[]>;
+  /** Has the cluster purge all that its members hold now, and waits until they have erased it. @throws ServiceError */
+  purge(timeoutMs: number): Promise<PurgeReport>;
   /** Ends a session that has the turn to migrate, on whichever node. @returns what was done @throws ServiceError */
-  terminateSession?(id: number): Promise<string>;
+  terminateSession(id: number): Promise<string>;
   /** Takes one step of revoking a member. @throws ServiceError */
-  revokeMember?(request: RevokeRequest): Promise<RevokeAnswer>;
+  revokeMember(request: RevokeRequest): Promise<RevokeAnswer>;
   /** Publishes these decrees, waits briefly for the members to confirm them, and lists all. @throws ServiceError */
-  decrees?(signed: readonly SignedDecree[]): Promise<DecreesAnswer>;
+  decrees(signed: readonly SignedDecree[]): Promise<DecreesAnswer>;
   /**
    * Gives up the node's vote, hands its versions over, and then stops it and has it forgotten.
    * @param force whether to leave even if a step fails @returns one line per step @throws ServiceError
    */
-  leave?(force: boolean): Promise<readonly string[]>;
+  leave(force: boolean): Promise<readonly string[]>;
   /**
    * @param isBrief leaves out what the node may have to wait for: `problems`, its very latest commits, and a new count of instances
    * @param listsAllHeads otherwise `heads` has the members' actors, and only a few others
@@ -664,7 +670,7 @@ export interface NodeService {
    * @returns one line per change made; null on a node without `[catalog]`
    * @throws ServiceError
    */
-  changeCatalog?(principal: Principal, command: CatalogCommand): Promise<readonly string[] | null>;
+  changeCatalog(principal: Principal, command: CatalogCommand): Promise<readonly string[] | null>;
   backup(path: string): Promise<void>;
   /** Re-reads schema, tokens, certificates and log level. @returns one line per change. */
   reload(): Promise<readonly string[]>;

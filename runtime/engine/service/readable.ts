@@ -7,7 +7,7 @@ import type { NodeService } from "./node-service.ts";
 
 export type Gated = Pick<NodeService, "unreadable" | "awaitReadable">;
 
-export function isReadable({ unreadable = null }: Gated): boolean {
+export function isReadable({ unreadable }: Gated): boolean {
   return unreadable === null;
 }
 
@@ -24,7 +24,7 @@ export async function whenReadable(
   if (isReadable(node)) return;
   const slot = slots.take("copy");
   try {
-    await node.awaitReadable?.(timeoutMs);
+    await node.awaitReadable(timeoutMs);
   } finally {
     slot.release();
   }

@@ -3,12 +3,10 @@
  * too.
  */
 import { hash } from "node:crypto";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 
 const digests = new WeakMap<readonly string[], string>();
 
 export function schemaDigest(statements: readonly string[]): string {
-  let digest = digests.get(statements);
-  if (digest === undefined)
-    digests.set(statements, (digest = hash("sha256", statements.join(";\n"))));
-  return digest;
+  return getOrAdd(digests, statements, () => hash("sha256", statements.join(";\n")));
 }

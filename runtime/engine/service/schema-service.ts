@@ -8,7 +8,10 @@ import type { LiveInfo } from "./live.ts";
 import { type NodeService, type SchemaPlan, ServiceError } from "./node-service.ts";
 
 export interface SchemaReport
-  extends Pick<SchemaPlan, "state" | "steps" | "loses" | "effects" | "notes" | "anew" | "pause"> {
+  extends Pick<
+    SchemaPlan,
+    "state" | "steps" | "loses" | "effects" | "notes" | "rewrites" | "pause"
+  > {
   /** The nodes that will not apply the change at once, and why: one line each. */
   readonly nodes: readonly string[];
   /** Live queries that read something that will change. `node` is set if they run on another node. */
@@ -23,7 +26,7 @@ export async function reportOf(
   const { touched, elsewhere, ...plan } = await node.planSchema(schema);
   const names = new Set(touched);
   const live = names.size === 0 ? [] : await node.live.list();
-  const { schemaDifferences = [] } = await node.status(true);
+  const { schemaDifferences } = await node.status(true);
   const away = node.members().filter((member) => member.state === "down");
   return {
     ...plan,
@@ -32,10 +35,7 @@ export async function reportOf(
         ({ name, addr }) => `${name} (${addr}) is down; it applies the change when it returns`,
       ),
       ...schemaDifferences.map((line) => `schema differs on ${line}`),
-      ...(elsewhere?.silent ?? []).map(
-        (name) =>
-          `${name} did not report its live queries; if it runs an older release, it cannot apply this change: upgrade it first`,
-      ),
+      ...(elsewhere?.silent ?? []).map((name) => `${name} did not report its live queries`),
     ],
     subscriptions: [
       ...live.filter(({ sql }) => namesAny(sql, names)).map(({ id, sql }) => ({ id, sql })),

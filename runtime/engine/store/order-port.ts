@@ -1,7 +1,7 @@
 /** Connects the gate that keeps versions in order (`core/order`) to a SQLite file. */
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { IntervalSet } from "../../../core/base/interval-set.ts";
-import { knownTo } from "../../../core/rejoin/receipts.ts";
+import { knownTo } from "../../../core/sync/receipts.ts";
 import type { Chunk, Store, VersionRange } from "../../../core/node/store.ts";
 import { abandonedWrites } from "../../../core/order/abandoned.ts";
 import type { OrderPort, Parts, Segment } from "../../../core/order/port.ts";
@@ -19,6 +19,7 @@ import { asLongMerge } from "./merge/long-merge.ts";
 import { deleteParts } from "./merge/parts.ts";
 import { heldBackIn } from "./merge/quarantine.ts";
 import { EngineTables } from "./merge/table-view.ts";
+import { saveUnseenWrites } from "./migration/conversion/saved-writes.ts";
 import type { SchemaChanges } from "./migration/schema-changes.ts";
 import type { VersionSet } from "../../../core/sync/version-set.ts";
 
@@ -47,6 +48,10 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
       this.#schemaChanges.followed++;
       throw error;
     }
+  }
+
+  noteArrivals(chunks: readonly Chunk[]): void {
+    saveUnseenWrites(this.#engine, chunks);
   }
 
   heldOf(actor: ActorId): IntervalSet | undefined {

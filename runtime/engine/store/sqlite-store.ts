@@ -2,6 +2,7 @@
 import { assert } from "../../../core/base/assert.ts";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
+import type { Origin } from "../../../core/crdt/origin.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { schemaTable } from "../../../core/schema/schema-rows.ts";
 import type { Value } from "../../../core/crdt/value.ts";
@@ -10,9 +11,7 @@ import type {
   ActorHoldings,
   Chunk,
   CommitOutcome,
-  GivenStore,
   Op,
-  OwnInserts,
   RangeDigest,
   ReceiveOutcome,
   RowState,
@@ -53,14 +52,15 @@ import { asideCounts, countStore, type StoreCounts } from "./database/counts.ts"
 import { exitReason, Isolation } from "./database/isolation.ts";
 import { receiveIsolated } from "./merge/receive.ts";
 import { applyCensuses } from "./merge/apply-census.ts";
+import { copyStripped, type TableGroup } from "./merge/copy-stripped.ts";
 import { DeadRows } from "./merge/forget-dead.ts";
-import { releaseQuarantined, retryFailed } from "./merge/quarantine.ts";
+import { quarantinedVersions, releaseQuarantined, retryFailed } from "./merge/quarantine.ts";
 import { normaliseStored } from "./merge/legacy-values.ts";
 import { describeAsideChange, describeSchemaChange } from "./schema/change-summary.ts";
 import { SchemaChanges } from "./migration/schema-changes.ts";
+import { dropSavedWrites } from "./migration/conversion/saved-writes.ts";
 import { enterRegion, holdsNoRegion, mayLeaveRegion } from "./migration/region-change.ts";
 import { Roots } from "./database/roots.ts";
-import { quarantinedVersions } from "./merge/quarantine.ts";
 import { runOp } from "./local/run-op.ts";
 import { fileIdentity } from "./file/file-identity.ts";
 import { storedSchema, storedStatements, watchStoredSchema } from "./file/stored-statements.ts";
@@ -73,12 +73,8 @@ import { TableChanges } from "./migration/table-changes.ts";
 import { readTable } from "./local/table-rows.ts";
 import type { SqliteStoreOptions } from "./store-options.ts";
 import { ConflictList } from "./conflict-list.ts";
-import {
-  forgetOrigins,
-  readOwnInserts,
-  readStripped,
-  withOriginsOf,
-} from "./database/own-inserts.ts";
+import { convertReleasedFile } from "./database/first-opening.ts";
+import { readStripped } from "./database/stripped-versions.ts";
 import { copyBeforeUpgrade } from "./copies/upgrade-copy.ts";
 import type { Copied } from "./copies/backup.ts";
 import type { CheckpointOptions, WalCheckpoint } from "./database/upkeep.ts";
@@ -88,6 +84,7 @@ import { thresholds as ofProcess } from "../../base/process/thresholds.ts";
 import { Gate } from "../../../core/order/gate.ts";
 import { SqliteOrderPort } from "./order-port.ts";
 import { closeKeepingLog } from "./file/kept-log.ts";
+import { holdingsOf } from "../../../core/node/held-versions.ts";
 
 /**
  * A node's database without the network. It records local transactions as versions, and merges those of other stores.
@@ -192,7 +189,9 @@ export class SqliteStore implements Store {
       );
       this.#order = new SqliteOrderPort(this.#engine, this.#work, this.schemaChanges);
       this.#gate = new Gate(this.#order);
-      this.#dead = new DeadRows(this.#engine);
+      this.#dead = new DeadRows(this.#engine, () =>
+        dropSavedWrites(this.#engine, !this.schemaChanges.lateWrites.mayHaveNews),
+      );
       this.#conflicts = new ConflictList(this.#engine, this.#work);
       this.opening = this.#start({ ...options, synchronous });
     } catch (error) {
@@ -219,6 +218,7 @@ export class SqliteStore implements Store {
         );
       }
     }
+    convertReleasedFile(engine);
     const bootId = options.bootId ?? readBootId();
     const place = options.place ?? fileIdentity(this.#path);
     const { actor, node = noNode, renew = null } = options;
@@ -335,8 +335,7 @@ export class SqliteStore implements Store {
   }
 
   holdings(): readonly ActorHoldings[] {
-    const held = [...this.#engine.actors.logs].filter((log) => log.head > 0);
-    return held.map((log) => log.holdings()).sort((a, b) => (a.actor < b.actor ? -1 : 1));
+    return holdingsOf(this.#engine.actors.logs);
   }
 
   summary(): StoreSummary {
@@ -501,12 +500,13 @@ export class SqliteStore implements Store {
     this.#work.guard(() => this.#engine.foldNow());
   }
 
-  get hasNamedLives(): boolean {
-    return this.#engine.origins.names.hasAny;
+  get baseline(): readonly VersionRange[] {
+    return this.#engine.baseline.ranges;
   }
 
-  nameLives(isAllowed: boolean): void {
-    this.#engine.origins.names.isAllowed = isAllowed;
+  setBaseline(versions: readonly VersionRange[]): void {
+    const engine = this.#engine;
+    this.#work.guard(() => engine.inTransaction(() => engine.baseline.set(versions)));
   }
 
   get collection(): Collection {
@@ -520,19 +520,14 @@ export class SqliteStore implements Store {
         if (differInEra(collection, engine.collected.collection))
           this.schemaChanges.beforeCollecting();
         engine.collected.keep(collection);
-        forgetOrigins(engine);
       });
       engine.checkpoint();
     });
     this.#gate.reset();
   }
 
-  ownInserts(versions: readonly VersionRange[]): OwnInserts {
-    return this.#work.guard(() => readOwnInserts(this.#engine, versions));
-  }
-
   strippedVersions(): Pick<Chunk, "actor" | "version" | "hlc">[] {
-    return this.#work.guard(() => readStripped(this.#engine));
+    return this.#work.guard(() => [...readStripped(this.#engine)]);
   }
 
   waitingVersions(): readonly VersionRange[] {
@@ -540,7 +535,7 @@ export class SqliteStore implements Store {
     return waiting.map(({ actor, version }) => ({ actor, from: version, to: version }));
   }
 
-  asCopyOf(source: GivenStore, work: () => void): void {
+  asCopyOf(source: Store, work: () => void): void {
     assert(source instanceof SqliteStore, "a store is copied from a store of the same kind");
     source.fold();
     this.#engine.roots = new Roots(source.#engine);
@@ -551,9 +546,34 @@ export class SqliteStore implements Store {
     }
   }
 
-  withOriginsOf(source: GivenStore, work: () => void): void {
+  copyStripped(
+    source: Store,
+    wallMs: number,
+    group: TableGroup,
+    takes: (origin: Origin) => boolean = () => true,
+  ): readonly string[] {
     assert(source instanceof SqliteStore, "a store is copied from a store of the same kind");
-    withOriginsOf(this.#engine, source.#engine, work);
+    source.fold();
+    const [any] = readStripped(source.#engine);
+    if (any === undefined) return [];
+    // The schema's rows are not applied before the next merge, since the versions that complete them are yet to come.
+    const needsTable = group === "schema" && source.#engine.plans.has(schemaTable);
+    if (needsTable || this.#cluster.isBehind) this.schemaChanges.follow(wallMs);
+    return this.#work.merge(() => {
+      const lacking = copyStripped(source.#engine, this.#engine, wallMs, group, takes);
+      applyCensuses(this.#engine);
+      return lacking;
+    });
+  }
+
+  /** The last era with `erases` whose tombstones and contents `forgetDead` has dropped since the store was opened. */
+  get purgedEra(): number {
+    return this.#dead.purgedEra;
+  }
+
+  /** Why `forgetDead` has stopped short of that for the current era; null if it has not. */
+  get whyUnpurged(): string | null {
+    return this.#dead.whyUnfinished;
   }
 
   forgetDead(maxRows: number): boolean {
@@ -725,7 +745,9 @@ export class SqliteStore implements Store {
     try {
       if (!this.#work.isBroken) this.#work.guard(() => this.#engine.close());
     } finally {
+      this.file.freeSpace.stop();
       closeKeepingLog(this.#engine.db);
+      this.file.freeSpace.close();
       this.#lock?.close();
     }
   }
@@ -733,6 +755,7 @@ export class SqliteStore implements Store {
   /** Closes the file as a crash would leave it: for tests and simulated disks. */
   abandon(): void {
     this.#engine.db.close();
+    this.file.freeSpace.close();
     this.#lock?.close();
   }
 }

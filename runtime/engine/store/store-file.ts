@@ -10,9 +10,11 @@ import {
   walPagesLeftOf,
 } from "./database/upkeep.ts";
 import type { Db } from "../../base/sqlite/db.ts";
+import { FreeSpace } from "./erase/free-space.ts";
 import type { GuardedWork } from "./guarded-work.ts";
 
 export class StoreFile {
+  readonly freeSpace: FreeSpace;
   readonly #path: string;
   readonly #db: Db;
   readonly #work: GuardedWork;
@@ -21,6 +23,7 @@ export class StoreFile {
     this.#path = path;
     this.#db = db;
     this.#work = work;
+    this.freeSpace = new FreeSpace(db);
   }
 
   /** The size of the database file in bytes, after checkpointing the write-ahead log as far as readers allow. */

@@ -14,15 +14,13 @@
  * both be welcomed, if both sides dial aliases by which they do not recognize each other. Again the smaller address
  * wins, and the other connection closes gracefully before the winner is written to.
  */
-import { compareIds } from "../../../core/base/ids.ts";
-import type { Address } from "../../../core/base/ids.ts";
+import { type Address, compareIds } from "../../../core/base/ids.ts";
 import type { Control, Intent, Introduction } from "./control.ts";
-import { otherClusterReason, protocolVersion, strangerReason } from "./control.ts";
+import { otherClusterReason, protocolVersion } from "./control.ts";
 import { addressRefusal } from "./credentials.ts";
 import type { Dial } from "./dial.ts";
 import { describeCertificate } from "../security/certificate-info.ts";
-import type { PeerState, Peers } from "./peers.ts";
-import { succeeded } from "./peers.ts";
+import { type Peers, type PeerState, succeeded } from "./peers.ts";
 import { closeCodes } from "./pipe.ts";
 import type { Session } from "./session.ts";
 import type { Cause, Peer } from "./transport.ts";
@@ -30,8 +28,8 @@ import type { Cause, Peer } from "./transport.ts";
 export interface ArbitrationOwner {
   readonly peers: Peers;
   readonly self: Introduction;
-  /** See `TransportEvents.admit`. */
-  admit(who: Introduction): boolean;
+  /** See `TransportEvents.refusesRelease` and `admit`. */
+  whyNotAdmitted(who: Introduction): string | null;
   /** See `TransportEvents.refuses`. */
   refuses(session: Session): string | null;
   /** Reports a peer that is refused only for its cluster id. */
@@ -251,7 +249,6 @@ export class ConnectionArbitration {
     succeeded(peer);
   }
 
-  /** Releases up to 0.2.0 classify refusals by their first words, so those must not change. */
   #refusal(session: Session, who: Introduction): string | null {
     const { self } = this.#owner;
     if (who.version !== protocolVersion) {
@@ -266,7 +263,7 @@ export class ConnectionArbitration {
       this.#owner.metOtherCluster(who);
       return otherClusterReason(who.clusterId, self.clusterId);
     }
-    return this.#owner.admit(who) ? null : strangerReason;
+    return this.#owner.whyNotAdmitted(who);
   }
 
   #refuse(

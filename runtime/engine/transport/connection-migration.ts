@@ -9,8 +9,7 @@
  *   notices starts the move.
  */
 import type { Carrier } from "./pipe.ts";
-import { Dial } from "./dial.ts";
-import type { DialOwner } from "./dial.ts";
+import { Dial, type DialOwner } from "./dial.ts";
 import { firstMoveMs, lastMoveMs } from "./limits.ts";
 import type { PeerState } from "./peers.ts";
 import type { Session } from "./session.ts";

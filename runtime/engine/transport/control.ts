@@ -25,7 +25,7 @@ export interface Introduction {
   readonly instance: string;
   /** The stateless reset token (see `stateless-reset.ts`); empty if the carrier needs none. */
   readonly resetToken: Uint8Array;
-  /** Absent if the node runs an earlier release. */
+  /** Absent if the node runs a release before 0.4.0, or its transport carries no replica. */
   readonly greeting?: Greeting | undefined;
 }
 
@@ -57,7 +57,6 @@ export type Control =
   | { readonly type: "ping" }
   | { readonly type: "pong" };
 
-/** Older releases treat anything but `replace` as `meet`. */
 const intents = ["meet", "replace", "move"] as const;
 const refusalCodes: readonly RefusalCode[] = ["turnedAway", "duplicate", "self"];
 const maxReasonBytes = 1000;

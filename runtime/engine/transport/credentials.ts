@@ -1,6 +1,5 @@
 /** This node's certificates, and its checks of peers' certificates. */
-import { createPrivateKey } from "node:crypto";
-import type { X509Certificate } from "node:crypto";
+import { createPrivateKey, type X509Certificate } from "node:crypto";
 import {
   CertificateError,
   coversHost,

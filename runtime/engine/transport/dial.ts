@@ -8,11 +8,9 @@ import type { Address } from "../../../core/base/ids.ts";
 import { parseHostPort } from "./address.ts";
 import type { Intent } from "./control.ts";
 import { dialTimeoutMs, udpHeadStartMs } from "./limits.ts";
-import { closeCodes } from "./pipe.ts";
-import type { Carrier } from "./pipe.ts";
+import { type Carrier, closeCodes } from "./pipe.ts";
 import type { Resolver } from "./resolver.ts";
-import { Session } from "./session.ts";
-import type { SessionOwner } from "./session.ts";
+import { Session, type SessionOwner } from "./session.ts";
 import type { Cause } from "./transport.ts";
 
 export interface DialOwner extends SessionOwner {

@@ -9,7 +9,13 @@ import type { Address } from "../../../core/base/ids.ts";
 import { maxFrameBytes } from "../../../core/wire/limits.ts";
 import { Alarm } from "../../base/process/alarm.ts";
 import { isLoopback } from "./address.ts";
-import { type Control, type Intent, type Introduction, protocolVersion } from "./control.ts";
+import {
+  type Control,
+  type Intent,
+  type Introduction,
+  protocolVersion,
+  strangerReason,
+} from "./control.ts";
 import { describeCertificate } from "../security/certificate-info.ts";
 import type { Credentials } from "./credentials.ts";
 import { connectionLimitRefusal } from "./handshake-limits.ts";
@@ -158,6 +164,12 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
         this.#closeIfRefused(session);
   }
 
+  turnAway(peer: Address, reasonFor: (instance: string) => string): void {
+    for (const session of this.#sessions)
+      if (session.peer?.address === peer)
+        this.#closeAsRefused(session, reasonFor(session.instance));
+  }
+
   greetAgain(): void {
     for (const session of this.#sessions)
       if (session.isProvisional || this.#isUnheard(session)) session.end();
@@ -302,8 +314,12 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     return { ...this.self, resetToken: pipe.resetToken, greeting };
   }
 
-  admit({ address, greeting }: Introduction): boolean {
-    return this.#events.admit?.(address, greeting ?? null) ?? true;
+  whyNotAdmitted(who: Introduction): string | null {
+    const tooOld = this.#events.refusesRelease?.(who) ?? null;
+    if (tooOld !== null) return tooOld;
+    return this.#events.admit?.(who.address, who.greeting ?? null) === false
+      ? strangerReason
+      : null;
   }
 
   visited(visit: Visit): Promise<string> | undefined {
@@ -354,11 +370,14 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   #closeIfRefused(session: Session, byName = true): boolean {
     const refusal = this.#refusalOf(session, byName);
-    if (refusal === null) return false;
+    if (refusal !== null) this.#closeAsRefused(session, refusal);
+    return refusal !== null;
+  }
+
+  #closeAsRefused(session: Session, refusal: string): void {
     this.turnedAway(session, refusal);
     if (session.dialled) this.dialRefused(session, refusal, "refusedHere");
     session.abort(closeCodes.refused, refusal);
-    return true;
   }
 
   hello(session: Session, who: Introduction, intent: Intent): void {

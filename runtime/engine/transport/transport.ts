@@ -8,6 +8,7 @@
 import type { Address } from "../../../core/base/ids.ts";
 import type { Plane } from "../../../core/node/event.ts";
 import type { Greeting } from "../../../core/lineage/greeting.ts";
+import type { Introduction } from "./control.ts";
 import type { X509Certificate } from "node:crypto";
 
 /** What a message is for: one of the protocol's three planes, or host-to-host traffic outside the protocol. */
@@ -30,6 +31,8 @@ export type Cause = "closed" | "refusedByPeer" | "refusedHere" | "other";
 export interface TransportEvents {
   /** What to tell a peer of this node's past (`core/lineage`). */
   greeting?(to: Address): Greeting | undefined;
+  /** Why an authenticated peer's release is refused; null if it is not. Default: null. */
+  refusesRelease?(who: Introduction): string | null;
   /** Whether an authenticated peer is of this node's cluster. Default: true. */
   admit?(from: Address, greeting: Greeting | null): boolean;
   /** Whether the last handshake with an admitted peer still holds. Default: true. */
@@ -127,6 +130,8 @@ export interface Transport {
   rotate(tls: TransportTls): void;
   /** Closes at once every connection whose peer would now be refused. */
   closeRefused?(): void;
+  /** Closes the connections to this peer at once. @param reasonFor gets the `Introduction.instance` of each */
+  turnAway?(peer: Address, reasonFor: (instance: string) => string): void;
   /** Gracefully closes the connections to peers that were in no cluster or are not heard, so that the next message needs a handshake. */
   greetAgain?(): void;
   stats(): TransportStats;

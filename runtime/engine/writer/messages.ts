@@ -3,6 +3,7 @@
  * connection. Answers come in the order of the commands, one each, so both threads always know which of their commands
  * the store is running.
  */
+import type { ErasureStatus } from "./erase/erasure.ts";
 import type { ActorId, Address, NodeId } from "../../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../../core/node/event.ts";
 import type { Collection } from "../../../core/node/collection.ts";
@@ -44,6 +45,7 @@ export interface OpenStore {
   /** The node's name. */
   readonly name: string;
   readonly synchronous: "full" | "normal";
+  /** The size of the page cache. */
   readonly pagesKiB: number;
   /** See `fitPeerBuffers`. Default: Infinity. */
   readonly bufferBytes?: number | undefined;
@@ -153,10 +155,20 @@ export type StoreCommand =
       readonly dirty: boolean;
       readonly isCutOff?: boolean | undefined;
       readonly isClockOff?: boolean | undefined;
+      /** The last era that the other processes have erased from their files. */
+      readonly othersErasedEra?: number;
+      /** Whether to look anew which copies of old rows are left. */
+      readonly review?: boolean;
     }
   | { readonly type: "info" }
   | { readonly type: "check" }
   | { readonly type: "close" };
+
+/** Entries of `patina_left_out` that the node applies by itself (CT40). */
+export interface ListedIncrements {
+  readonly ids: readonly number[];
+  readonly awaitsPurge: boolean;
+}
 
 /** The main thread's command to run a group of client transactions. */
 export interface GroupCommand {
@@ -229,7 +241,6 @@ export interface StoreInfo {
   readonly conflicts: number;
   /** The number of rows in `patina_left_out`. */
   readonly leftOut: number;
-  readonly hasNamedLives: boolean;
   readonly tombstones: number;
   readonly writes: readonly RowsWritten[];
   readonly waiting: readonly WaitingWrites[];
@@ -379,6 +390,11 @@ export type StoreAnswer =
       readonly more: "now" | "later" | "no";
       /** Whether there are enough tombstones to be worth a round of collection. */
       readonly forgettable: "shared" | "regional" | null;
+      readonly hasGrown: boolean;
+      readonly erasure: ErasureStatus;
+      readonly increments: ListedIncrements | null;
+      /** The era that the other processes are to erase from their files. */
+      readonly askedEra: number;
       /** Damage that was found meanwhile, a line each. */
       readonly damage: readonly string[];
     }
@@ -412,6 +428,8 @@ export interface CommandTables {
   readonly fenced: readonly string[];
   /** The names of those whose rows it converts or copies. */
   readonly converted: readonly string[];
+  /** The names of the tables whose rows are inserted anew, by a new primary key or an undo. */
+  readonly copied: readonly string[];
   /** The names of the regional ones whose rows it may set aside in other regions, where no plan counts them. */
   readonly uncounted: readonly string[];
 }

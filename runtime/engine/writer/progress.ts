@@ -132,8 +132,7 @@ function killOrphan(path: string): void {
     if (text.length < bytes) return;
     pid = text.readDoubleLE(bytes - 8);
     const words = readFileSync(`/proc/${pid}/cmdline`, "utf8");
-    // Older releases had the script in the folder "store-process".
-    if (!/runtime.(engine.)?writer|store-process/.test(words)) return;
+    if (!/runtime.(engine.)?writer/.test(words)) return;
     // A copy of a running node's folder names that node's writer process.
     if (!hasOpen(pid, path)) return;
   } catch {

@@ -46,13 +46,12 @@ export class FreshActor {
 /** The node's settings that concern signing. */
 interface Signs {
   readonly tls: Pick<SigningKey, "cert" | "key"> | null;
-  readonly sign: boolean;
-  readonly gossip: Pick<SigningKey, "clusterId">;
+  readonly gossip: { readonly clusterId: number; readonly sign: boolean };
 }
 
 /** Null if versions are not signed. @throws CertificateError when the certificate cannot sign. */
-export function signingKeyOf({ tls, sign, gossip }: Signs): SigningKey | null {
-  if (tls === null || !sign) return null;
+export function signingKeyOf({ tls, gossip }: Signs): SigningKey | null {
+  if (tls === null || !gossip.sign) return null;
   const signing = { clusterId: gossip.clusterId, cert: tls.cert, key: tls.key };
   try {
     return new FreshActor(signing).credential.name === "" ? null : signing;

@@ -2,6 +2,7 @@
  * The admin socket: a Unix socket through which tools written for Corrosion list members, and operators trigger a
  * reload. Anyone who can open it has full rights, so only the node's own user can.
  */
+import { once } from "node:events";
 import { chmodSync, lstatSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
@@ -48,10 +49,9 @@ export async function startAdminSocket(service: ClientService, path: string): Pr
     } finally {
       process.umask(mask);
     }
-    await new Promise((resolve, reject) => {
-      server.once("listening", resolve);
-      server.once("error", reject);
-    });
+    await once(server, "listening");
+    // Later errors, such as too many open files, affect only one connection.
+    server.on("error", () => {});
     chmodSync(path, ownerOnly);
   } catch (error) {
     server.close();

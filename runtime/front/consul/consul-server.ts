@@ -162,7 +162,7 @@ export async function startConsulApi(
   // A blocking query would go on to answer from a copy that is not the cluster's.
   const forgetGate = service.node.onReadable?.(() => {
     const { unreadable } = service.node;
-    if (unreadable != null) queries.refuseHeld(new Refusal(500, `not ready: ${unreadable}`));
+    if (unreadable !== null) queries.refuseHeld(new Refusal(500, `not ready: ${unreadable}`));
   });
 
   const stop = (): void => {

@@ -5,6 +5,7 @@
  */
 import type { Socket } from "node:net";
 import { isDeepStrictEqual } from "node:util";
+import { endsWithin } from "../../base/process/ends-within.ts";
 import type { ApiConfig, NodeConfig } from "../../engine/config/node-config.ts";
 import { connectionLimit } from "../common/tcp-listener.ts";
 import type { ApiServer } from "../http/server/server.ts";
@@ -33,8 +34,8 @@ export interface ApiWorkersOptions {
   readonly maxReaders: number;
 }
 
-/** Totals over the reader pools of all workers. */
-export interface WorkerReaders {
+/** Of one reader pool, or totals over several. */
+export interface ReaderCounts {
   readonly size: number;
   readonly kills: number;
   readonly queued: number;
@@ -116,7 +117,7 @@ export class ApiWorkers {
     return [...this.#workers].map(({ pid }) => pid);
   }
 
-  get readers(): WorkerReaders {
+  get readers(): ReaderCounts {
     let [size, kills, queued] = [0, this.#endedKills, 0];
     for (const { use } of this.#workers) {
       size += use.readers;
@@ -340,13 +341,7 @@ export class ApiWorkers {
   }
 
   async #collectMetrics(): Promise<readonly CountedMetrics[]> {
-    const up = this.#up;
-    let timer: NodeJS.Timeout | null = null;
-    const late = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, scrapeMs);
-    });
-    await Promise.race([Promise.all(up.map((worker) => worker.poll(true, true))), late]);
-    if (timer !== null) clearTimeout(timer);
+    await endsWithin(Promise.all(this.#up.map((worker) => worker.poll(true, true))), scrapeMs);
     const counted = [...this.#workers].map((worker) => worker.counted);
     const all = [...counted, ...this.#ended.all].filter(({ length }) => length > 0);
     return all;

@@ -50,33 +50,24 @@ export interface NodeFacts {
   readonly unready: string | null;
   readonly unreadable: string | null;
   readonly clockOffSeconds: number | null;
-  readonly sheds?: boolean;
+  readonly sheds: boolean;
   readonly schemaDifferingPeers: number;
   readonly catalogFailure: string | null;
-  readonly group?: Group | null;
+  readonly group: Group | null;
   /** The cluster's members, sorted by address. */
   readonly members: readonly MemberInfo[];
 }
 
 export function factsOf(node: NodeService): NodeFacts {
-  const {
-    actorId,
-    unready,
-    unreadable = null,
-    clockOffSeconds,
-    sheds = false,
-    schemaDifferingPeers = 0,
-    catalogFailure = null,
-  } = node;
   return {
-    actorId,
-    unready,
-    unreadable,
-    clockOffSeconds,
-    sheds,
-    schemaDifferingPeers,
-    catalogFailure,
-    group: node.agreement?.group ?? null,
+    actorId: node.actorId,
+    unready: node.unready,
+    unreadable: node.unreadable,
+    clockOffSeconds: node.clockOffSeconds,
+    sheds: node.sheds,
+    schemaDifferingPeers: node.schemaDifferingPeers,
+    catalogFailure: node.catalogFailure,
+    group: node.agreement.group,
     members: node.members(),
   };
 }

@@ -117,7 +117,7 @@ export class RemoteNode implements NodeService {
     }
   }
 
-  #applyFacts({ members, group = null, ...facts }: NodeFacts): void {
+  #applyFacts({ members, group, ...facts }: NodeFacts): void {
     this.agreement.group = group;
     Object.assign(this, facts);
     this.#members.clear();
@@ -176,6 +176,7 @@ export class RemoteNode implements NodeService {
   readonly awaitedMembers = this.#calls.method("awaitedMembers");
   readonly forgetMember = this.#calls.method("forgetMember");
   readonly terminateSession = this.#calls.method("terminateSession");
+  readonly purge = this.#calls.method("purge");
   readonly revokeMember = this.#calls.method("revokeMember");
   readonly decrees = this.#calls.method("decrees");
   readonly leave = this.#calls.method("leave");

@@ -440,13 +440,14 @@ export class SqliteDisk {
     }
     const old = this.#openFile(wallMs, actor, "0".repeat(32) as NodeId, this.#schema);
     const safe = safeVersions(old);
-    const { nodeId, epoch, region } = old;
+    const { nodeId, epoch, region, baseline } = old;
     const next = this.#region;
     this.#region = region;
     old.abandon();
     this.#nextFile();
     const store = this.#openFile(wallMs, actor, nodeId, this.#schema);
     store.receive(wallMs, safe.chunks, safe.markers);
+    store.setBaseline(baseline);
     store.saveEpoch(epoch);
     store.checkpoint();
     this.#safe = store.safe;

@@ -64,7 +64,7 @@ function commonJsStart({ scopes: [top] }: Source, probes: Probes): string {
 }
 
 /** Rewrites the expressions that would mean something else in a function than in a file. */
-function redirectExpressions(source: Source, links: Links, edits: Edits): void {
+export function redirectExpressions(source: Source, links: Links, edits: Edits): void {
   const symbols = usesOfGlobals(source, "Symbol");
   const imported = new Set<unknown>(
     source.scopes[0].variables

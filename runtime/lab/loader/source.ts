@@ -4,6 +4,7 @@ import { registerHooks, stripTypeScriptTypes } from "node:module";
 import { type Node, parse, type Program, type Token } from "acorn";
 import { recursive } from "acorn-walk";
 import { analyze, type Scope } from "eslint-scope";
+import { countBefore } from "../../../core/base/bisect.ts";
 import { ownEntry } from "../../engine/config/user-module.ts";
 
 export interface Source {
@@ -18,9 +19,8 @@ export interface Source {
 }
 
 /** @throws SyntaxError */
-export function readSource(url: string): Source {
+export function readSource(url: string, written: string = readText(url)): Source {
   const { pathname } = new URL(url);
-  const written = readText(url);
   const text = pathname.endsWith("ts") ? stripTypes(written) : written;
   if (resolveImport(url, url).format?.startsWith("module")) return parseAs("module", url, text);
   try {
@@ -84,14 +84,7 @@ export function resolveImport(
 
 /** The index of the first token that begins at or after `offset`. */
 export function tokenIndex({ tokens }: Source, offset: number): number {
-  let low = 0;
-  let high = tokens.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((tokens[middle] as Token).start < offset) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countBefore(tokens, ({ start }) => start < offset);
 }
 
 /** The first token of a kind, such as `=>`, from `offset` on. The grammar must guarantee one. */

@@ -12,6 +12,7 @@ import type { Thread } from "./kernel/thread.ts";
 import { ThreadModules } from "./program/thread-modules.ts";
 import { makeHostsFolder } from "./hosts-folder.ts";
 import { fileAt } from "./program/files.ts";
+import { NodeJs } from "./user/node-js.ts";
 
 export class Simulation implements System {
   readonly scheduler = new Scheduler();
@@ -22,6 +23,7 @@ export class Simulation implements System {
   /** Hears of each exception that a program has not caught. */
   uncaught: (process: Process, error: unknown) => void = () => {};
   tap: System["tap"] = () => false;
+  intercept: System["intercept"] = () => null;
   /** Whether threads share the files that have no state. That is faster, and must change nothing else. */
   sharesFiles = true;
   readonly #rng: Rng;
@@ -51,10 +53,17 @@ export class Simulation implements System {
     return new ThreadModules(thread, this.sharesFiles, worker).import(fileAt(script.href));
   }
 
-  /** Starts a program as from a shell. It exits when its script, which may `await`, has been evaluated. */
-  spawn(machine: Machine, script: URL, options: ProcessOptions): Process {
-    const args = [fileURLToPath(script), ...options.args];
+  /**
+   * Starts a program as from a shell. A user's program, which may be a function, exits when it has no more work. One of
+   * Patina exits when its script, which may `await`, has been evaluated.
+   */
+  spawn(machine: Machine, script: URL | (() => unknown), options: ProcessOptions): Process {
+    const args = [script instanceof URL ? fileURLToPath(script) : script.name, ...options.args];
     const process = machine.addProcess({ ...options, args });
+    if (options.program !== undefined || !(script instanceof URL)) {
+      new NodeJs(process.main, script).start();
+      return process;
+    }
     const start = async (): Promise<void> => {
       await this.evaluate(process.main, script);
       const { exitCode: code = 0 } = process.signals as { exitCode?: number };
@@ -81,7 +90,7 @@ export class Simulation implements System {
 
   /** Ends all processes. */
   halt(): void {
-    for (const machine of [this.outside.machine, ...this.machines]) machine.powerOff();
+    for (const machine of [this.outside.machine, ...this.machines]) machine.shutDown();
     this.scheduler.run(Infinity);
   }
 

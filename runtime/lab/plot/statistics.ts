@@ -89,17 +89,3 @@ function intervalRank(n: number): { readonly rank: number; readonly confidence: 
     tail = next;
   }
 }
-
-/** Groups in the order of first appearance. */
-export function groupBy<Item>(
-  items: readonly Item[],
-  key: (item: Item) => string | number,
-): Map<string | number, Item[]> {
-  const groups = new Map<string | number, Item[]>();
-  for (const item of items) {
-    const group = groups.get(key(item));
-    if (group === undefined) groups.set(key(item), [item]);
-    else group.push(item);
-  }
-  return groups;
-}

@@ -1,39 +1,51 @@
 /** fast-check's arbitraries for clusters, networks and faults. They shrink towards few nodes and a calm network. */
 import * as fc from "fast-check";
 import {
+  type Aim,
+  callFaultsOf,
+  callSkips,
+  callStarts,
+  callTimes,
+  durationOf,
+  harmlessKinds,
+  leastLengthsMs,
+  maxPlans,
+  type Plans,
+  programAims,
+  steps,
+  timedFaultsOf,
+  timedKinds,
+  usualDurationMs,
+  usualLatenciesMs,
+} from "../../../sim/built-in/fault-plans.ts";
+import {
   readArray,
   readInteger,
   readObject,
   readOneOf,
 } from "../../../sim/scenario/json-reader.ts";
 import type { Fault, OfFile, ScenarioFile } from "../../../sim/scenario/scenario.ts";
-import { isHostFaultKind, sicknesses } from "../../../sim/scenario/host-faults.ts";
 
 /** The `network` of a scenario file. */
 export type Network = NonNullable<ScenarioFile["network"]>;
 
-const harmlessKinds = ["partition", "link", "pause", "crash", "clock"] as const;
-const faultKinds = [
-  ...harmlessKinds,
-  "power-loss",
-  "disk-loss",
-  ...sicknesses,
-  "idle-migration",
-] as const;
-
 /**
- * A kind of fault to draw. `crash` keeps the disk. `power-loss` and `disk-loss` may lose acknowledged writes, and must
- * be asked for. So must those from `full-disk` on, which need a test with `wholeNodes`.
+ * A kind of fault to draw. `call` strikes calls in flight, and `crash` keeps the disk. `power-loss` and `disk-loss` may
+ * lose acknowledged writes, and must be asked for. So must those from `full-disk` on, which need whole nodes.
  */
 export type FaultName = (typeof faultKinds)[number];
 
+const faultKinds = ["call", ...timedKinds] as const;
+export const usualKinds: readonly FaultName[] = ["call", ...harmlessKinds];
+const faultKeys = ["kinds", "maxFaults", "durationMs"];
+
 /** Limits on what `faults` draws. */
 export interface FaultConstraints {
-  /** The kinds of faults to draw. Default: `partition`, `link`, `pause`, `crash` and `clock`. */
+  /** The kinds of faults to draw. Default: `call`, `partition`, `link`, `pause`, `crash` and `clock`. */
   readonly kinds?: readonly FaultName[];
-  /** The maximum number of faults. Default: 3. */
+  /** The maximum number of faults. Default: six of the kind `call`, and three others. */
   readonly maxFaults?: number;
-  /** The duration of a run, in ms. Default: 3000. */
+  /** The duration of a run, in ms. Default: 3000, to which `clusters` adds the time of a fault that outlasts a wait or a lease. */
   readonly durationMs?: number;
 }
 
@@ -47,29 +59,11 @@ export interface ClusterConstraints extends FaultConstraints {
   readonly network?: fc.Arbitrary<Network> | Network;
 }
 
-/**
- * A fault that fits any number of nodes, so that fast-check shrinks the fault and the node count
- * independently.
- */
-interface Plan {
-  readonly kind: FaultName;
-  /** When the fault starts, in steps (see `steps`). */
-  readonly from: number;
-  readonly length: number;
-  readonly node: number;
-  readonly variant: number;
-}
-
-/** Times lie on a coarse grid: things often happen at once, and shrinking has few values to try. */
-export const steps = 30;
-const faultKeys = ["kinds", "maxFaults", "durationMs"];
-const jumpsMs = [5000, -5000, 3_600_000, -3_600_000];
-
 /** Draws networks, from a LAN without loss to one with 200 ms one-way latency and 20% packet loss. */
 export function networks(): fc.Arbitrary<Network> {
   return fc.record(
     {
-      latencyMs: fc.constantFrom({ min: 1, max: 5 }, { min: 10, max: 40 }, { min: 50, max: 200 }),
+      latencyMs: fc.constantFrom(...usualLatenciesMs),
       loss: fc.constantFrom(0, 0.01, 0.05, 0.2),
       duplicate: fc.constantFrom(0, 0.05),
     },
@@ -83,8 +77,10 @@ export function faults(
 ): fc.Arbitrary<OfFile<Fault>[]> {
   readObject(constraints, "faults", ["nodes", ...faultKeys]);
   const nodes = readInteger(constraints.nodes, "faults.nodes", 1, 1000);
-  const durationMs = durationOf(constraints);
-  return plans(constraints, nodes).map((all) => faultsOf(all, nodes, durationMs));
+  const durationMs = givenDurationOf(constraints) ?? usualDurationMs;
+  return plans(constraints, nodes, programAims).map((all) =>
+    faultsOf(all, nodes, durationMs, durationMs),
+  );
 }
 
 /**
@@ -92,25 +88,37 @@ export function faults(
  * @throws ScenarioError
  */
 export function clusters(constraints: ClusterConstraints = {}): fc.Arbitrary<ScenarioFile> {
+  return clustersWith(programAims, usualDurationMs, constraints);
+}
+
+/** @param aims what its faults of calls are drawn from @param leastMs the duration of a run without long faults */
+export function clustersWith(
+  aims: readonly Aim[],
+  leastMs: number,
+  constraints: ClusterConstraints = {},
+): fc.Arbitrary<ScenarioFile> {
   readObject(constraints, "clusters", ["minNodes", "maxNodes", "network", ...faultKeys]);
   const { network = networks(), maxNodes } = constraints;
   const min = readInteger(constraints.minNodes ?? Math.min(2, maxNodes ?? 2), "minNodes", 1, 1000);
   const max = readInteger(maxNodes ?? Math.max(3, min), "maxNodes", min, 1000);
-  const durationMs = durationOf(constraints);
+  const givenMs = givenDurationOf(constraints);
   const parts = fc.tuple(
-    plans(constraints, max),
+    plans(constraints, max, aims),
     fc.integer({ min, max }),
     arbitraryOf(network),
     fc.nat(99),
   );
-  return parts.map(([all, nodes, drawn, seed]) => ({
-    nodes,
-    durationMs,
-    start: "warm",
-    network: drawn,
-    faults: faultsOf(all, nodes, durationMs),
-    seed,
-  }));
+  return parts.map(([all, nodes, drawn, seed]) => {
+    const durationMs = givenMs ?? durationOf(all, leastMs);
+    return {
+      nodes,
+      durationMs,
+      start: "warm",
+      network: drawn,
+      faults: faultsOf(all, nodes, durationMs, givenMs ?? usualDurationMs),
+      seed,
+    };
+  });
 }
 
 export function isArbitrary<T>(given: fc.Arbitrary<T> | T): given is fc.Arbitrary<T> {
@@ -122,52 +130,57 @@ export function arbitraryOf<T>(given: fc.Arbitrary<T> | T): fc.Arbitrary<T> {
   return isArbitrary(given) ? given : fc.constant(given);
 }
 
-function durationOf({ durationMs = 3000 }: FaultConstraints): number {
-  return readInteger(durationMs, "durationMs", steps, 86_400_000);
+function givenDurationOf({ durationMs }: FaultConstraints): number | undefined {
+  return durationMs === undefined
+    ? undefined
+    : readInteger(durationMs, "durationMs", steps, 86_400_000);
 }
 
-function plans(constraints: FaultConstraints, nodes: number): fc.Arbitrary<Plan[]> {
-  const kinds = readArray(constraints.kinds ?? harmlessKinds, "kinds").map((kind, i) =>
+function plans(
+  constraints: FaultConstraints,
+  nodes: number,
+  aims: readonly Aim[],
+): fc.Arbitrary<Plans> {
+  const all = readArray(constraints.kinds ?? usualKinds, "kinds").map((kind, i) =>
     readOneOf(kind, `kinds[${i}]`, faultKinds),
   );
-  const maxLength = readInteger(constraints.maxFaults ?? 3, "maxFaults", 0, 1000);
-  if (kinds.length === 0) return fc.constant([]);
-  const plan = fc.record({
-    kind: fc.constantFrom(...kinds),
-    from: fc.nat(steps - 1),
-    length: fc.integer({ min: 1, max: steps }),
-    node: fc.nat(nodes - 1),
-    variant: fc.nat(4 * nodes - 1),
+  const kinds = all.filter((kind) => kind !== "call");
+  const { maxFaults } = constraints;
+  if (maxFaults !== undefined) readInteger(maxFaults, "maxFaults", 0, 1000);
+  const upTo = <T>(usual: number, plan: fc.Arbitrary<T>): fc.Arbitrary<T[]> =>
+    fc.array(plan, { maxLength: maxFaults ?? usual, size: "max" });
+  const timedPlan = () =>
+    fc.record({
+      kind: fc.constantFrom(...kinds),
+      leastMs: fc.noBias(fc.constantFrom(...leastLengthsMs)),
+      from: fc.nat(steps - 1),
+      length: fc.integer({ min: 1, max: steps }),
+      node: fc.nat(nodes - 1),
+      variant: fc.nat(4 * nodes - 1),
+    });
+  const callPlan = fc.record({
+    aim: fc.constantFrom(...aims),
+    from: fc.constantFrom(...callStarts),
+    times: fc.constantFrom(...callTimes),
+    skip: fc.constantFrom(...callSkips),
   });
-  return fc.array(plan, { maxLength, size: "max" });
+  const none = fc.constant([]);
+  // fast-check's bias towards extreme values would undo the weights. Two lists are seldom both empty.
+  const half = all.includes("call") ? fc.noBias(upTo(maxPlans.calls / 2, callPlan)) : none;
+  return fc
+    .tuple(kinds.length === 0 ? none : upTo(maxPlans.timed, timedPlan()), half, half)
+    .map(([timed, first, second]) => ({
+      timed,
+      calls: [...first, ...second].slice(0, (maxFaults ?? Infinity) - timed.length),
+    }));
 }
 
-function faultsOf(all: readonly Plan[], nodes: number, durationMs: number): OfFile<Fault>[] {
-  const timeOf = (step: number): number => Math.round((Math.min(step, steps) * durationMs) / steps);
-  /** Until when each node is paused or down. */
-  const awayMs = new Map<number, number>();
-  const sorted = all.toSorted((a, b) => a.from - b.from);
-  return sorted.flatMap(({ kind, from, length, variant, ...plan }): OfFile<Fault>[] => {
-    const [atMs, untilMs, node] = [timeOf(from), timeOf(from + length), plan.node % nodes];
-    const round = Array.from({ length: nodes }, (_, i) => (node + i) % nodes);
-    const [flavour, size] = [variant % 4, 1 + (Math.floor(variant / 4) % (nodes - 1))];
-    if (isHostFaultKind(kind)) return [{ kind, atMs, untilMs, node }];
-    if (kind === "clock") return [{ kind, atMs, untilMs, node, jumpMs: jumpsMs[flavour] }];
-    if (kind === "partition") {
-      const groups = [round.slice(0, size), round.slice(size)].map((g) => g.sort((a, b) => a - b));
-      return nodes < 2 ? [] : [{ kind, atMs, untilMs, groups, oneway: flavour === 3 }];
-    }
-    if (kind === "link") {
-      const slow = { latencyMs: { min: 300, max: 800 } };
-      const trouble = [{ cut: true }, { loss: 0.5 }, slow, { cut: true }][flavour];
-      return nodes < 2 ? [] : [{ kind, atMs, untilMs, from: node, to: round[size], ...trouble }];
-    }
-    if (atMs <= (awayMs.get(node) ?? -1)) return [];
-    awayMs.set(node, untilMs);
-    const disk = kind === "crash" ? "kept" : kind === "power-loss" ? "torn" : "lost";
-    return [
-      kind === "pause" ? { kind, atMs, node } : { kind: "crash", atMs, node, disk },
-      { kind: kind === "pause" ? "resume" : "restart", atMs: untilMs, node },
-    ];
-  });
+/** @param spanMs the time within which the faults of calls begin to wait */
+function faultsOf(
+  { timed, calls }: Plans,
+  nodes: number,
+  durationMs: number,
+  spanMs: number,
+): OfFile<Fault>[] {
+  return [...timedFaultsOf(timed, nodes, durationMs), ...callFaultsOf(calls, spanMs)];
 }

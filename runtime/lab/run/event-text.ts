@@ -1,5 +1,6 @@
 /** The setting and the events of a run in words. */
 import type { TraceEvent } from "../../../core/trace/trace-event.ts";
+import { clientName } from "../../../sim/module/programs.ts";
 import type { Fault, Scenario } from "../../../sim/scenario/scenario.ts";
 
 const maxCharacters = 200;
@@ -21,25 +22,59 @@ export function textOf(event: TraceEvent, name: (n: number) => string): string |
     case "fault":
     case "lift":
       return faultText(event.fault as Fault, event.k === "fault", name);
-    case "call": {
-      const statements = event.statements.map(({ sql, params }) =>
-        params === undefined ? sql : `${sql} ${JSON.stringify(params)}`,
-      );
-      const what = event.op === "request" ? JSON.stringify(event.data) : statements.join("; ");
-      return `${event.client} asks ${name(event.n)}: ${short(what)}`;
-    }
-    case "answer": {
-      const { client, status, error, rows, rowsAffected } = event;
-      if ("value" in event) return `${client} gets ${short(JSON.stringify(event.value))}`;
-      const changed = `${rowsAffected} ${rowsAffected === 1 ? "row" : "rows"} changed`;
-      const what = error ?? (rows === undefined ? changed : short(JSON.stringify(rows)));
-      return `${client} gets ${status === 0 ? "no answer" : event.code === "unknown" ? "an unknown outcome" : status}: ${what}`;
-    }
+    case "call":
+      return `${event.client} asks ${name(event.n)}: ${callText(event)}`;
+    case "answer":
+      return `${event.client} gets ${answerText(event)}`;
+    case "stream":
+      return event.end === undefined
+        ? `${event.client} is told by ${name(event.n)}: ${short(event.lines?.join(" ") ?? "")}`
+        : `a stream of ${event.client} ends: ${event.end}`;
+    case "log":
+      return `${clientName(event.program, name(event.n))} prints: ${short(event.text)}`;
+    case "exit":
+      return `${clientName(event.program, name(event.n))} ${exitText(event)}`;
     case "note":
       return `${event.client ?? "note"}: ${event.text}`;
     default:
       return null;
   }
+}
+
+function callText(call: Extract<TraceEvent, { k: "call" }>): string {
+  const { op, via, route, data, wait } = call;
+  if (op === "request") return short([route, JSON.stringify(data)].filter(Boolean).join(" "));
+  const statements = call.statements.map(({ sql, params }) =>
+    params === undefined ? sql : `${sql} ${JSON.stringify(params)}`,
+  );
+  if (via === undefined) return short(statements.join("; "));
+  const remarks = [
+    route?.includes("/subscriptions") === true && "live",
+    wait !== undefined && `wait=${wait}`,
+    call.idempotencyKey !== undefined && `key ${abridged(call.idempotencyKey)}`,
+  ].filter(Boolean);
+  return short(statements.join("; ")) + (remarks.length === 0 ? "" : ` (${remarks.join(", ")})`);
+}
+
+/** The beginning of a random key is enough to tell a retry from a new transaction. */
+function abridged(key: string): string {
+  return key.length > 24 ? `${key.slice(0, 8)}…` : key;
+}
+
+function answerText(answer: Extract<TraceEvent, { k: "answer" }>): string {
+  const { status, code, error, rows, rowsAffected, committed } = answer;
+  if ("value" in answer) return short(JSON.stringify(answer.value));
+  const changed = `${rowsAffected} ${rowsAffected === 1 ? "row" : "rows"} changed`;
+  const what = error ?? (rows === undefined ? changed : short(JSON.stringify(rows)));
+  const outcome = status === 0 ? "no answer" : code === "unknown" ? "an unknown outcome" : status;
+  if (committed !== undefined)
+    return `${outcome}: ${what}; the write ${committed ? "has" : "has not"} committed`;
+  return `${outcome}: ${what}${status === 202 ? ", but the wait ran out of time" : ""}`;
+}
+
+function exitText({ code, signal, error }: Extract<TraceEvent, { k: "exit" }>): string {
+  if (error !== undefined) return `crashes: ${short(error.split("\n")[0] ?? "")}`;
+  return signal === undefined ? `exits with ${code}` : `is killed by ${signal}`;
 }
 
 function faultText(fault: Fault, begins: boolean, name: (n: number) => string): string | null {
@@ -62,6 +97,15 @@ function faultText(fault: Fault, begins: boolean, name: (n: number) => string): 
       return `${name(fault.node)} ${begins ? "is paused" : "resumes"}`;
     case "clock":
       return `the clock of ${name(fault.node)} ${begins ? `jumps by ${fault.jumpMs / 1000} s` : "is corrected"}`;
+    // Its note says what it does.
+    case "call":
+      return null;
+    case "kill-program":
+      return begins
+        ? `SIGKILL for ${fault.program ?? "the programs"} on ${name(fault.node)}`
+        : null;
+    case "pause-program":
+      return `${begins ? "SIGSTOP" : "SIGCONT"} for ${fault.program ?? "the programs"} on ${name(fault.node)}`;
     case "kill":
     case "release":
     case "operator":

@@ -4,8 +4,10 @@ import type { RunOptions } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 
-/** The time limit for a batch of a thousand events: far more than they take on a busy machine. */
+/** The time limit for one event. */
 const usualLimitMs = 20_000;
+/** A timeout costs a thread, so one covers all events that begin within this share of the limit. */
+const batchShare = 1 / 100;
 /** Starting and checking a cluster takes time in proportion to its size. */
 const moreMsPerNode = 50;
 
@@ -13,6 +15,13 @@ let runner: { readonly script: Script; readonly context: { work?: () => unknown 
 
 /** One event may start a whole cluster, or merge a large transaction on each of its nodes. */
 const wholeLimitMs = 300_000;
+/** Once the cluster runs. A program's endless loop is then told before a test's usual timeout. */
+const programLimitMs = 40_000;
+
+const waits: Readonly<Record<string, string>> = {
+  protocol: "await node.sleep(ms)",
+  programs: "a timer, and await it",
+};
 
 /** The time ran out although the thread hardly ran. The process may have been suspended, as by Ctrl-Z. */
 class IdleTimeout extends ScenarioError {}
@@ -37,21 +46,31 @@ export function despiteSuspension<T>(attempt: () => T, attemptsLeft = maxAttempt
   }
 }
 
+/** A run replaces the global one. */
+const realMs = performance.now.bind(performance);
+
 function cpuMs(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;
 }
 
 export function guardOf({ nodes, wholeNodes }: Scenario): NonNullable<RunOptions["guard"]> {
-  return guardFor(nodes.length, wholeNodes === true ? wholeLimitMs : usualLimitMs);
+  const usual = guardFor(nodes.length);
+  if (wholeNodes !== true) return usual;
+  const [brief, long] = [
+    guardFor(nodes.length, programLimitMs),
+    guardFor(nodes.length, wholeLimitMs),
+  ];
+  return (work, running, isBrief) => (isBrief === true ? brief : long)(work, running);
 }
 
 export function guardFor(nodes: number, limitMs = usualLimitMs): NonNullable<RunOptions["guard"]> {
   const timeout = limitMs + nodes * moreMsPerNode;
-  return <T>(work: () => T, running: () => string | null): T => {
+  return <T>(work: (isDue: () => boolean) => T, running: () => string | null): T => {
     runner ??= { script: new Script("work()"), context: createContext({}) };
     const { script, context } = runner;
-    context.work = work;
+    const dueMs = realMs() + limitMs * batchShare;
+    context.work = () => work(() => realMs() >= dueMs);
     const beforeMs = cpuMs();
     try {
       // The timeout ends whatever the script calls, in any context.
@@ -61,7 +80,7 @@ export function guardFor(nodes: number, limitMs = usualLimitMs): NonNullable<Run
         throw error;
       const seconds = Math.round(timeout / 1000);
       const name = running() ?? "the module";
-      const wait = name.startsWith("protocol") ? "await node.sleep(ms)" : "yield* client.sleep(ms)";
+      const wait = waits[name.replace(/\W.*/, "")] ?? "yield* client.sleep(ms)";
       const advice = name.startsWith("finally")
         ? "make fewer calls, or give the checker a lower budget"
         : `a loop that waits must call ${wait}`;

@@ -61,7 +61,7 @@ export class Run extends PortableRun {
 
   /** @throws ScenarioError if scenario, module and options are incompatible */
   constructor(given: Scenario, options: RunOptions) {
-    const scenario = completeScenario(given, options.use !== undefined);
+    const scenario = completeScenario(given);
     const stores = storesFor(scenario, options);
     try {
       super(scenario, completed(scenario, options, stores));
@@ -141,9 +141,9 @@ export interface Sweep {
 
 /** Runs the seeds `SEED/1` to `SEED/runs` as `patina sim --runs` does, on this thread. */
 export function runSweep(given: Scenario, options: RunOptions & { readonly runs: number }): Sweep {
-  checkOptions(options, [...runOptionKeys, "runs"], true);
+  checkOptions(options, [...runOptionKeys, "runs"]);
   const { runs, ...ofRun } = options;
-  const scenario = completeScenario(given, true);
+  const scenario = completeScenario(given);
   const seed = readSeed(required(options.seed ?? scenario.seed ?? undefined, "seed"));
   const length = readInteger(required(runs, "runs"), "runs", 1, 1e9);
   const results = Array.from({ length }, (_, i) =>
@@ -169,7 +169,7 @@ export function runSweep(given: Scenario, options: RunOptions & { readonly runs:
 
 /** Searches for a smaller scenario that fails the same check. Returns null if the run fails none. */
 export function shrink(given: Scenario, options: ShrinkOptions): Shrunk | null {
-  const scenario = completeScenario(given, true);
+  const scenario = completeScenario(given);
   const { progress: _, ...ofRun } = options;
   const stores = storesFor(scenario, ofRun);
   try {

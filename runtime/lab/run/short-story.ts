@@ -14,7 +14,18 @@ const maxWidth = 110;
 const operationFields = ["op", "key", "value", "from", "to", "owner"];
 
 /** What is left out first comes first. */
-const ranks = { message: 0, state: 1, failedCall: 2, role: 3, call: 4, fault: 5, conflict: 6 };
+const ranks = {
+  message: 0,
+  state: 1,
+  failedCall: 2,
+  role: 3,
+  call: 4,
+  output: 5,
+  fault: 6,
+  conflict: 7,
+};
+/** This many of the programs' last lines are kept rather than calls. */
+const lastOutput = 12;
 
 interface Line {
   readonly t: number;
@@ -25,6 +36,7 @@ interface Line {
 /** What a story dwells on. Each lists the details that are left out, in turn, if there are too many events. */
 const forms = {
   states: { maxEvents: 30, details: [ranks.message, ranks.state] },
+  programs: { maxEvents: 45, details: [ranks.message, ranks.state] },
   steps: { maxEvents: 70, details: [ranks.state, ranks.message] },
 };
 
@@ -35,7 +47,7 @@ export function shortStory(
   violation?: Violation,
   form: keyof typeof forms = "states",
 ): string[] {
-  const { maxEvents, details } = forms[form];
+  const { maxEvents, details } = forms[run.output.length > 0 ? "programs" : form];
   const { calls = [], atMs = Infinity } = violation ?? {};
   const endMs =
     calls.length === 0 ? atMs : Math.max(...calls.map((id) => run.history[id]?.endMs ?? atMs));
@@ -70,6 +82,12 @@ function verdictOf({ world }: Run, { check, node, detail, calls = [] }: Violatio
   return `✗ ${check}${where}: ${calls.length > 0 ? detail.split("\n")[0] : detail}`;
 }
 
+/** Whether it is one of the calls that a program's libraries make all the time. */
+function isRoutine({ route = "", answer }: Call): boolean {
+  const isLost = answer?.ok === true && answer.value?.state === "lost";
+  return /^connect$|\/(livez|readyz|locks\/(open|renew))$/.test(route) && !isLost;
+}
+
 function fieldsText(data: unknown): string {
   if (!isObject(data)) return JSON.stringify(data);
   return Object.entries(data)
@@ -87,6 +105,7 @@ function linesOf(
   const struckAt = new Set(
     events.flatMap((one) => (one.k === "note" && one.client === "trigger" ? one.t : [])),
   );
+  const lastLines = new Set(events.filter(({ k }) => k === "log").slice(-lastOutput));
   const told = new Set<number>();
   const roles = new Map<number, string>();
   const sent = new Map<number, unknown>();
@@ -100,6 +119,10 @@ function linesOf(
         return told.has(event.id) ? [] : line(ranks.fault);
       case "note":
         return event.client === "trigger" ? line(ranks.fault, event.text) : line(ranks.role);
+      case "log":
+        return line(lastLines.has(event) ? ranks.output : ranks.call);
+      case "exit":
+        return line(ranks.output);
       case "send":
         if (event.data !== undefined) sent.set(event.m, event.data);
         return [];
@@ -118,9 +141,13 @@ function linesOf(
         const text = `${name(event.n)}: ${fieldsText(event.state)}`;
         return line(role === before ? ranks.state : ranks.role, text);
       }
+      case "stream":
+        return line(ranks.state);
       case "call":
       case "answer": {
-        const call = history[event.id] as Call;
+        const call = history[event.id];
+        if (call === undefined || (isRoutine(call) && !conflicts.includes(call.id)))
+          return line(ranks.message);
         const usual =
           call.answer?.ok === false && !call.answer.mayHaveRun ? ranks.failedCall : ranks.call;
         // The last client's many tries matter only as the cause of states and messages.

@@ -1,7 +1,9 @@
 /** What the cases of one test have done. A single case may do nothing, as when its node is down; all together may not. */
-import type { Call, SimModule } from "../../../sim/module/api.ts";
+import type { SimModule } from "../../../sim/module/api.ts";
+import { mergeOutcomes, neverSeen, type Outcomes } from "../../../sim/module/outcomes.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { reasonTexts, untestedIn } from "../../../sim/measure/untested.ts";
+import type { Run } from "./run.ts";
 import type { TransactionClients } from "./transactions.ts";
 
 /** Fewer calls may all find their node down by chance, which must not make a short test fail now and then. */
@@ -18,6 +20,9 @@ export class TestTally {
   readonly #transactions = { all: 0, finished: 0 };
   readonly #writes = { all: 0, ok: 0, changing: 0 };
   readonly #calls = { all: 0, ok: 0 };
+  readonly #hasPrograms: boolean;
+  #hasOutput = false;
+  #outcomes: Outcomes = {};
   #reachedNode = false;
   #refusal: string | null = null;
 
@@ -32,7 +37,10 @@ export class TestTally {
       ...sometimes,
       ...clients,
     });
-    this.#hasProperty = hasChecks || named.length > 0 || (observe ?? workload) !== undefined;
+    this.#hasPrograms = module.programs !== undefined;
+    // A program may make assertions.
+    this.#hasProperty =
+      hasChecks || this.#hasPrograms || named.length > 0 || (observe ?? workload) !== undefined;
   }
 
   get cases(): number {
@@ -40,20 +48,23 @@ export class TestTally {
   }
 
   add(
-    { sometimes, untested = {}, warnings = [] }: RunResult,
-    history: readonly Call[],
+    { sometimes, outcomes, untested = {}, warnings = [] }: RunResult,
+    { history, output, exits }: Pick<Run, "history" | "output" | "exits">,
     clients: TransactionClients,
   ): void {
+    const { all, finished } = clients.counts(exits);
+    this.#outcomes = mergeOutcomes(this.#outcomes, outcomes);
+    this.#hasOutput ||= output.length > 0;
     // A case has too few transactions to judge its calls alone.
     const { "failed-calls": _, ...others } = untested;
-    this.#results.push({ untested: Object.keys(clients.scripts).length > 0 ? others : untested });
+    this.#results.push({ untested: all > 0 || this.#hasPrograms ? others : untested });
     this.#warnings = warnings.filter(
       (text) => this.#warnings?.includes(text) ?? text !== reasonTexts["no-properties"],
     );
     for (const name of this.#never) if (sometimes?.[name] === true) this.#never.delete(name);
     this.#hasProperty ||= clients.mayAssert;
-    this.#transactions.all += Object.keys(clients.scripts).length;
-    this.#transactions.finished += clients.finished;
+    this.#transactions.all += all;
+    this.#transactions.finished += finished;
     for (const { op, options, answer } of history) {
       const isWrite = op !== "query" && options.readOnly !== true;
       for (const counts of isWrite ? [this.#calls, this.#writes] : [this.#calls]) {
@@ -86,6 +97,11 @@ export class TestTally {
     return `${all - finished} of ${all} transactions did not finish; give calls a timeoutMs, or the cluster a longer durationMs`;
   }
 
+  /** The documented outcomes that the calls could have had, and never had. */
+  get neverSeen(): string[] {
+    return neverSeen(this.#outcomes);
+  }
+
   get #isUnlucky(): boolean {
     return !this.#reachedNode && this.#calls.all > 0 && this.#calls.all < fewCalls;
   }
@@ -94,7 +110,8 @@ export class TestTally {
     if (this.#transactions.all > 0 && this.#transactions.finished === 0) return this.warning;
     if (this.#hasSometimes || this.#isUnlucky) return null;
     const remedy = "if that is intended, state it as a sometimes property";
-    if (this.#calls.all === 0) return `no call was made; ${remedy}`;
+    // Programs may have only each other to talk to.
+    if (this.#calls.all === 0) return this.#hasOutput ? null : `no call was made; ${remedy}`;
     const [{ all, ok }, what] =
       this.#writes.all > 0 ? [this.#writes, "writes"] : [this.#calls, "calls"];
     if (ok === 0) return `all ${all} ${what} failed (${this.#refusal ?? "no answer"}); ${remedy}`;

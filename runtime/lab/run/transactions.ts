@@ -1,17 +1,24 @@
 /** Turns the transactions that fast-check has drawn into the clients of a run. */
 import * as fc from "fast-check";
+import { steps } from "../../../sim/built-in/fault-plans.ts";
 import type {
   Client,
   Copies,
+  SimModule,
   SqlParams,
   Statement,
   Steps,
   WriteOptions,
 } from "../../../sim/module/api.ts";
+import {
+  checkImports,
+  type Program,
+  type ProgramExit,
+  type ProgramHost,
+} from "../../../sim/module/programs.ts";
 import { readScript } from "../../../sim/module/read-module.ts";
 import { readInteger, required, ScenarioError } from "../../../sim/scenario/json-reader.ts";
-import type { ScenarioFile } from "../../../sim/scenario/scenario.ts";
-import { steps } from "./arbitraries.ts";
+import type { Scenario, ScenarioFile } from "../../../sim/scenario/scenario.ts";
 
 /** What one client does, at a time and on a node that fast-check draws. */
 export type Transaction =
@@ -24,7 +31,11 @@ export type Transaction =
         | { readonly statements: readonly Statement[] }
       ))
   // Without the types of `params` and `state`: TypeScript does not infer them into the call of `map`.
-  | ((client: Client, node: number) => Steps<unknown>);
+  // One signature for both forms, or TypeScript would infer the parameters of neither. A generator gets a `Client`.
+  // An async function gets a `ProgramHost`, and runs once, as a program on the drawn host.
+  | ((given: Client & ProgramHost, node: number) => Steps<unknown> | Promise<unknown>);
+
+type AsyncTransaction = (host: ProgramHost, node: number) => Promise<unknown>;
 
 /** One test case. If it fails, fast-check prints a summary of its run. */
 export interface ClusterCase {
@@ -40,25 +51,71 @@ export interface ClusterCase {
 /** A protocol may lose a request, and never reply. */
 const requestTimeoutMs = 5000;
 
+export function isAsync(transaction: unknown): transaction is AsyncTransaction {
+  return typeof transaction === "function" && transaction.constructor.name === "AsyncFunction";
+}
+
 export class TransactionClients {
-  readonly scripts: Readonly<Record<string, Copies>>;
   /** Whether a transaction is a function, which may check its own results. */
   readonly mayAssert: boolean;
-  finished = 0;
   /** Whether a transaction has rejected the case with `fc.pre`. */
   isSkipped = false;
+  readonly #scripts: Record<string, Copies> = {};
+  readonly #programs: Record<string, Program> = {};
   readonly #hasProtocol: boolean;
+  /** The names of the async transactions that have begun, and have not returned. */
+  readonly #running = new Set<string>();
+  #finished = 0;
+  #returned = 0;
 
-  constructor({ transactions }: ClusterCase, hasProtocol: boolean) {
+  constructor(
+    { transactions }: ClusterCase,
+    { nodes, durationMs }: Scenario,
+    hasProtocol: boolean,
+  ) {
     this.#hasProtocol = hasProtocol;
     this.mayAssert = transactions.some(({ transaction }) => typeof transaction === "function");
-    const sorted = transactions.toSorted((a, b) => a.step - b.step);
-    this.scripts = Object.fromEntries(
-      sorted.map((one, i): [string, Copies] => [
-        `client ${i + 1}`,
-        { count: 1, finish: true, run: (client) => this.#run(client, one) },
-      ]),
-    );
+    for (const [i, one] of transactions.toSorted((a, b) => a.step - b.step).entries()) {
+      const [name, { step, node, transaction }] = [`client ${i + 1}`, one];
+      if (isAsync(transaction) && !hasProtocol) {
+        checkImports(transaction, "transactions");
+        const run = (host: ProgramHost): Promise<void> => this.#await(name, transaction, host);
+        const atMs = (step * durationMs) / steps;
+        this.#programs[name] = { run, hosts: [node % nodes.length], atMs };
+      } else
+        this.#scripts[name] = { count: 1, finish: true, run: (client) => this.#run(client, one) };
+    }
+  }
+
+  addedTo(module: SimModule): SimModule {
+    const programs = { ...module.programs, ...this.#programs };
+    const hasPrograms = Object.keys(programs).length > 0;
+    return {
+      ...module,
+      clients: { ...module.clients, ...this.#scripts },
+      ...(hasPrograms && { programs }),
+    };
+  }
+
+  /** Leaves out the async transactions that a fault has ended, or kept from starting. */
+  counts(exits: readonly ProgramExit[]): { readonly all: number; readonly finished: number } {
+    const cutOff = this.#running.difference(new Set(exits.map(({ program }) => program)));
+    const all = Object.keys(this.#scripts).length + this.#returned + cutOff.size;
+    return { all, finished: this.#finished + this.#returned };
+  }
+
+  async #await(name: string, transaction: AsyncTransaction, host: ProgramHost): Promise<void> {
+    this.#running.add(name);
+    try {
+      await transaction(host, host.n);
+    } catch (error) {
+      this.isSkipped ||= fc.PreconditionFailure.isFailure(error);
+      throw error;
+    }
+    this.#running.delete(name);
+    this.#returned++;
+    // A transaction is over when it returns, whatever connections it has left open.
+    process.exit(0);
   }
 
   *#run(client: Client, { step, node, transaction }: ClusterCase["transactions"][number]): Steps {
@@ -73,13 +130,14 @@ export class TransactionClients {
       this.isSkipped ||= fc.PreconditionFailure.isFailure(error);
       throw error;
     }
-    this.finished++;
+    this.#finished++;
   }
 }
 
 function carryOut(client: Client, transaction: Transaction, drawn: number): Steps<unknown> {
   const { length } = client.scenario.nodes;
-  if (typeof transaction === "function") return readScript(transaction(client, drawn % length));
+  if (typeof transaction === "function")
+    return readScript(transaction(client as Client & ProgramHost, drawn % length));
   if (typeof transaction !== "object" || transaction === null || Array.isArray(transaction)) {
     return client.transaction(drawn % length, [transaction as Statement]);
   }

@@ -15,9 +15,9 @@ export function withWholeStores<T>(work: (stores: WholeStores, clear: () => void
     for (const run of runs.splice(0)) run.close();
   };
   const stores: WholeStores = {
+    // Its disks are never opened: a whole node has the files of its machine.
+    ...memoryStores(),
     name: "sqlite",
-    // Never opened: a whole node has the files of its machine.
-    disk: (n) => memoryStores().disk(n),
     host(...given) {
       const run = new HostedRun(...given);
       runs.push(run);

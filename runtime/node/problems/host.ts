@@ -17,12 +17,11 @@ const lateSeconds = 2;
 const joinSeconds = 45;
 /** Renewal begins long before a certificate ends, so an issuer may be away for a day. */
 const overdueSeconds = 86_400;
-/** The last entry is the wording of release 0.2.0, which `patina doctor` may meet. */
-const transient = [...Object.values(transientStates), "the node catches up"];
+const transient: readonly string[] = Object.values(transientStates);
 
 export const damagedText = "the database file is damaged";
 
-/** What `/readyz` and `/livez` tell without a token, in every release. */
+/** What `/readyz` and `/livez` tell without a token. */
 export interface Vitals {
   readonly unready: string | null;
   readonly clockOffSeconds: number | null;

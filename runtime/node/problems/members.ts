@@ -4,6 +4,7 @@ import {
   otherAuthorityRemedy,
   strangerRemedy,
 } from "../../engine/replication/thread/peers/other-cluster.ts";
+import { tooOldRemedy } from "../../engine/replication/thread/peers/old-nodes.ts";
 import type { MemberInfo, NodeStatus } from "../../engine/service/node-service.ts";
 import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
 
@@ -12,7 +13,7 @@ type Member = Pick<MemberInfo, "addr" | "name" | "state" | "silence">;
 const startOrForget = "run patina members forget NAME for a host that is gone for good";
 
 export function* memberProblems(
-  { addr, counters, stalledPeers = [] }: NodeStatus,
+  { addr, counters, stalledPeers }: NodeStatus,
   members: readonly Member[],
 ): Generator<NodeProblem> {
   const others = members.filter((member) => member.addr !== addr);
@@ -68,16 +69,26 @@ export function* memberProblems(
     );
 }
 
-/** @param names the members that run an older release, although the cluster names lives (CR39) */
+/** @param names the members that run an older release, although the cluster's purges erase (CT32) */
 export function* olderMemberProblems(names: readonly string[]): Generator<NodeProblem> {
   if (names.length === 0) return;
   const [who, runs, it] =
     names.length === 1 ? ["member", "runs", "it"] : ["members", "run", "them"];
   yield problem(
     "member_too_old",
-    `${who} ${listed(names.toSorted())} ${runs} release 0.5.0 or earlier, which cannot read this cluster's writes`,
+    `${who} ${listed(names.toSorted())} ${runs} release 0.6.0, which cannot be rebuilt from this cluster's data`,
     `upgrade ${it}`,
   );
+}
+
+/** @param nodes see `OldNodes.list` */
+export function* oldNodeProblems(nodes: readonly string[]): Generator<NodeProblem> {
+  if (nodes.length > 0)
+    yield problem(
+      "release_too_old",
+      `refused for running release 0.5.0 or earlier: ${listed(nodes.toSorted())}`,
+      tooOldRemedy,
+    );
 }
 
 /** Only for nodes whose names identify them: by default, all nodes of one machine have its host name. */

@@ -7,13 +7,19 @@ import { actorProblems } from "./actors.ts";
 import { Backlog } from "./backlog.ts";
 import { catalogProblems, voterProblems } from "./catalog.ts";
 import { fileProblems, liveProblems, vitalProblems } from "./host.ts";
-import { memberProblems, olderMemberProblems, sharedNameProblems } from "./members.ts";
+import {
+  memberProblems,
+  olderMemberProblems,
+  oldNodeProblems,
+  sharedNameProblems,
+} from "./members.ts";
 import { Probe } from "./probe.ts";
 import type { NodeProblem } from "../../engine/observe/problem.ts";
 import { SchemaFiles } from "./schema-files.ts";
 import { schemaProblems } from "./schema.ts";
 import { sequenceProblems, writeProblems } from "./writes.ts";
-import { purgeProblems, stallProblems, turnProblems } from "./stalls.ts";
+import { purgeProblems } from "./purges.ts";
+import { stallProblems, turnProblems } from "./stalls.ts";
 
 /** Longer than `glanceAtVoters` takes. */
 const votersWaitMs = 3000;
@@ -40,7 +46,10 @@ export class NodeProblems {
 
   async addTo(
     status: NodeStatus,
-    net: Pick<NetStatus, "olderMembers" | "retired" | "store" | "unlisted" | "whyNoPurge">,
+    net: Pick<
+      NetStatus,
+      "olderMembers" | "oldNodes" | "retired" | "store" | "unlisted" | "purgeDelay"
+    >,
   ): Promise<NodeStatus> {
     const node = this.#node;
     const retired = new Set(net.retired);
@@ -55,10 +64,11 @@ export class NodeProblems {
       ...vitalProblems(node, status),
       ...fileProblems(status),
       ...memberProblems(status, [...members, ...(net.unlisted ?? [])]),
+      ...oldNodeProblems(net.oldNodes ?? []),
       ...olderMemberProblems(net.olderMembers ?? []),
       ...stallProblems(status.addr, members),
       ...turnProblems(node.turn.fences.turn, status.schema.tables),
-      ...purgeProblems(net.whyNoPurge ?? null, members),
+      ...purgeProblems(net.purgeDelay ?? null, members),
       ...(hasOwnName ? sharedNameProblems(members) : []),
       ...writeProblems(status, members, Date.now()),
       ...actorProblems(status),

@@ -46,17 +46,3 @@ export function* turnProblems(
   const publicMessage = `node ${turn.node} ${since}`;
   yield { ...problem("migration_blocking", message, remedy), publicMessage };
 }
-
-/** @param why from the protocol, which knows members by their addresses */
-export function* purgeProblems(
-  why: string | null,
-  members: readonly MemberInfo[],
-): Generator<NodeProblem> {
-  if (why === null) return;
-  const names = new Map(members.map(({ addr, name }) => [addr, `${name} (${addr})`]));
-  yield problem(
-    "purge_blocked",
-    `deleted rows cannot be purged: ${why.replace(/\S+/g, (word) => names.get(word) ?? word)}`,
-    "run patina doctor on the member that is named, or else on this node; the database grows meanwhile",
-  );
-}

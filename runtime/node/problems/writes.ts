@@ -12,11 +12,11 @@ export const longWaitMs = 10_000;
 const moduleRemedy = "correct db.merge_modules or its files, and restart the node";
 
 export function* writeProblems(
-  { db, counters, canaries = [] }: NodeStatus,
+  { db, counters, canaries }: NodeStatus,
   members: readonly MemberInfo[],
   nowMs: number,
 ): Generator<NodeProblem> {
-  const { failed = 0, leftOut = 0, waiting = [], unacceptedWrites = [] } = db;
+  const { failed, leftOut, waiting, unacceptedWrites } = db;
   yield* mergeProblems(failed);
   if (counters["void_versions"])
     yield problem(
@@ -94,7 +94,7 @@ export function* mergeProblems(failed: number): Generator<NodeProblem> {
 
 /** @param awaited the members that are away, and have a vote on new numbers */
 export function* sequenceProblems(
-  { counters, sequences = [] }: NodeStatus,
+  { counters, sequences }: NodeStatus,
   awaited: readonly RosterEntry[] = [],
 ): Generator<NodeProblem> {
   const {

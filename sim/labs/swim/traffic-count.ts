@@ -1,3 +1,4 @@
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { DropReason } from "../../../core/trace/trace-event.ts";
 import type { Packet } from "../../network/packet.ts";
 
@@ -11,11 +12,7 @@ export class TrafficCount {
   sent(packet: Packet): void {
     this.messages++;
     this.bytes += packet.bytes.length;
-    let row = this.byKind.get(packet.kind);
-    if (row === undefined) {
-      row = { messages: 0, bytes: 0 };
-      this.byKind.set(packet.kind, row);
-    }
+    const row = getOrAdd(this.byKind, packet.kind, () => ({ messages: 0, bytes: 0 }));
     row.messages++;
     row.bytes += packet.bytes.length;
   }

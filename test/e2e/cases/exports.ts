@@ -65,7 +65,7 @@ export function exportCases(here: Here): void {
       (world) => splitUrl(world, "view=spacetime&t=2000000&w=1900000_2200000"),
       async (page, world) => {
         const png = await exported(page, /column width \(PNG/);
-        expect(png.name).toBe("short-split.png");
+        expect(png.name).toBe("short-split-spacetime-1.9s-2.2s-column.png");
         expect(png.bytes.subarray(1, 4).toString()).toBe("PNG");
         expect(png.bytes.length).toBeGreaterThan(10_000);
 

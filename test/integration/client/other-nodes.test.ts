@@ -1,4 +1,4 @@
-/** Live queries against nodes that know none of Patina's additions: Corrosion, and older releases. One is played here. */
+/** Live queries against Corrosion, which knows none of Patina's additions. It is played here. */
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";

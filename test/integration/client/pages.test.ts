@@ -114,7 +114,7 @@ describe.each([
     await expect.poll(() => all.map(({ seen }) => seen)).toEqual([["a"], [1]]);
   });
 
-  test("get connections of their own from an older node", async () => {
+  test("get connections of their own where the route is missing", async () => {
     const { address } = await start();
     const proxy = await FaultyProxy.open((path) =>
       path.startsWith("/v1/streams") ? null : { address, path },

@@ -274,7 +274,7 @@ describe("waiting for a node", () => {
 
   test.each([
     ["has promised heartbeats", ready, { "x-patina-marks": "alive, applied" }],
-    ["is of an older release", `${ready}{"applied":{}}\n`, {}],
+    ["is behind a proxy that drops the promise", `${ready}{"applied":{}}\n`, {}],
   ])("a live query leaves a silent node that %s, but not a slow one", async (_, first, headers) => {
     const { response, send } = streamOf(first, headers);
     const { after, follow } = play(() => response, true);
@@ -292,19 +292,16 @@ describe("waiting for a node", () => {
     expect(await after(300)).toBe(hangs ? "second" : "first");
   });
 
-  test("a node of an older release is asked for the end of a batch, and silence is not taken for it", async () => {
+  test("silence is not taken for the end of a batch, even if a proxy drops the promise of marks", async () => {
     const half = '{"change":["insert",2,[2],2,1]}\n';
-    const [first, resumed] = [streamOf(`${ready}{"applied":{}}\n`), streamOf(half)];
-    const { after, follow } = play(
-      (url) => (url.searchParams.get("from") === "1" ? resumed : first).response,
-      true,
-    );
+    const first = streamOf(`${ready}{"applied":{}}\n`);
+    const { after, follow } = play(() => first.response, true);
     const seen = follow();
     await after(1);
     first.send(half);
     await after(5);
     expect(seen).toEqual([[1]]);
-    resumed.send('{"change":["insert",3,[3],3,2]}\n{"applied":{}}\n');
+    first.send('{"change":["insert",3,[3],3,2]}\n{"applied":{}}\n');
     await after(1);
     expect(seen).toEqual([[1], [1, 2, 3]]);
   });

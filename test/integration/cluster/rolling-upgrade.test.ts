@@ -1,4 +1,4 @@
-/** A cluster of the last release is upgraded node by node, while clients write at every running node. */
+/** A cluster of the last release is upgraded node by node, while clients write at every running node, and one node is off. */
 import pg from "pg";
 import { expect, test } from "vitest";
 import { lastRelease } from "../../../bench/common/releases.ts";
@@ -20,6 +20,8 @@ CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v TEXT);
 CREATE TABLE holders (k TEXT PRIMARY KEY NOT NULL, v TEXT);
 CREATE TABLE jobs (k TEXT PRIMARY KEY NOT NULL);`;
 const all = [0, 1, 2];
+/** The node that is off throughout. */
+const off = 3;
 
 const hit = (page: string) =>
   `INSERT INTO hits VALUES ('${page}', 1) ON CONFLICT (page) DO UPDATE SET n = n + 1`;
@@ -30,16 +32,54 @@ interface Fleet extends AgreementCluster {
   readonly postgresPorts: readonly number[];
 }
 
-/** Three nodes of the last release, all voters. */
+/** Three voters of the last release, and a fourth node that is off. */
 async function olderFleet(): Promise<Fleet> {
-  const cluster = await plannedCluster({ schema });
-  const postgresPorts = await freePorts(all.length);
+  const cluster = await plannedCluster({ schema, nodes: off + 1 });
+  const postgresPorts = await freePorts(off + 1);
   cluster.argsOf = (i) => ["--set", `api.pg.addr=127.0.0.1:${postgresPorts[i]}`];
   const group = await withConsulApi(cluster);
-  await Promise.all(all.map((i) => cluster.start(i, [], older)));
+  await Promise.all([...all, off].map((i) => cluster.start(i, [], older)));
   await cluster.meet();
+  await leaveBehind(cluster);
   await group.order({ order: "init", voters: ["n0", "n1", "n2"], prefixes: ["locks/"] });
   return { ...group, postgresPorts };
+}
+
+/** Stops a node that has writes of its own, and has the others forget it, so that they purge without it. */
+async function leaveBehind(cluster: LocalCluster): Promise<void> {
+  const rows = "('updated', 'before'), ('deleted there', ''), ('deleted here', '')";
+  await cluster.node(0).commit([`INSERT INTO kv VALUES ${rows}`, hit("/off")]);
+  await cluster.agree();
+  await Promise.all(all.map((i) => cluster.stop(i)));
+  await cluster
+    .node(off)
+    .commit([
+      "INSERT INTO kv VALUES ('inserted', 'there')",
+      "UPDATE kv SET v = 'there' WHERE k IN ('updated', 'deleted here')",
+      "DELETE FROM kv WHERE k = 'deleted there'",
+      hit("/off"),
+    ]);
+  await cluster.stop(off, "SIGKILL");
+  await Promise.all(all.map((i) => cluster.start(i, [], older)));
+  await cluster.meet();
+  const name = cluster.plan(off).dialled;
+  await expect
+    .poll(async () => (await cluster.node(0).post("/v1/members/forget", { name })).ok)
+    .toBe(true);
+  await cluster.node(0).commit(["DELETE FROM kv WHERE k = 'deleted here'"]);
+}
+
+/** The node gets no snapshot until it is upgraded. */
+async function bringBack(cluster: LocalCluster): Promise<void> {
+  await cluster.start(off, [], older);
+  const logs = () => all.map((i) => cluster.log(i)).join("");
+  await expect.poll(logs).toMatch(/older release cannot be rebuilt.*n3/);
+  expect((await cluster.node(0).status()).problems).toContainEqual(
+    expect.objectContaining({ code: "member_too_old", message: expect.stringContaining("n3") }),
+  );
+  await cluster.stop(off);
+  await cluster.start(off);
+  await expect.poll(() => cluster.node(off).metric("patina_rebuilds_total").catch(String)).toBe(1);
 }
 
 /** Each node in turn asks the others for all that needs their answers, whichever release they run. */
@@ -86,6 +126,12 @@ async function purge(cluster: LocalCluster, i: number): Promise<void> {
   await cluster.node(i).commit(["DELETE FROM jobs"]);
   await expect.poll(() => total("patina_collections_total")).toBeGreaterThan(rounds);
   await expect.poll(() => total("patina_db_tombstones")).toBeLessThan(1000);
+}
+
+/** `patina purge` at the first node. @returns each member's state */
+async function purgeNow(cluster: LocalCluster): Promise<string[]> {
+  const { members } = await new PatinaClient({ address: cluster.node(0).api }).purge();
+  return all.map((i) => members.find(({ name }) => name === `n${i}`)?.state ?? "");
 }
 
 /** One client on each node. All count the same pages, and each replaces and deletes keys of its own. */
@@ -140,21 +186,24 @@ test(
     const clients = new Clients(cluster);
     for (const i of all) clients.start(i);
     for (const i of all) {
-      await purge(cluster, i);
+      if (i < 2) await purge(cluster, i);
+      else expect(await purgeNow(cluster)).toEqual(["blocked", "blocked", "older"]);
       await clients.stop(i);
       await restart(cluster, i);
       clients.start(i);
       await askEachOther(fleet, i);
     }
-    await purge(cluster, 0);
+    for (const state of await purgeNow(cluster)) expect(state).toMatch(/erased|keeping/);
+    await bringBack(cluster);
     for (const i of all) await clients.stop(i);
     await cluster.agree();
 
-    for (const i of all) {
-      expect(await tableOf(cluster, i, "hits")).toEqual(clients.hits);
-      expect(await tableOf(cluster, i, "kv")).toEqual(Object.fromEntries(clients.kv));
+    const kv = { ...Object.fromEntries(clients.kv), inserted: "there", updated: "there" };
+    for (const i of [...all, off]) {
+      expect(await tableOf(cluster, i, "hits")).toEqual({ ...clients.hits, "/off": 2 });
+      expect(await tableOf(cluster, i, "kv")).toEqual(kv);
       const { db, counters } = await cluster.node(i).status();
-      expect([db.left_out, counters["rebuilds_total"]]).toEqual([0, 0]);
+      expect([db.left_out, counters["rebuilds_total"]]).toEqual([0, Number(i === off)]);
       const lines = cluster.log(i).split("\n");
       expect(lines.filter((line) => complaint.test(line))).toEqual([]);
     }

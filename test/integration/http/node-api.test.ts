@@ -418,6 +418,18 @@ describe("health", () => {
       expect(name).toMatch(/^patina_/);
   });
 
+  test("openapi.json describes a body by the validator that reads it", async () => {
+    const document = json(await overHttp1(await start(), { path: "/v1/openapi.json" }));
+    const body = ["paths", "/v1/purge", "post", "requestBody", "content", "application/json"];
+    expect(document).toHaveProperty([...body, "schema"], {
+      type: "object",
+      properties: {
+        timeout: { type: "number", exclusiveMinimum: 0, maximum: 86_400, default: 60 },
+      },
+      required: [],
+    });
+  });
+
   test("openapi.json names every route", async () => {
     const { paths } = json(await overHttp1(await start(), { path: "/v1/openapi.json" })) as {
       paths: Record<string, object>;
@@ -436,6 +448,7 @@ describe("health", () => {
         "/v1/members",
         "/v1/members/absent",
         "/v1/members/forget",
+        "/v1/purge",
         "/v1/members/revoke",
         "/v1/leave",
         "/v1/openapi.json",

@@ -49,7 +49,6 @@ describe("real nodes", () => {
     const [ours, theirs] = traces as [Lines, Lines];
     const commit = (await lineOf(ours, "commit")) as { changes: unknown[][] };
     expect(commit).toMatchObject({ n: 0, actor: a.actorId, version: 1 });
-    // The inserter follows once the nodes name lives.
     expect(commit.changes.map((one) => one.slice(0, 4))).toEqual([["kv", ["k"], 1, [["v", "v"]]]]);
     expect(await lineOf(theirs, "apply")).toMatchObject({
       n: 0,

@@ -34,9 +34,13 @@ import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import { planSchema } from "../../../runtime/engine/writer/process/schema-plan.ts";
 import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import type { OperatorCommand } from "../../../runtime/engine/service/operator-command.ts";
+import { failure } from "../../../core/agreement/commands.ts";
 
 export const smallActor = "0123456789abcdef0123456789abcdef";
 const rowsInBatch = 64;
+
+const refuses = (why: string) => (): Promise<never> =>
+  Promise.reject(new ServiceError("refused", why));
 
 export class SmallNode implements NodeService {
   readonly actorId = smallActor;
@@ -48,6 +52,22 @@ export class SmallNode implements NodeService {
   };
   clockOffSeconds: number | null = null;
   schemaDifferingPeers = 0;
+  readonly sheds = false;
+  readonly catalogFailure = null;
+  readonly agreement: NodeService["agreement"] = {
+    group: null,
+    ask: async () => failure("noGroup", "this node has no agreement"),
+  };
+  readonly orderAgreement = async () => ({ group: null, notes: [] });
+  readonly origins = async () => null;
+  readonly awaitedMembers = async () => [];
+  readonly forgetMember = async () => [];
+  readonly changeCatalog = async () => null;
+  readonly terminateSession = refuses("this node has no sessions");
+  readonly purge = refuses("this node cannot purge");
+  readonly revokeMember = refuses("this node cannot revoke members");
+  readonly decrees = refuses("this node keeps no decrees");
+  readonly leave = refuses("this node cannot leave");
   readonly store: SqliteStore;
   readonly live: LiveProcess;
   readonly liveLog: string;
@@ -314,6 +334,14 @@ export class SmallNode implements NodeService {
       addr: "127.0.0.1:8787",
       uptimeSeconds: 1.5,
       unready: this.unready,
+      unreadable: null,
+      phase: this.unready === null ? "ready" : "joining",
+      stalledPeers: [],
+      schemaDifferences: [],
+      schemaTrouble: [],
+      canaries: [],
+      sequences: [],
+      catalog: null,
       storeFailing: null,
       schema: { hash: "h", tables: this.schema().tables },
       members: { alive: 0, suspect: 0, down: 0, left: 0 },
@@ -327,6 +355,13 @@ export class SmallNode implements NodeService {
         bytes: 4096,
         walBytes: 0,
         conflicts: 0,
+        leftOut: 0,
+        ageMs: 0,
+        writes: [],
+        waiting: [],
+        unacceptedWrites: [],
+        failed: 0,
+        failedVersions: [],
         quarantined: 0,
         quarantinedFor: [],
         stateHash: hash,

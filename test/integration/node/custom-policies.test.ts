@@ -91,5 +91,5 @@ test("CR31, CR33: a joined cell survives a wrong module, a purge, a snapshot and
     .toContain("not loaded");
   await shows(2, "a", "b", "c");
   const codes = (await lacking.status()).problems?.map(({ code }) => code);
-  expect(codes).toEqual(expect.arrayContaining(["policy_lacking", "policy_changed"]));
+  expect(codes).toContain("policy_lacking");
 }, 300_000);

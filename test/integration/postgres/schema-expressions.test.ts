@@ -84,6 +84,10 @@ test.each([
   ["int4", "abs(x)", "int8", ""],
   ["int4", "x / 4 + x % 4", "int4", ""],
   ["int4", "x::int8 * x", "int8", ""],
+  ["int4", "x / 2 + true::int4", "int8", ""],
+  ["int4", "x / 2 + 0.6::int4::int8 + 2.5::float8::int4", "int8", ""],
+  ["int4", "(x > 0)::int4", "text", ""],
+  ["int4", "x / 3::float8", "float8", ""],
   ["int8", "x + 1", "int8", ""],
   ["int8", "x::int4", "int8", ""],
   ["numeric(6, 2)", "x * 2", "numeric(6, 2)", ""],
@@ -107,6 +111,7 @@ test.each([
   ["timestamptz", "x AT TIME ZONE 'UTC'", "timestamp", "view"],
   ["timestamp", "x > '2024-01-01 00:00Z'::timestamptz", "bool", "check generated index"],
   ["timestamp", "x::date", "date", "view"],
+  ["timestamp", "x > '2024-01-01 05:30'::date::timestamp", "bool", ""],
 ])("with x of type %s, %s is the same everywhere", async (type, expression, result, refusals) => {
   const rows = [...(values[type] ?? []), "NULL"];
   const table = (more = ""): string => `CREATE TABLE t (id int PRIMARY KEY, x ${type}${more})`;

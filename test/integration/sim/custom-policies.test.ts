@@ -31,7 +31,7 @@ test.each([tags, document])(
 
 test.each<[string, (a: number, b: number) => number]>([
   ["join is not idempotent\n  a = 2\n  join(a, a) = 4", (a, b) => a + b],
-  ["join is not commutative", (a) => a],
+  ["join is not commutative", (_, b) => b],
   ["join is not associative", (a, b) => (a + b) / 2],
   ["join failed", () => Number.NaN],
 ])("fast-check and the simulator each find a faulty join: %j", async (message, join) => {

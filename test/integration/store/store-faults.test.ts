@@ -205,6 +205,16 @@ describe("a file that cannot be used is refused in one line that says what to do
     );
   });
 
+  test("BK31: of a layout from before the first release", () => {
+    filled(3);
+    const db = new Database(path);
+    db.pragma("user_version = 7");
+    db.close();
+    expect(message()).toMatch(
+      /has layout 7, which no release of Patina has written; restore a backup/,
+    );
+  });
+
   test("BK31: of another program, or no database at all", () => {
     const db = new Database(path);
     db.exec("CREATE TABLE theirs (x)");

@@ -1,14 +1,16 @@
 /** Scenarios, modules and tests of applications on whole nodes. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { assertCluster, clusterProperty, clusters } from "../../../packaging/exports/testing.ts";
+import { assertCluster, clusters } from "../../../packaging/exports/testing.ts";
 import type { HostedRun } from "../../../runtime/lab/whole/hosted-run.ts";
 import { defineModule } from "../../../sim/module/api.ts";
 import { runScenario } from "../../../sim/run/run.ts";
 import type { WholeStores } from "../../../sim/run/whole-run.ts";
 import { defineScenario } from "../../../sim/scenario/parse.ts";
 import type { ScenarioFile } from "../../../sim/scenario/scenario.ts";
+import { conditionText } from "../../../visualizer/model/timeline.ts";
 import { shrink } from "../../../sim/shrink/shrink.ts";
+import { expectSameStory, loadLines } from "../../unit/visualizer/same-story.ts";
 import { runWhole, withWholeNodes } from "../../support/whole-run.ts";
 
 test("a seed repeats exactly, whether or not it is traced, and whether or not threads share files", async () => {
@@ -39,6 +41,32 @@ test("a seed repeats exactly, whether or not it is traced, and whether or not th
   expect(second).toEqual(first);
   for (const kind of ["send", "recv", "member", "commit", "apply", "state", "schema", "note"])
     expect(kinds).toContain(kind);
+});
+
+test("SI40: neither the command nor the page counts a sick or a revoked node among those that agree", async () => {
+  const lines: string[] = [];
+  const result = await runWhole(
+    {
+      nodes: 4,
+      durationMs: 2000,
+      application: { workloads: ["seats"] },
+      workload: [{ kind: "random", ratePerSec: 3, keys: 5 }],
+      faults: [
+        { kind: "operator", atMs: 0, node: 2, variant: "revoke" },
+        { kind: "full-disk", atMs: 1000, node: 3, stays: true },
+      ],
+    },
+    { trace: (line) => lines.push(line) },
+  );
+  const loaded = loadLines(lines);
+  expectSameStory(loaded, result);
+  expect(loaded.outcome?.verdict).toMatch(
+    /^n0, n1 agree .*; n3 stays apart, compared with no other node; not compared: n2 \(removed\)$/,
+  );
+  expect([2, 3].map((n) => conditionText(loaded.index.timeline, n, loaded.end))).toEqual([
+    "removed from the cluster",
+    "running, but sick: disk full",
+  ]);
 });
 
 test("an ordinary scenario runs on whole nodes", async () => {
@@ -139,7 +167,6 @@ test("assertCluster takes wholeNodes", async () => {
     { seed: 1, endOnFailure: true },
   );
   await expect(failing).rejects.toThrow(/asks n\d: INSERT OR REPLACE.*always:empty/s);
-  expect(() => clusterProperty(given)).toThrow("wholeNodes: needs assertCluster");
 });
 
 test.each<[Partial<ScenarioFile>, string]>([

@@ -21,7 +21,6 @@ const opened = new Set<NodeStore>();
 function open(letter: string, path = ":memory:"): NodeStore {
   const actor = actorId(letter.repeat(32));
   const node = new NodeStore({ path, actor, schema: [], synchronous: "off" }, () => {});
-  node.sqlite.nameLives(true);
   opened.add(node);
   onTestFinished(() => close(node));
   return node;

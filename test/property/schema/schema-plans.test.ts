@@ -212,7 +212,7 @@ test("SC20: a plan counts every value that is dropped, replaced, filled in or se
           const plan = unlessRefused(() => node.planSchema(files));
           expect(rowsIn(sqlite.engine.db, table)).toEqual(before);
           if (plan === null) continue;
-          const destructive = plan.loses.length + plan.anew.length > 0;
+          const destructive = plan.loses.length + plan.rewrites.length > 0;
           if (destructive) expect(() => node.changeSchema(files)).toThrow("--allow-destructive");
           const done = unlessRefused(() =>
             node.changeSchema(files, { state: plan.state, destructive }),

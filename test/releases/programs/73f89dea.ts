@@ -20,27 +20,11 @@ export function replica(): void {
     directory: new core.Directory(),
   });
   assert.equal(node.stallOf(core.address("n1")), null);
-  assert.equal(node.naming, null);
   assert.equal(node.records.hasEnded(core.address("n1")), false);
   assert.deepEqual(node.awaitedMembers({ monoMs: 0, wallMs: 0 }), []);
   assert.equal(node.pushedMs, Infinity);
   assert.equal(node.holds({ actor, version: 0 }), true);
   assert.equal(node.holds({ actor, version: 1 }), false);
-}
-
-export function namedLives(): void {
-  const schema = ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY)"];
-  const store = new patina.SqliteStore({
-    path: ":memory:",
-    actor: core.actorId("a".repeat(32)),
-    schema,
-  });
-  store.commit(0, [["insert", "kv", { k: "unnamed" }]]);
-  assert.equal(store.hasNamedLives, false);
-  store.nameLives(true);
-  store.commit(1, [["insert", "kv", { k: "named" }]]);
-  assert.equal(store.hasNamedLives, true);
-  store.close();
 }
 
 export async function sessions(dir: string): Promise<void> {

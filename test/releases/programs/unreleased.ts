@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { PatinaClient } from "../../../packaging/exports/client.ts";
+import { actorId } from "../../../packaging/exports/core.ts";
 import * as patina from "../../../packaging/exports/main.ts";
 
 export async function leftOutWrites(dir: string): Promise<void> {
@@ -18,8 +19,33 @@ export async function leftOutWrites(dir: string): Promise<void> {
   try {
     // An entry that is not in the list does not remain in it.
     assert.deepEqual(await client.applyLeftOut([1]), []);
+    assert.equal((await client.purge()).erased, true);
   } finally {
     client.close();
     await agent.stop();
+  }
+}
+
+export function copiedStore(dir: string): void {
+  const schema = ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT)"];
+  const open = (letter: string) =>
+    new patina.SqliteStore({
+      path: join(dir, `${letter}.db`),
+      actor: actorId(letter.repeat(32)),
+      schema,
+    });
+  const [from, into] = [open("a"), open("b")];
+  try {
+    from.commit(Date.now(), [["insert", "kv", { k: "colour", v: "green" }]]);
+    const stable = [{ actor: from.actor, from: 1, to: 1 }];
+    from.keepCollection({ era: 2, stable, members: [], free: true, agreed: null, erases: true });
+    while (from.forgetDead(1000));
+    assert.deepEqual([from.purgedEra, from.whyUnpurged], [2, null]);
+    assert.deepEqual(into.copyStripped(from, Date.now(), "shared"), []);
+    into.setBaseline(from.baseline);
+    assert.deepEqual([...into.rows("kv")], [["colour", "green"]]);
+  } finally {
+    from.close();
+    into.close();
   }
 }

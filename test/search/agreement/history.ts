@@ -4,7 +4,12 @@ import type { Entry } from "../../../core/agreement/state.ts";
 import type { Call, Operation } from "../../../packaging/exports/sim.ts";
 import { keys, lockKey } from "./clients.ts";
 import type { Request } from "./host.ts";
-import { type Input, type Key, keyText, versionOf } from "./model.ts";
+import {
+  type Input,
+  type Key,
+  keyText,
+  versionOf,
+} from "../../../runtime/lab/whole/workloads/agreed-keys/model.ts";
 
 import { fastest, type Hold, textOf, type Witness } from "./witness.ts";
 

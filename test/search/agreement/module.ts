@@ -3,7 +3,7 @@ import { checkLinearizable, defineModule, type Sim } from "../../../packaging/ex
 import { chaser, holder, reader, watcher, writer } from "./clients.ts";
 import { checkHolds, checkIndexes, historiesOf } from "./history.ts";
 import { Host, params } from "./host.ts";
-import { model } from "./model.ts";
+import { model } from "../../../runtime/lab/whole/workloads/agreed-keys/model.ts";
 import { operator } from "./operator.ts";
 import { author, checkBook, checkEphemeral } from "./recoveries.ts";
 import { situations, Witness } from "./witness.ts";

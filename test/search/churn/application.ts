@@ -1,10 +1,11 @@
 /** What runs on each host of the fleet: a client that inserts with a SERIAL key, and a migration tool. */
 import { sleep } from "../../../runtime/lab/os/builtins/timers.ts";
+import { running } from "../../../runtime/lab/os/kernel/thread.ts";
 import {
   migrate,
   multipliesPrices,
   type Release,
-} from "../../../runtime/lab/whole/application/releases.ts";
+} from "../../../runtime/lab/whole/workloads/service/releases.ts";
 import { connectionFailure } from "../../../runtime/lab/whole/clients/postgres.ts";
 import { within } from "../../../runtime/lab/whole/hosts/cluster.ts";
 import type { WholeHost } from "../../../runtime/lab/whole/hosts/host.ts";
@@ -199,10 +200,14 @@ export class Application {
       }
       const session = host.session();
       const error = await migrate(
-        session,
         releases,
         { tool: "django", allowAbsent: this.#allowsMinority },
-        () => {},
+        {
+          query: (sql) => session.query(sql),
+          below: (n) => running().rng.below(n),
+          sleep,
+          ran() {},
+        },
       ).then(
         () => null,
         ({ message }: Error) => message,

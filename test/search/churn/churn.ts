@@ -1,5 +1,9 @@
 /** One run of the search: whole simulated nodes with default settings, whose hosts are replaced again and again. */
-import { applicationTables, firstItem } from "../../../runtime/lab/whole/application/schema.ts";
+import {
+  commonTables,
+  firstItem,
+  serviceTables,
+} from "../../../runtime/lab/whole/application/schema.ts";
 import type { WholeCluster } from "../../../runtime/lab/whole/hosts/cluster.ts";
 import type { WholeHost } from "../../../runtime/lab/whole/hosts/host.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
@@ -28,7 +32,7 @@ export interface ChurnResult {
   readonly counts: Application["counts"];
 }
 
-const tables = applicationTables.filter((sql) =>
+const tables = [...commonTables, ...serviceTables].filter((sql) =>
   /TABLE (items|roles|schema_migrations) /.test(sql),
 );
 const schema = [...tables, ordersTable].map((sql) => `${sql};\n`).join("");

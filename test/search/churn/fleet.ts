@@ -111,7 +111,7 @@ export class Fleet {
   #awaitDown({ name, address }: WholeHost): Promise<void> {
     const isDown = async (): Promise<boolean> => {
       const members: { addr: string; state: string }[] = (
-        await this.issuer.api.get("/v1/members")
+        await this.issuer.get("/v1/members")
       ).required().json;
       return !members.some(({ addr, state }) => addr === address && /alive|suspect/.test(state));
     };

@@ -44,7 +44,7 @@ const allowedGrowth = 1.2;
 
 /** Call while no client writes. */
 export async function measure(host: WholeHost): Promise<Sizes> {
-  const get = async (path: string) => (await host.api.get(path)).required();
+  const get = async (path: string) => (await host.get(path)).required();
   const series = async (): Promise<string[]> =>
     (await get("/metrics")).text.split("\n").filter((line) => /^\w/.test(line));
   const valueOf = (lines: readonly string[], name: string): number =>

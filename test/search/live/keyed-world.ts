@@ -18,6 +18,7 @@ import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { ChangeListeners, listenTo } from "../../../runtime/engine/writer/change-listeners.ts";
 import { inThread } from "../../support/live-in-thread.ts";
 import { Subscriber } from "./subscriber.ts";
+import { alwaysReadable } from "../../support/always-readable.ts";
 
 const settleMs = 20_000;
 
@@ -53,6 +54,7 @@ export class KeyedWorld {
     this.#reader = new ReadConnection(path, 1024);
     this.#live = new LiveProcess({
       node: {
+        ...alwaysReadable,
         onChange: (changed, wish = { tables: null }) => this.#listeners.add(changed, wish),
         schema: () => ({ statements: schema, hash: "", tables: [], version: 0 }),
         onSchema: () => () => {},
@@ -115,7 +117,7 @@ export class KeyedWorld {
     const stable = this.store.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
     const era = this.store.collection.era + 1;
     for (const store of [this.store, this.#other]) {
-      store.keepCollection({ era, stable, members: [], free: true, agreed: null });
+      store.keepCollection({ era, stable, members: [], free: true, erases: true, agreed: null });
       while (store.forgetDead(100));
     }
   }

@@ -32,6 +32,7 @@ import { Subscriber } from "./subscriber.ts";
 import { TableFollower } from "./table-follower.ts";
 import { thresholdsOf } from "../../../runtime/base/process/thresholds.ts";
 import { changeToName } from "../../support/undo-next.ts";
+import { alwaysReadable } from "../../support/always-readable.ts";
 
 const t0 = 1_780_000_000_000;
 const settleMs = 20_000;
@@ -134,6 +135,7 @@ export class LiveWorld {
   #start(): LiveProcess {
     const live = new LiveProcess({
       node: {
+        ...alwaysReadable,
         onChange: (changed, wish = { tables: null }) => this.#listeners.add(changed, wish),
         schema: () => ({ statements: this.#statements, hash: "", tables: [], version: 0 }),
         onSchema: (changed) => {

@@ -5,10 +5,10 @@ import { pull, takeOne } from "./exchange.ts";
 import type { Mutant } from "./mutants.ts";
 import { holdRound, shrink, strip, sweep } from "./purge.ts";
 import { rejoin } from "./rejoin.ts";
-import { rowOf, slotName } from "./slots.ts";
-import { promisedRow, type Statement, transact } from "./statements.ts";
+import { rowOf, type VersionId } from "./slots.ts";
+import { promisedRow, richKey, type Statement, transact } from "./statements.ts";
 import { cloneStore, emptyStore, nextVersion, receive, release, type Store } from "./store.ts";
-import { type Log, replay, twinChanges } from "./twin.ts";
+import { type Log, twinChanges } from "./twin.ts";
 
 export type Scope = "shared" | "regional";
 export const scopes: readonly Scope[] = ["shared", "regional"];
@@ -26,12 +26,17 @@ export interface Node extends Database {
 
 export interface Cluster {
   readonly nodes: readonly Node[];
+  readonly hasOtherKey: boolean;
+  /** The first version of the prelude. A node that lacks it has not caught up since it joined. */
+  first: VersionId | null;
   rounds: number;
   /** The clients' versions as they were written here, and as they were written in the twin. */
   written: Log;
   twin: Log;
-  /** Whether a node has rejoined, and whether one had then had a round that its snapshot had missed. */
-  returns: "no return" | "only the snapshot purged" | "the returning node purged";
+  /** The keys of the rows that a returning node has listed. */
+  listed: ReadonlySet<string>;
+  /** The versions with which the key was changed. */
+  keyChanges: readonly VersionId[];
   /** The first statement whose writer could not read what it wrote. */
   brokenPromise: Statement | null;
 }
@@ -50,11 +55,12 @@ export type Step =
   /** `rejoin` installs a fresh snapshot. `fetch` takes one for a later `install`, by when it may be stale. */
   | { readonly type: "pull" | "rejoin" | "fetch"; readonly at: string; readonly from: string }
   | { readonly type: "take"; readonly at: string; readonly from: string; readonly author: string }
-  | { readonly type: "round"; readonly at: string; readonly others: readonly string[] }
+  /** `rekey` changes the table's key, while the node reaches these others. */
+  | { readonly type: "round" | "rekey"; readonly at: string; readonly others: readonly string[] }
   | { readonly type: "sweep"; readonly at: string; readonly key?: string }
-  /** `forget` sweeps, shrinks and strips. `switch` lets the node name lives. */
+  /** `forget` sweeps, shrinks and strips. `upgrade` starts this release on the node's file. */
   | {
-      readonly type: "propose" | "shrink" | "strip" | "forget" | "install" | "release" | "switch";
+      readonly type: "propose" | "shrink" | "strip" | "forget" | "install" | "release" | "upgrade";
       readonly at: string;
     };
 
@@ -63,7 +69,10 @@ export interface Setup {
   readonly nodes: string;
   readonly inOtherRegion?: string;
   readonly lackingSchema?: string;
-  readonly unswitched?: string;
+  /** The nodes that begin with an earlier release. */
+  readonly old?: string;
+  /** Whether the rows begin in a table with another key, so that nothing is written before a `rekey`. */
+  readonly hasOtherKey?: boolean;
   /** The steps with which every history begins. */
   readonly prelude?: readonly Step[];
 }
@@ -77,7 +86,7 @@ export function newCluster(setup: Setup, mutant: Mutant | null): Cluster {
     const storeOf = (scope: Scope): Store => ({
       ...emptyStore(authorOf(name, 0, scope), mutant),
       lacksSchema: setup.lackingSchema?.includes(name) === true,
-      namesLives: setup.unswitched?.includes(name) !== true,
+      isOld: setup.old?.includes(name) === true,
     });
     const region = setup.inOtherRegion?.includes(name) === true ? 1 : 0;
     const [shared, regional] = [storeOf("shared"), storeOf("regional")];
@@ -85,14 +94,23 @@ export function newCluster(setup: Setup, mutant: Mutant | null): Cluster {
   });
   const cluster: Cluster = {
     nodes,
+    hasOtherKey: setup.hasOtherKey === true,
+    first: null,
     rounds: 0,
     written: new Map(),
     twin: new Map(),
-    returns: "no return",
+    listed: new Set(),
+    keyChanges: [],
     brokenPromise: null,
   };
   for (const step of setup.prelude ?? []) take(cluster, step);
+  cluster.first = cluster.written.keys().next().value ?? null;
   return cluster;
+}
+
+/** Until then a node takes no writes, leads no round and gives no snapshot (RD06). */
+export function isComplete({ first }: Cluster, { shared }: Database): boolean {
+  return first === null || shared.held.has(first);
 }
 
 export function snapshotOf({ region, shared, regional }: Database): Database {
@@ -114,15 +132,12 @@ export function nodeOf(cluster: Cluster, name: string): Node {
 }
 
 function write(cluster: Cluster, store: Store, step: Write): void {
-  const { mutant, namesLives, author } = store;
-  // A node copies no row that it has had in the common slot. Its fingerprints tell it so, even after a purge.
-  const hasHad = (key: string) =>
-    replay(cluster.twin, store).has(slotName({ key, inserter: null }));
-  const statements = step.statements.filter(({ verb, key }) => verb !== "copy" || !hasHad(key));
+  const { mutant, isOld, author } = store;
+  const { statements } = step;
   const version = nextVersion(store);
-  const writer = { author, number: version.number, clock: step.clock, namesLives, mutant };
+  const writer = { author, number: version.number, clock: step.clock, isOld, mutant };
   const changes = transact(store.slots, writer, statements);
-  const inTwin = twinChanges(cluster.twin, store, writer, statements, changes);
+  const inTwin = twinChanges(cluster, store, writer, statements, changes);
   if (changes.length === 0 && inTwin.length === 0) return;
   const promised = statements.map((one) => promisedRow(rowOf(store.slots, one.key, mutant), one));
   receive(store, { ...version, changes, needsSchema: step.needsSchema && !store.lacksSchema });
@@ -136,22 +151,28 @@ function write(cluster: Cluster, store: Store, step: Write): void {
 
 /** Rebuilds the node from the snapshot, if that is of another era. */
 export function install(cluster: Cluster, node: Node, snapshot: Database): void {
+  if (!isComplete(cluster, snapshot)) return;
   const takesRegion =
     snapshot.region === node.region && snapshot.regional.era !== node.regional.era;
   if (snapshot.shared.era === node.shared.era && !takesRegion) return;
-  const hasPurgedApart = [...node.shared.stable].some((id) => !snapshot.shared.stable.has(id));
-  if (hasPurgedApart) cluster.returns = "the returning node purged";
-  else if (cluster.returns === "no return") cluster.returns = "only the snapshot purged";
+  const listed = new Set(cluster.listed);
+  cluster.listed = listed;
   node.rebuilds++;
-  node.shared = rejoin(node.shared, snapshot.shared, authorOf(node.name, node.rebuilds, "shared"));
+  node.shared = rejoin(
+    node.shared,
+    snapshot.shared,
+    authorOf(node.name, node.rebuilds, "shared"),
+    listed,
+  );
   const author = authorOf(node.name, node.rebuilds, "regional");
   node.regional = takesRegion
-    ? rejoin(node.regional, snapshot.regional, author)
+    ? rejoin(node.regional, snapshot.regional, author, listed)
     : copyRegion(node.regional, author);
 }
 
 /** One round covers the shared tables of all members, and the regional tables within each region. */
 function round(cluster: Cluster, leader: Node, others: readonly Node[]): void {
+  if (!isComplete(cluster, leader)) return;
   const members = [leader, ...others.filter((node) => node.shared.era === leader.shared.era)];
   const era = ++cluster.rounds;
   holdRound(
@@ -165,11 +186,31 @@ function round(cluster: Cluster, leader: Node, others: readonly Node[]): void {
   }
 }
 
+function hasNewKey(cluster: Cluster, store: Store): boolean {
+  return cluster.keyChanges.some((id) => store.held.has(id));
+}
+
+/** Copies the rows into the new table. The node first learns what the others know, and they learn of the change (TU10). */
+function rekey(cluster: Cluster, { name, shared }: Node, others: readonly Node[]): void {
+  const reached = others.map((node) => node.shared).filter(({ era }) => era === shared.era);
+  const isMajority = 2 * (reached.length + 1) > cluster.nodes.length;
+  if (!isMajority && shared.mutant !== "rekey-in-minority") return;
+  for (const other of reached) pull(shared, other);
+  if (hasNewKey(cluster, shared)) return;
+  cluster.keyChanges = [...cluster.keyChanges, nextVersion(shared).id];
+  const statements = ["a", "b", richKey].map((key) => ({ verb: "copy" as const, key, value: 0 }));
+  const step = { at: name, scope: "shared", statements, clock: 0, needsSchema: false } as const;
+  write(cluster, shared, { type: "write", ...step });
+  for (const other of reached) pull(other, shared);
+}
+
 export function take(cluster: Cluster, step: Step): void {
   const node = nodeOf(cluster, step.at);
   const stores = scopes.map((scope) => node[scope]);
   switch (step.type) {
     case "write":
+      if (!isComplete(cluster, node)) return;
+      if (cluster.hasOtherKey && !hasNewKey(cluster, node.shared)) return;
       return write(cluster, node[step.scope], step);
     case "pull":
     case "take": {
@@ -193,7 +234,8 @@ export function take(cluster: Cluster, step: Step): void {
       for (const store of stores) store.proposal = [...store.held.keys()];
       return;
     case "round":
-      return round(
+    case "rekey":
+      return { round, rekey }[step.type](
         cluster,
         node,
         step.others.map((name) => nodeOf(cluster, name)),
@@ -214,7 +256,10 @@ export function take(cluster: Cluster, step: Step): void {
       return;
     case "release":
       return stores.forEach(release);
-    case "switch":
-      for (const store of stores) store.namesLives = true;
+    case "upgrade":
+      for (const store of stores.filter(({ isOld }) => isOld)) {
+        store.isOld = false;
+        store.baseline = new Set(store.held.keys());
+      }
   }
 }

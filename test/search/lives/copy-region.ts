@@ -22,7 +22,7 @@ export function copyRegion(own: Store, author: string): Store {
   for (const slot of own.slots.values()) mergeSlot(copy.slots, slot);
   return {
     ...copy,
-    namesLives: own.namesLives,
+    baseline: own.baseline,
     lacksSchema: own.lacksSchema,
     held: new Map(own.held),
     quarantine: new Set(own.quarantine),

@@ -1,5 +1,5 @@
 /** How versions travel. Only stores of the same era exchange them (CT04). */
-import { commonSlot } from "./common-rows.ts";
+import { commonSlot } from "./unnamed-lives.ts";
 import { type Change, hasReached, isNamed, versionId } from "./slots.ts";
 import {
   inOrder,
@@ -22,9 +22,10 @@ export function pull(store: Store, from: Store): void {
   restOn(store, from.restsOn);
 }
 
-function mustWait(store: Store, change: Change): boolean {
+function mustWait(store: Store, { isOld }: Version, change: Change): boolean {
   if (change.kind !== "update" || isObsolete(store, change)) return false;
   if (isNamed(change)) return !hasReached(store.slots, change);
+  if (isOld) return false;
   // By CT02 the update would bring a purged row back, until the returning node's delete arrives.
   const isThere = (commonSlot(store, change)?.length ?? 0) >= change.length;
   return !isThere && store.mutant !== "common-update-passes-gate";
@@ -36,5 +37,5 @@ export function takeOne(store: Store, from: Store, author: string): void {
   if (store.era !== from.era || version?.form !== "content") return;
   // Like a marker, a remade version needs its successors and its census.
   if (version.isRemade && store.mutant !== "remade-travels-alone") return;
-  if (!version.changes.some((change) => mustWait(store, change))) receive(store, version);
+  if (!version.changes.some((change) => mustWait(store, version, change))) receive(store, version);
 }

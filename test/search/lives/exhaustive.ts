@@ -64,6 +64,8 @@ function stepsOf(type: Step["type"], cluster: Cluster, at: string, bounds: Bound
       const led = names.filter((name) => name > at || "propose" in bounds.budget);
       return subsetsOf(led).map((others) => ({ type, at, others }));
     }
+    case "rekey":
+      return subsetsOf(peers.map(({ name }) => name)).map((others) => ({ type, at, others }));
     default:
       return [{ type, at }];
   }
@@ -103,7 +105,7 @@ export function explore(bounds: Bounds, mutant: Mutant | null, report: Report): 
       )) {
         const next = cloneCluster(
           cluster,
-          step.type === "round" ? [step.at, ...step.others] : [step.at],
+          "others" in step ? [step.at, ...step.others] : [step.at],
         );
         take(next, step);
         visit(next, [...steps, step], rest);

@@ -4,17 +4,30 @@ import type { Bounds, Budget } from "./exhaustive.ts";
 import type { Family } from "./seeded.ts";
 import { richKey, type Verb } from "./statements.ts";
 
-/** All nodes begin with these rows in the common slot, and name lives from then on, as after an upgrade. */
-export function withOldRows(nodes: string, keys: readonly string[]): Setup {
-  const names = nodes.split("");
-  const from = nodes.charAt(0);
+function oldWrite(at: string, keys: readonly string[]): Step {
   const statements = keys.map((key) => ({ verb: "upsert" as const, key, value: 0 }));
+  return { type: "write", at, scope: "shared", statements, clock: 0, needsSchema: false };
+}
+
+/**
+ * The first node has written these rows under an earlier release, and all of `old` have them at the upgrade. The others
+ * begin empty.
+ */
+export function withOldRows(nodes: string, keys: readonly string[], old = nodes): Setup {
+  const from = nodes.charAt(0);
   const prelude: Step[] = [
-    { type: "write", at: from, scope: "shared", statements, clock: 0, needsSchema: false },
-    ...names.map((at): Step => ({ type: "pull", at, from })),
-    ...names.map((at): Step => ({ type: "switch", at })),
+    oldWrite(from, keys),
+    ...old.split("").map((at): Step => ({ type: "pull", at, from })),
+    ...old.split("").map((at): Step => ({ type: "upgrade", at })),
   ];
-  return { nodes, unswitched: nodes, prelude };
+  return { nodes, old, prelude };
+}
+
+/** At the upgrade, B has overwritten one row and inserted another, and no other node has heard of that. */
+function withUnsentOldRows(nodes: string): Setup {
+  const { prelude = [], ...setup } = withOldRows(nodes, ["a"]);
+  const at = prelude.findIndex(({ type }) => type === "upgrade");
+  return { ...setup, prelude: prelude.toSpliced(at, 0, oldWrite("B", ["a", "b"])) };
 }
 
 const verbs: readonly Verb[] = [
@@ -48,8 +61,13 @@ export const families = {
     extras: ["propose", "release"],
   },
   "old-rows": { ...named, setup: withOldRows("ABCD", ["a", "b", richKey]), extras: [] },
-  copies: { ...named, verbs: [...verbs, "copy", "copy"], extras: [] },
-  switch: { ...named, setup: { nodes: "ABCD", unswitched: "ABCD" }, extras: ["switch"] },
+  "lone-node": { ...named, setup: withOldRows("ABCD", ["a", "b", richKey], "A"), extras: [] },
+  "unsent-old-rows": { ...named, setup: withUnsentOldRows("ABCD"), extras: [] },
+  "new-key": {
+    ...named,
+    setup: { nodes: "ABCD", hasOtherKey: true },
+    extras: ["rekey", "rekey", "propose"],
+  },
 } satisfies Record<string, Family>;
 
 function space(setup: Setup, key: string, some: readonly Verb[], budget: Budget): Bounds {
@@ -85,13 +103,18 @@ export const spaces = {
     round: 2,
     forget: 1,
   }),
-  "two-copies": space(pair, "a", [...basic, "copy"], { ...onePurge, write: 3, round: 2 }),
-  unswitched: space({ ...pair, unswitched: "AB" }, "a", basic, {
+  "old-row-joined": space(withOldRows("ABC", ["a"], "A"), "a", basic, {
+    write: 2,
+    pull: 2,
+    round: 2,
+    forget: 1,
+  }),
+  "two-key-changes": space({ ...trio, hasOtherKey: true }, "a", basic, {
     ...onePurge,
-    write: 4,
-    switch: 1,
+    write: 2,
+    rekey: 2,
   }),
 } satisfies Record<string, Bounds>;
 
-/** These insert into the common slot during the history. A purge can change that slot, and nothing else. */
-export const inexact: readonly string[] = ["copies", "switch", "two-copies", "unswitched"];
+/** Here a returning node may be in doubt about a row, which it then lists. No other difference is allowed. */
+export const inexact: readonly string[] = ["unsent-old-rows"];

@@ -18,7 +18,7 @@ export function run({ setup, steps, winner }: History, mutant: Mutant | null): D
 
 /** What may stand in the place of a step: nothing, or the step with one statement or member less. */
 function lessThan(step: Step): Step[][] {
-  if (step.type === "round") {
+  if ("others" in step) {
     const { others } = step;
     return [[], ...others.map((_, i) => [{ ...step, others: others.toSpliced(i, 1) }])];
   }

@@ -35,12 +35,12 @@ if (unknown !== undefined) wrongUse(`there is no family or space ${unknown}`, us
 function search(name: string, visit: (report: Report) => string): void {
   if (positionals.length > 0 && !positionals.includes(name)) return;
   const kinds = new Map<string, { count: number; shortest: History }>();
-  const searched = visit((history, { kind, isCommon }) => {
+  const searched = visit((history, { kind }) => {
     const found = kinds.get(kind) ?? { count: 0, shortest: history };
     found.count++;
     if (history.steps.length < found.shortest.steps.length) found.shortest = history;
     kinds.set(kind, found);
-    if (!isCommon || !inexact.includes(name)) process.exitCode = 1;
+    if (kind !== "in doubt" || !inexact.includes(name)) process.exitCode = 1;
   });
   process.stdout.write(`${name}: ${searched}${kinds.size === 0 ? ", no difference" : ""}\n`);
   for (const [kind, { count, shortest }] of kinds) {

@@ -28,10 +28,15 @@ export const mutants = {
   "copy-region-unfiltered": "the copy of a region merges changes of purged lives",
   "copy-region-by-row": "the copy of a region omits changes only if their whole row is gone",
   "copy-region-forgets-stable": "the copy of a region loses its stable set",
-  "common-judged-by-stamps": "a late delete spares a common row that was overwritten whole since",
   "common-deletes-living-only":
     "a copied update of a purged common row gets no delete if it lost here",
   "common-update-passes-gate": "an update of a purged common row does not wait",
+  "common-trusts-tombstone":
+    "a copied update gets no delete if the snapshot has a tombstone for it",
+  "no-baseline": "only a row's cells tell whether the other side has had an unnamed life",
+  "baseline-never-grows": "a store's baseline is only what it held at the upgrade",
+  "baseline-becomes-marker": "a version of the baseline shrinks before it is stable",
+  "rekey-in-minority": "a node changes a table's key without a majority",
 } as const;
 
 export type Mutant = keyof typeof mutants;

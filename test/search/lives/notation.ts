@@ -22,6 +22,7 @@ function wordsOf(step: Step): string[] {
     case "take":
       return [step.type, step.author, step.from];
     case "round":
+    case "rekey":
       return [step.type, step.others.join("")];
     case "sweep":
       return [step.type, step.key ?? ""];
@@ -36,7 +37,7 @@ export function format({ setup, steps, winner }: History): string {
 }
 
 function parseWrite(at: string, text: string): Write {
-  const matches = [...text.matchAll(/(upsert|replace|delete|reset|copy) (\w+)(?:=(\d+))?/g)];
+  const matches = [...text.matchAll(/(upsert|replace|delete|reset) (\w+)(?:=(\d+))?/g)];
   if (matches.length === 0) throw new Error(`not a step: ${text}`);
   const statements = matches.map(([, verb, key = "", value = "0"]) => ({
     verb: verb as Verb,
@@ -58,6 +59,7 @@ function parseStep(text: string): Step {
     case "take":
       return { type, at, author: first, from: second };
     case "round":
+    case "rekey":
       return { type, at, others: first.split("") };
     case "sweep":
       return first === "" ? { type, at } : { type, at, key: first };
@@ -67,7 +69,7 @@ function parseStep(text: string): Step {
     case "forget":
     case "install":
     case "release":
-    case "switch":
+    case "upgrade":
       return { type, at };
     default:
       return parseWrite(at, text);

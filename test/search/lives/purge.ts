@@ -53,6 +53,8 @@ export function sweep(store: Store, key?: string): void {
 export function shrink(store: Store): void {
   const cells = [...store.slots.values()].flatMap((slot) => Object.values(slot.cells));
   const needed = new Set([...cells.map((cell) => cell.version), ...store.quarantine]);
+  if (store.mutant !== "baseline-becomes-marker")
+    for (const id of store.baseline) if (!store.stable.has(id)) needed.add(id);
   for (const [id, version] of store.held) {
     const isCensus = store.censuses.has(id) && store.mutant !== "census-becomes-marker";
     if (version.form === "marker" || needed.has(id) || isCensus) continue;

@@ -1,5 +1,4 @@
 /** A node that has missed a round copies what only it holds into a snapshot, and tells what it has purged. */
-import { isLeftOut, isPurgedCommonLife } from "./common-rows.ts";
 import { lackedBy } from "./exchange.ts";
 import {
   birthOf,
@@ -21,6 +20,7 @@ import {
   type Store,
   type Version,
 } from "./store.ts";
+import { commonSlot, hasHad } from "./unnamed-lives.ts";
 
 /** Makes the content of a stripped version again, from the cells that still stem from it. */
 function remake(own: Store, version: Version): Version {
@@ -29,22 +29,43 @@ function remake(own: Store, version: Version): Version {
     if (!isAlive(slot) && own.mutant === "remake-no-tombstones") continue;
     const cells = Object.entries(slot.cells).filter(([, cell]) => cell.version === version.id);
     if (cells.length === 0) continue;
-    const births = isNamed(slot) ? [birthOf(slot)] : slot.inserts;
-    const isInsert = isAlive(slot) && births.includes(version.id);
+    const isInsert = isAlive(slot) && isNamed(slot) && birthOf(slot) === version.id;
     const kind = isInsert ? "insert" : isAlive(slot) ? "update" : "delete";
     changes.push({ ...slot, kind, cells: Object.fromEntries(cells) });
   }
   return { ...version, form: "content", changes, isRemade: true };
 }
 
-function isPurgedLife(life: Slot, own: Store, snapshot: Store): boolean {
-  if (!isNamed(life)) return isPurgedCommonLife(life, own, snapshot);
+/** One of the two sides has the life. If the other has had it and lacks it, it has purged it. */
+function isPurgedUnnamedLife(
+  life: Slot,
+  own: Store,
+  snapshot: Store,
+  listed: Set<string>,
+): boolean {
+  const theirs = commonSlot(snapshot, life);
+  // Another member may have the tombstone's version remade without it.
+  if (theirs !== undefined && !isAlive(theirs)) return own.mutant !== "common-trusts-tombstone";
+  if (theirs === undefined) {
+    const had = hasHad(snapshot, own, life);
+    if (had === "in doubt") listed.add(life.key);
+    return had !== "no" || commonSlot(own, life) === undefined;
+  }
+  const hasPurgedApart = [...own.stable].some((id) => !snapshot.held.has(id));
+  if (!hasPurgedApart || commonSlot(own, life) !== undefined) return false;
+  const had = hasHad(own, snapshot, life);
+  if (had === "in doubt") listed.add(life.key);
+  return had === "yes";
+}
+
+function isPurgedLife(life: Slot, own: Store, snapshot: Store, listed: Set<string>): boolean {
+  if (!isNamed(life)) return isPurgedUnnamedLife(life, own, snapshot, listed);
   const settled = own.mutant === "delete-unsettled" ? own.held : own.stable;
   return settled.has(birthOf(life)) && own.slots.get(slotName(life))?.length !== life.length;
 }
 
 /** The deleted lives that the merged store has, or that its versions may yet bring back. */
-function purgedLives(own: Store, snapshot: Store, merged: Store): Slot[] {
+function purgedLives(own: Store, snapshot: Store, merged: Store, listed: Set<string>): Slot[] {
   const { mutant } = own;
   if (mutant === "no-explicit-deletes") return [];
   const sparesHeldBack = mutant === "spare-held-back-lives" || mutant === "census-of-quarantine";
@@ -53,7 +74,7 @@ function purgedLives(own: Store, snapshot: Store, merged: Store): Slot[] {
   const copied = mutant === "common-deletes-living-only" ? [] : lackedBy(snapshot, merged);
   const common = copied.flatMap(({ changes }) => changes).filter((change) => !isNamed(change));
   const lives = [...merged.slots.values(), ...coming, ...common].filter(isAlive);
-  const purged = lives.filter((life) => isPurgedLife(life, own, snapshot));
+  const purged = lives.filter((life) => isPurgedLife(life, own, snapshot, listed));
   return [...new Map(purged.map((life) => [lifeName(life), life])).values()];
 }
 
@@ -72,18 +93,18 @@ function takeCensus(own: Store, snapshot: Store): Census | null {
   return { births, survivors: survivors.sort() };
 }
 
-/** @param author one that has written nothing yet */
-export function rejoin(own: Store, snapshot: Store, author: string): Store {
+/**
+ * @param author one that has written nothing yet
+ * @param listed gets the keys of the rows that are in doubt
+ */
+export function rejoin(own: Store, snapshot: Store, author: string, listed: Set<string>): Store {
   const merged: Store = { ...cloneStore(snapshot), author, proposal: null };
   restOn(merged, own.restsOn);
-  for (const version of lackedBy(snapshot, own)) {
-    const copy = version.form === "stripped" ? remake(own, version) : version;
-    const changes = copy.changes.filter((change) => !isLeftOut(change, own, snapshot));
-    receive(merged, { ...copy, changes });
-  }
+  for (const version of lackedBy(snapshot, own))
+    receive(merged, version.form === "stripped" ? remake(own, version) : version);
   const version = nextVersion(merged);
   const end = { value: 0, stamp: 0, version: version.id };
-  const changes = purgedLives(own, snapshot, merged).map((life) => endOf(life, end));
+  const changes = purgedLives(own, snapshot, merged, listed).map((life) => endOf(life, end));
   const census = takeCensus(own, snapshot);
   const restsOn = [...merged.held.keys()].sort();
   if (changes.length > 0 || census !== null)

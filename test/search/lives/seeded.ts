@@ -64,9 +64,8 @@ interface Drawing {
 function drawWrite({ family, dice, cluster, usedKeys }: Drawing, at: string, clock: number): Step {
   const scope = dice.oneOf(family.scopes);
   const { slots } = nodeOf(cluster, at)[scope];
-  const inserts = family.verbs.filter((verb) => verb === "upsert" || verb === "copy");
   const statements = [...new Set([dice.oneOf(usedKeys), dice.oneOf(usedKeys)])].map((key) => {
-    const verb = dice.oneOf(livesOf(slots, key).length === 0 ? inserts : family.verbs);
+    const verb = livesOf(slots, key).length === 0 ? "upsert" : dice.oneOf(family.verbs);
     return { verb, key, value: dice.below(100) };
   });
   const needsSchema = family.setup.lackingSchema !== undefined && dice.below(3) === 0;
@@ -108,6 +107,8 @@ function drawSteps(drawing: Drawing, type: Step["type"], at: string, clock: numb
         at,
         peers.map(({ name }) => name),
       );
+    case "rekey":
+      return [{ type, at, others: peers.flatMap(({ name }) => (dice.below(3) > 0 ? name : [])) }];
     case "sweep":
       return [{ type, at, key: dice.oneOf(usedKeys) }];
     default:

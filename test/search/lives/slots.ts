@@ -27,8 +27,6 @@ export interface Slot {
   /** The causal length: odd while the life lasts. */
   readonly length: number;
   readonly cells: Cells;
-  /** In the common slot, the versions that inserted this life. They stand for fingerprints that never err. */
-  readonly inserts: readonly VersionId[];
 }
 
 export interface Change extends Slot {
@@ -94,14 +92,13 @@ function mergeCells(held: Cells, more: Cells): Cells {
 }
 
 /** CR02, CR03 and CR06. */
-export function mergeSlot(slots: Slots, { key, inserter, length, cells, inserts }: Slot): void {
+export function mergeSlot(slots: Slots, { key, inserter, length, cells }: Slot): void {
   const name = slotName({ key, inserter });
   const held = slots.get(name);
   if (held === undefined || held.length < length) {
-    slots.set(name, { key, inserter, length, cells, inserts });
+    slots.set(name, { key, inserter, length, cells });
   } else if (held.length === length) {
-    const all = [...new Set([...held.inserts, ...inserts])].sort();
-    slots.set(name, { ...held, cells: mergeCells(held.cells, cells), inserts: all });
+    slots.set(name, { ...held, cells: mergeCells(held.cells, cells) });
   }
 }
 

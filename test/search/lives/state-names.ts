@@ -8,10 +8,10 @@ export class StateNames {
   /** Successive states share most of their parts, which must not change once they have been named. */
   readonly #byPart = new WeakMap<object, number>();
 
-  of({ nodes, written, twin, returns }: Cluster): string {
+  of({ nodes, written, twin, listed }: Cluster): string {
     const databases = nodes.flatMap((node) => [node, node.snapshot]);
     const numbers = databases.map((database) => this.#ofDatabase(database));
-    return [...numbers, this.#ofLog(written), this.#ofLog(twin), returns].join();
+    return [...numbers, this.#ofLog(written), this.#ofLog(twin), ...[...listed].sort()].join();
   }
 
   #ofDatabase(database: Database | null): string {
@@ -21,12 +21,18 @@ export class StateNames {
 
   #ofStore(store: Store): number {
     return this.#number(store, () => {
-      const { author, era, namesLives, lacksSchema, proposal } = store;
+      const { author, era, isOld, lacksSchema, proposal } = store;
       const parts = [...store.held.values(), ...store.slots.values()];
       const numbers = parts.map((part) => this.#number(part, () => JSON.stringify(part)));
-      const sets = [store.stable, store.quarantine, store.censuses.keys(), store.restsOn];
+      const sets = [
+        store.stable,
+        store.quarantine,
+        store.censuses.keys(),
+        store.restsOn,
+        store.baseline,
+      ];
       const lists = [numbers.sort((a, b) => a - b), ...sets.map((set) => [...set].sort())];
-      return [author, era, namesLives, lacksSchema, proposal, ...lists].join("|");
+      return [author, era, isOld, lacksSchema, proposal, ...lists].join("|");
     });
   }
 

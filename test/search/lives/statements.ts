@@ -15,7 +15,7 @@ import {
   versionId,
 } from "./slots.ts";
 
-/** An upsert inserts a missing row. `copy` is a migration's insert into the common slot. */
+/** An upsert inserts a missing row. `copy` is the insert with which a change of the key moves a row to the new table. */
 export type Verb = "upsert" | "replace" | "delete" | "reset" | "copy";
 
 export interface Statement {
@@ -28,7 +28,7 @@ export interface Writer {
   readonly author: string;
   readonly number: number;
   readonly clock: number;
-  readonly namesLives: boolean;
+  readonly isOld: boolean;
   readonly mutant: Mutant | null;
 }
 
@@ -53,13 +53,11 @@ function insert(slots: Slots, writer: Writer, { verb, key, value }: Statement): 
   const counter = verb === "copy" ? { base: 1 } : { base: 0, [`tally ${author}`]: 1 };
   const rich = { note: value, best: value, ...counter, [`tags ${author}`]: tagOf(value) };
   const cells = cellsOf(writer, { text: value, ...(key === richKey && rich) });
-  if (writer.namesLives && verb !== "copy") {
-    return { kind: "insert", key, inserter: author, length: 2 * number - 1, cells, inserts: [] };
-  }
+  if (!writer.isOld)
+    return { kind: "insert", key, inserter: author, length: 2 * number - 1, cells };
   const last = slots.get(slotName({ key, inserter: null }))?.length ?? 0;
   const length = last % 2 === 0 ? last + 1 : last + 2;
-  const inserts = [versionId(author, number)];
-  return { kind: "insert", key, inserter: null, length, cells, inserts };
+  return { kind: "insert", key, inserter: null, length, cells };
 }
 
 function end(life: Slot, writer: Writer): Change {

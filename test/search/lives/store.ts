@@ -34,6 +34,8 @@ export interface Version {
   readonly census: Census | null;
   /** Whether a rejoin made the content again. It then lacks all that was overwritten or purged. */
   readonly isRemade: boolean;
+  /** Whether an earlier release wrote it. Its inserts and its updates of all columns look alike. */
+  readonly isOld: boolean;
   /** Whether it names a column that some nodes do not have yet. */
   readonly needsSchema: boolean;
   /** For the checker only: what a rejoin writes shows a whole state only together with these versions. */
@@ -43,7 +45,10 @@ export interface Version {
 export interface Store {
   readonly mutant: Mutant | null;
   author: string;
-  namesLives: boolean;
+  /** Whether the node still runs an earlier release. */
+  isOld: boolean;
+  /** Whoever has applied these versions has had every unnamed life that this store has had (CR39). */
+  baseline: ReadonlySet<VersionId>;
   lacksSchema: boolean;
   slots: Slots;
   held: Map<VersionId, Version>;
@@ -64,7 +69,8 @@ export function emptyStore(author: string, mutant: Mutant | null): Store {
   return {
     mutant,
     author,
-    namesLives: true,
+    isOld: false,
+    baseline: new Set(),
     lacksSchema: false,
     slots: new Map(),
     held: new Map(),
@@ -107,6 +113,7 @@ export function nextVersion(store: Store): Version {
     changes: [],
     census: null,
     isRemade: false,
+    isOld: store.isOld,
     needsSchema: false,
     restsOn: [],
   };
@@ -141,14 +148,16 @@ export function isObsolete(store: Store, change: Change): boolean {
   return store.stable.has(birthOf(change));
 }
 
-function applyChange(store: Store, change: Change): void {
-  if (isNamed(change)) store.namesLives = true;
+function applyChange(store: Store, id: VersionId, change: Change): void {
   if (isObsolete(store, change)) return;
   // CT02: in the common slot, a stable tombstone counts as dropped already.
   const held = store.slots.get(slotName(change));
   if (!isNamed(change) && held !== undefined && isStableTombstone(store, held)) {
     store.slots.delete(slotName(change));
   }
+  const begins = !isNamed(change) && !hasReached(store.slots, change);
+  if (begins && !store.slots.has(slotName(change)) && store.mutant !== "baseline-never-grows")
+    store.baseline = new Set([...store.baseline, id]);
   mergeSlot(store.slots, change);
 }
 
@@ -163,7 +172,7 @@ function applyCensus(store: Store, version: VersionId, census: Census): void {
 }
 
 function apply(store: Store, { id, changes, census }: Version): void {
-  for (const change of changes) applyChange(store, change);
+  for (const change of changes) applyChange(store, id, change);
   if (census !== null) applyCensus(store, id, census);
 }
 

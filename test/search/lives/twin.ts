@@ -42,11 +42,11 @@ function isMidway({ held, quarantine, restsOn }: Store): boolean {
 }
 
 /**
- * What the twin writes in place of `written`. A writer that is midway has seen something that the twin cannot show it, so
+ * What the twin writes in place of `written`. A writer that is midway, or writes a listed row, has seen something that the twin cannot show it, so
  * there its changes are taken as they are.
  */
 export function twinChanges(
-  log: Log,
+  { twin: log, listed }: { readonly twin: Log; readonly listed: ReadonlySet<string> },
   store: Store,
   writer: Writer,
   statements: readonly Statement[],
@@ -55,6 +55,7 @@ export function twinChanges(
   const slots = replay(log, store);
   const viewOf = (some: Slots) =>
     statements.map(({ key }) => [rowOf(some, key, store.mutant), namedLives(some, key)]);
-  if (isMidway(store) && !isDeepStrictEqual(viewOf(slots), viewOf(store.slots))) return written;
+  const mayDiffer = isMidway(store) || statements.some(({ key }) => listed.has(key));
+  if (mayDiffer && !isDeepStrictEqual(viewOf(slots), viewOf(store.slots))) return written;
   return transact(slots, writer, statements);
 }

@@ -4,20 +4,19 @@ import {
   cloneCluster,
   type Cluster,
   install,
+  isComplete,
   type Node,
   scopes,
   snapshotOf,
   take,
 } from "./cluster.ts";
-import { isNamed, rowOf } from "./slots.ts";
+import { birthOf, rowOf, type Slot } from "./slots.ts";
 import type { Store } from "./store.ts";
 import { namedLives, replay } from "./twin.ts";
 
 export interface Difference {
-  /** `named lives`, `own write`, or the class of history in which the common slot differs. */
-  readonly kind: string;
-  /** The common slot keeps its old rules, under which a purge can change the rows. */
-  readonly isCommon: boolean;
+  /** A row that is in doubt differs from the twin's, but the returning node has listed it. */
+  readonly kind: "own write" | "named lives" | "unnamed life" | "two copies" | "in doubt";
   readonly detail: string;
 }
 
@@ -38,29 +37,28 @@ function heal(cluster: Cluster, winner: Node): void {
   for (const { name } of nodes) take(cluster, { type: "release", at: name });
 }
 
-/** How the common slot of a key was filled; null if it never was. */
-function commonInserts(cluster: Cluster, key: string): string | null {
-  const inserts = [...cluster.twin.values()]
-    .flat()
-    .filter((change) => change.key === key && change.kind === "insert" && !isNamed(change));
-  if (inserts.length === 0) return null;
-  if (inserts.length === 1) return "inserted once";
-  return inserts.some(({ length }) => length > 1) ? "inserted again" : "inserted concurrently";
+/** Whether a client has deleted one copy of a row, and another copy of it lives. */
+function hasDeletedCopy({ twin, keyChanges }: Cluster, store: Store, key: string): boolean {
+  const isCopy = (slot: Slot): boolean => keyChanges.includes(birthOf(slot));
+  const ends = [...twin.values()].flat().filter((one) => one.key === key && one.kind === "delete");
+  return ends.some(isCopy) && namedLives(store.slots, key).some(isCopy);
 }
 
 function differencesOf(cluster: Cluster, name: string, store: Store): Difference[] {
   if (store.held.size === 0) return [];
   const [written, twin] = [replay(cluster.written, store), replay(cluster.twin, store)];
   const keys = new Set([...twin.values(), ...written.values()].map((slot) => slot.key));
-  return [...keys].flatMap((key) => {
+  return [...keys].flatMap((key): Difference[] => {
+    if (hasDeletedCopy(cluster, store, key))
+      return [{ kind: "two copies", detail: `${name} has ${key}, which was deleted` }];
     const [row, expected] = [store.slots, twin].map((slots) => rowOf(slots, key, store.mutant));
     // Whatever the common slot does, no change of a named life may be lost.
     const hasAllLives = isDeepStrictEqual(namedLives(store.slots, key), namedLives(written, key));
     if (hasAllLives && isDeepStrictEqual(row, expected)) return [];
-    const inserts = hasAllLives ? commonInserts(cluster, key) : null;
-    const kind = inserts === null ? "named lives" : `common slot, ${inserts}, ${cluster.returns}`;
+    const ofUnnamed = cluster.listed.has(key) ? "in doubt" : "unnamed life";
+    const kind = hasAllLives ? ofUnnamed : "named lives";
     const detail = `${name} has ${key} = ${JSON.stringify(row)}, the twin ${JSON.stringify(expected)}`;
-    return [{ kind, isCommon: inserts !== null, detail }];
+    return [{ kind, detail }];
   });
 }
 
@@ -71,13 +69,15 @@ function differencesOf(cluster: Cluster, name: string, store: Store): Difference
 export function judge(unhealed: Cluster, winner: number): Difference | null {
   if (unhealed.brokenPromise !== null) {
     const detail = `the writer does not see ${JSON.stringify(unhealed.brokenPromise)}`;
-    return { kind: "own write", isCommon: false, detail };
+    return { kind: "own write", detail };
   }
   const cluster = cloneCluster(
     unhealed,
     unhealed.nodes.map(({ name }) => name),
   );
-  heal(cluster, cluster.nodes[winner] as Node);
+  const staying = cluster.nodes[winner] as Node;
+  if (!isComplete(cluster, staying)) return null;
+  heal(cluster, staying);
   const differences = cluster.nodes.flatMap((node) =>
     scopes.flatMap((scope) => differencesOf(cluster, node.name, node[scope])),
   );
@@ -90,5 +90,5 @@ export function judge(unhealed: Cluster, winner: number): Difference | null {
     if (holders.length !== owed.length || holders.length === 0)
       throw new Error(`${id} has not spread`);
   }
-  return differences.find(({ isCommon }) => !isCommon) ?? differences[0] ?? null;
+  return differences.find(({ kind }) => kind !== "in doubt") ?? differences[0] ?? null;
 }

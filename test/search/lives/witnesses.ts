@@ -9,6 +9,7 @@ const plain: Setup = { nodes: "ABCD" };
 const lagging: Setup = { nodes: "ABCD", lackingSchema: "B" };
 const regions: Setup = { nodes: "ABCD", inOtherRegion: "D" };
 const upgraded = withOldRows("ABCD", ["a"]);
+const joined = withOldRows("ABCD", ["a"], "A");
 
 const twoLives = "A upsert rich=1; B upsert rich=2; A pull B";
 const purged = "A delete a; A round; A forget";
@@ -76,7 +77,6 @@ export const witnesses: Readonly<Record<Mutant, History>> = {
     regions,
     "A upsert a regional; B pull A; A delete a regional; A round; A forget; A rejoin D; join B",
   ),
-  "common-judged-by-stamps": parse(upgraded, "A delete a; B upsert a @9; B round; join B"),
   "common-update-passes-gate": parse(
     upgraded,
     "B delete a; B round C; A upsert a; A rejoin B; C take A0 A; C upsert a; join B",
@@ -84,5 +84,19 @@ export const witnesses: Readonly<Record<Mutant, History>> = {
   "common-deletes-living-only": parse(
     upgraded,
     "A upsert a; C round BD; C delete a; C round; A rejoin B; A delete a; D take A1 A; D round; D forget; join C",
+  ),
+  "common-trusts-tombstone": parse(
+    upgraded,
+    "B delete a; B round C; B strip; C forget; D delete a; D round; D forget; A upsert a; B rejoin D; C rejoin D; A rejoin B; join C",
+  ),
+  "no-baseline": parse(upgraded, `B upsert a; ${purged}; join B`),
+  "baseline-never-grows": parse(joined, "B pull A; B delete a; B round; A upsert a; join B"),
+  "baseline-becomes-marker": parse(
+    joined,
+    "C pull A; A upsert a; A shrink; B pull A; C delete a; C round; C forget; join B",
+  ),
+  "rekey-in-minority": parse(
+    { nodes: "ABCD", hasOtherKey: true },
+    "B rekey; B delete a; A rekey CD; join A",
   ),
 };

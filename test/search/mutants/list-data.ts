@@ -17,11 +17,11 @@ export const storeMutants: readonly Mutant[] = [
     name: "store-applies-an-incomplete-version",
     file: "sim/store/chunk-buffer.ts",
     find: `if (partial === null || partial.have.count < count) return null;
-  log.partials.delete(version);
+  log.dropPartial(version);
   const whole: Chunk[] = [];
   for (let i = 0; i < count; i++) whole.push(partial.chunks.get(i) as Chunk);`,
     replace: `if (partial === null || partial.have.count < count - 1) return null;
-  log.partials.delete(version);
+  log.dropPartial(version);
   const whole: Chunk[] = [];
   for (const held of partial.chunks.values()) whole.push(held);`,
     fault: "a version is applied before its last chunk is there",
@@ -31,8 +31,8 @@ export const storeMutants: readonly Mutant[] = [
   {
     name: "store-mixes-versions-of-two-stamps",
     file: "sim/store/chunk-buffer.ts",
-    find: "partial.first.count !== count || compareHlc(partial.first.hlc, hlc) !== 0",
-    replace: "partial.first.count !== count",
+    find: "partial.count !== count || compareHlc(partial.hlc, hlc) !== 0",
+    replace: "partial.count !== count",
     fault: "chunks that contradict each other are put together to one version",
     sim: [],
     tests: storeTests,
@@ -66,9 +66,9 @@ export const storeMutants: readonly Mutant[] = [
   },
   {
     name: "store-serves-markers-for-living-versions",
-    file: "sim/store/serve.ts",
-    find: "this.#overwritten.push({ actor, from: marker[0], to: next });",
-    replace: "this.#overwritten.push({ actor, from, to: next });",
+    file: "core/node/serve-versions.ts",
+    find: "this.#overwritten.push({ actor: log.actor, from: low, to: high });",
+    replace: "this.#overwritten.push({ actor: log.actor, from: 1, to: high });",
     fault: "a peer is told that versions with living content are overwritten",
     sim: [...large, ...cuts],
     tests: storeTests,

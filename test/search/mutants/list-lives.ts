@@ -94,7 +94,7 @@ export const lifeMutants: readonly Mutant[] = [
   },
   {
     name: "lives-have-no-census",
-    file: "core/rejoin/rejoin.ts",
+    file: "core/rejoin/write-census.ts",
     find: "if (versions.count === 0) return;",
     replace: "if (versions.count >= 0) return;",
     fault: "a purged row comes back with a node that returns at the same moment",
@@ -128,7 +128,7 @@ export const lifeMutants: readonly Mutant[] = [
   },
   {
     name: "lives-census-omits-abridged-versions",
-    file: "core/rejoin/rejoin.ts",
+    file: "core/rejoin/write-census.ts",
     find: "if (!isAbridged(payload)) versions.remove(",
     replace: "if (payload.length > 0) versions.remove(",
     fault: "a second return takes an abridged version for the whole one",
@@ -138,7 +138,7 @@ export const lifeMutants: readonly Mutant[] = [
   {
     name: "lives-census-is-spent-too-early",
     file: "core/crdt/census.ts",
-    find: " && this.versions.without(stable).count === 0",
+    find: " && rest.every((range) => known.hasReceiptFor(range))",
     replace: "",
     fault: "a late change brings back a life that a census has ended",
     sim: [],

@@ -51,7 +51,7 @@ export const waitMutants: readonly Mutant[] = [
   {
     name: "wait-misses-new-member",
     file: "core/wait/waits.ts",
-    find: "if (members !== undefined && members !== digestOf(audience)) return;",
+    find: "if (members !== digestOf(audience)) return;",
     replace: "",
     fault: "a member that only a peer knows of is not asked",
     ...sales,

@@ -45,7 +45,22 @@ function controlOf(chosen: readonly Mutant[]): Mutant {
 const controlName = "control";
 
 /** Mutants run in the light simulator, which does not have these checks. */
-type WholeCheck = "discovery" | "migrations" | "operations" | "problems" | "progress";
+type WholeCheck =
+  | "access"
+  | "agreed-keys"
+  | "erasure"
+  | "forgery"
+  | "idempotency"
+  | "live-queries"
+  | "omissions"
+  | "locks"
+  | "session-locks"
+  | "expressions"
+  | "discovery"
+  | "migrations"
+  | "operations"
+  | "problems"
+  | "progress";
 
 /** Every other check must prove itself on a mutant. */
 const checkNames: Readonly<Record<Exclude<BuiltInCheck, WholeCheck>, true>> = {
@@ -56,7 +71,6 @@ const checkNames: Readonly<Record<Exclude<BuiltInCheck, WholeCheck>, true>> = {
   "causal-order": true,
   bookkeeping: true,
   "version-reuse": true,
-  rebuilds: true,
   membership: true,
   "member-history": true,
   "false-deaths": true,

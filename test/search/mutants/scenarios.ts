@@ -197,8 +197,6 @@ const json: Readonly<Record<string, object>> = {
     collect: { everyMs: 400, forgetAfterMs: 2000 },
   },
   branches,
-  /** The same on rows without named lives, which a rebuilt node must write again. */
-  "unnamed-branches": { ...branches, allowDowngrade: true },
   /** Nodes move between two regions that have rows of their own, and some are left behind meanwhile. */
   regions: {
     nodes: ["a", "b", "a", "b", "a", "b"].map((region) => ({ region })),

@@ -182,7 +182,7 @@ export class SickHost {
   }
 
   async #stalls(i: number): Promise<string | null> {
-    const { problems = [] } = await this.#cluster.node(i).status();
+    const { problems } = await this.#cluster.node(i).status();
     return problems.find(({ code }) => code === "member_stalled")?.message ?? null;
   }
 

@@ -238,7 +238,7 @@ class StoreWorld {
     const era = ++this.#era;
     this.story.push(`  era ${era} begins`);
     for (const store of this.#stores) {
-      store.keepCollection({ era, stable, members: [], free: true, agreed: null });
+      store.keepCollection({ era, stable, members: [], free: true, agreed: null, erases: true });
     }
   }
 

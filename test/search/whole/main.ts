@@ -9,9 +9,10 @@ import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runOnThreads } from "../../../runtime/cli/common/thread-pool.ts";
 import { rangesText } from "../../../runtime/cli/sim/module-text.ts";
-import type { RunPlan, TaskResult } from "../../../runtime/cli/sim/run-task.ts";
-import { sickHosts, sickHostsScenario } from "../../../sim/built-in/sick-hosts.ts";
+import type { TaskResult } from "../../../runtime/cli/sim/run-task.ts";
+import { sickHosts } from "../../../sim/built-in/sick-hosts.ts";
 import { coverageOf, type Scripts } from "./coverage.ts";
+import { drawsAny, searchPlan } from "./seeds.ts";
 
 const { values } = parseArgs({
   options: {
@@ -25,28 +26,14 @@ const { values } = parseArgs({
     results: { type: "string" },
   },
 });
-const plan: RunPlan = {
-  source: { kind: "drawn", name: sickHosts.name },
-  nodes: null,
-  store: "sqlite",
-  use: null,
-  trace: null,
-  dump: null,
-  doublecheck: values.doublecheck,
-};
+const plan = { ...searchPlan, doublecheck: values.doublecheck };
 
 const runs: number[] = [];
 const wanted = values.with?.split(",");
 for (let run = Number(values.from); runs.length < Number(values.runs); run++) {
-  if (wanted === undefined || plansAny(run, wanted)) runs.push(run);
+  if (wanted === undefined || drawsAny(`${values.seed}/${run}`, wanted)) runs.push(run);
   if (runs.length === 0 && run > Number(values.from) + 10_000)
-    throw new RangeError(`no seed has a fault of the kind or variant ${values.with}`);
-}
-
-function plansAny(run: number, names: readonly string[]): boolean {
-  return sickHostsScenario(`${values.seed}/${run}`).faults.some(
-    (one) => names.includes(one.kind) || ("variant" in one && names.includes(one.variant ?? "")),
-  );
+    throw new RangeError(`no seed has the workload, fault or variant ${values.with}`);
 }
 
 const failed = new Set<number>();

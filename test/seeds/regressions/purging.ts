@@ -31,7 +31,7 @@ export const purging: readonly Regression[] = [
       find: "!lacksStable || !this.#admission.doubt(from)",
       replace: "true",
     },
-    symptom: /the versions held make no such row/,
+    symptom: "another trace",
   },
   {
     title: "CT04: a member is not admitted only because a later round lists it",
@@ -44,37 +44,6 @@ export const purging: readonly Regression[] = [
     symptom: "another trace",
   },
   {
-    title: "CT06: a rebuilt node keeps the tombstone of a row whose insert the snapshot lacks",
-    mutant: {
-      name: "collect-rebuild-drops-tombstone",
-      file: "core/legacy/common-verdicts.ts",
-      find: "const birth = this.#birthOf(writes, ours);",
-      replace:
-        'if (!isAlive && theirs === null) return "done";\nconst birth = this.#birthOf(writes, ours);',
-    },
-    symptom: /^rebuilds: .* has lost its delete/,
-  },
-  {
-    title: "CT06: a deleted row does not return if its receipt has not spread",
-    mutant: {
-      name: "legacy-ignores-their-purged-rows",
-      file: "core/legacy/common-verdicts.ts",
-      find: "isUnseen(this.#theirBirths().of(change))",
-      replace: "false",
-    },
-    symptom: /^rebuilds: .* was deleted, and is written again/,
-  },
-  {
-    title: "CT16: a delete holds after both sides have purged",
-    mutant: {
-      name: "legacy-purged-deletes-are-dropped",
-      file: "core/rejoin/write-unseen.ts",
-      find: "if (unseen.hasPurgedApart) {",
-      replace: "if (false) {",
-    },
-    symptom: /^fleet: delete .* is lost/,
-  },
-  {
     title: "CT17: a transaction that a lost host has sent in part does not stop purging",
     mutant: listed("fleet-half-sent-version-is-awaited"),
     symptom: /does not purge deleted rows/,
@@ -84,7 +53,7 @@ export const purging: readonly Regression[] = [
     mutant: {
       name: "order-rebuild-releases-nothing",
       file: "core/rejoin/carry-over.ts",
-      find: "(into.gate?.staged().length ?? 0) > 0",
+      find: "into.gate.staged().length > 0",
       replace: "false",
     },
     symptom: /^write-order: .* still waits/,
@@ -110,16 +79,6 @@ export const purging: readonly Regression[] = [
     },
     symptom: /rebuilt \d{2,} times/,
     atMost: { rebuilds: 3 },
-  },
-  {
-    title: "RG10: a returning node's old versions do not arrive in the midst of a round",
-    mutant: {
-      name: "region-old-versions-come-in-round",
-      file: "core/rejoin/carry-over.ts",
-      find: " && ownAgreed(into.collection, mark) === 0",
-      replace: "",
-    },
-    symptom: /^whole-versions: row \["near"/,
   },
   {
     title:

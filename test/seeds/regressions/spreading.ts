@@ -24,16 +24,6 @@ export const spreading: readonly Regression[] = [
     symptom: /^whole-versions: .* the versions held make it/,
   },
   {
-    title: "CA02: a returning node publishes an instance whose removal a namesake has deleted",
-    mutant: {
-      name: "catalog-withdrawn-removal-is-missed",
-      file: "core/catalog/owner.ts",
-      find: "isUnpublished || ",
-      replace: "",
-    },
-    symptom: /the living instance .* is missing/,
-  },
-  {
     title:
       "GO10, GO20: a node that has moved to another region since its graft gets no pushes unasked",
     mutant: {

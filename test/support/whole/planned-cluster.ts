@@ -6,8 +6,12 @@ import { symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import type * as Client from "../../../runtime/client/client.ts";
 import type * as Files from "../../../runtime/lab/cluster/cluster-files.ts";
-import { HttpClient } from "../../../runtime/lab/whole/clients/http.ts";
-import { nodeFolder, ports, WholeHost } from "../../../runtime/lab/whole/hosts/host.ts";
+import {
+  clientModule,
+  nodeFolder,
+  ports,
+  WholeHost,
+} from "../../../runtime/lab/whole/hosts/host.ts";
 import { kvSchema } from "../kv-schema.ts";
 import type { Finished } from "../patina-process.ts";
 import { importSimulated, partition, runningCluster } from "../whole-cluster.ts";
@@ -180,7 +184,7 @@ export async function plannedCluster({
     configFile: disk.realPath(one.configFile),
     dbPath: disk.realPath(one.dbPath),
   }));
-  return new PlannedCluster(dir, plans, hosts, await importSimulated("runtime/client/client.ts"));
+  return new PlannedCluster(dir, plans, hosts, await clientModule(whole.simulation));
 }
 
 /** All nodes are running and know each other. */
@@ -201,7 +205,7 @@ function onOneMachine(nodes: number): WholeHost[] {
       "api.workers": 0,
     });
     hosts.push(host);
-    return Object.assign(host, { api: new HttpClient(machine, ports.api + i, () => null) });
+    return Object.assign(host, { apiPort: ports.api + i });
   });
 }
 

@@ -64,7 +64,7 @@ export class RunningNode {
   }
 
   async get<T>(path: string): Promise<T> {
-    return (await this.host.api.get(path)).json;
+    return (await this.host.get(path)).json;
   }
 
   post(path: string, body: unknown): Promise<Response> {

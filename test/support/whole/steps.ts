@@ -27,7 +27,7 @@ export async function commit(
 
 /** The first sample of a metric, whatever its labels; NaN if the node reports none. */
 export async function metric(host: WholeHost, name: string): Promise<number> {
-  const answer = await host.api.get("/metrics");
+  const answer = await host.get("/metrics");
   if (answer.status !== 200) throw new Error(`${host.name}: ${answer.toString()}`);
   return Number(new RegExp(`^${name}(?:{.*})? (.*)$`, "m").exec(answer.text)?.[1]);
 }

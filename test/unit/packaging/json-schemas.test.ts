@@ -98,18 +98,6 @@ describe("scenario", () => {
       expect(errorsOf(JSON.parse(JSON.stringify(scenario)))).toEqual([]);
   });
 
-  const objects = ["network", "clocks", "expect", "collect", "catalog", "settings", "window"];
-  test.each([undefined, ...objects])("has the keys that the parser has in %s", (key) => {
-    const unknown = { zzzzzzzzzz: 1 };
-    const parsed = parseScenario(
-      { ...base, ...(key === undefined ? unknown : { [key]: unknown }) },
-      "",
-    );
-    const keys = parsed.ok ? [] : parsed.error.split("valid keys are ")[1]?.split(", ");
-    const schema = key === undefined ? scenarioSchema : scenarioSchema.properties[key];
-    expect(Object.keys(schema?.["properties"] ?? {}).sort()).toEqual(keys?.sort());
-  });
-
   test.each([
     { node: 3 },
     { nodes: 0 },

@@ -4,7 +4,6 @@ import { memoryStores } from "../../../sim/store/memory-disk.ts";
 import type {
   ClientStore,
   Disk,
-  GivenDisk,
   SimStore,
   StoreFactory,
 } from "../../../sim/store/store-factory.ts";
@@ -12,7 +11,7 @@ import type {
 /** What `break_` makes of a store's methods; the others stay. */
 export function faultyStores(break_: (store: SimStore) => Partial<ClientStore>): StoreFactory {
   const stores = memoryStores();
-  const whole = new WeakMap<GivenDisk, Disk>();
+  const whole = new WeakMap<Disk, Disk>();
   const faulty = (disk: Disk): Disk => {
     const made: Disk = {
       open: (options) => {

@@ -8,6 +8,7 @@ import { createRun } from "../../../sim/run/run.ts";
 import { parseScenario } from "../../../sim/scenario/parse.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { deep } from "../../depth.ts";
+import { verdictOf } from "../../search/old-rows/old-rows.ts";
 
 const write = (atMs: number, node: number, ...ops: unknown[]) => ({ kind: "ops", atMs, node, ops });
 
@@ -137,6 +138,17 @@ test("SI39, CT22: three parts reuse keys and purge apart, and end with the rows 
   for (let seed = 1; seed <= deep(3); seed++)
     judged(buildScenario(findBuiltIn("reused-keys") as BuiltIn, 3 + (seed % 4)), seed);
 });
+
+test.each(["all", "first"] as const)(
+  "SI39, CT16, CT22: so they do if they begin with rows that have no name, on %s of the nodes",
+  (holders) => {
+    const scenario = buildScenario(findBuiltIn("reused-keys") as BuiltIn, 3);
+    for (let seed = 1; seed <= deep(2); seed++)
+      expect(
+        verdictOf({ seed: String(seed), scenario, holders, store: "memory" }).failure,
+      ).toBeNull();
+  },
+);
 
 test("SI39, CT22: a purge leaves the rows of a custom merge policy unchanged too", () => {
   const bits: CustomPolicy = {

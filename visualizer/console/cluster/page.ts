@@ -29,14 +29,14 @@ export class ClusterPage implements Page {
   update(): void {
     const { node, samples, trouble } = this.#session;
     if (node === null) return;
-    const problems = (node.status.problems ?? []).map(problemNotice);
+    const problems = node.status.problems.map(problemNotice);
     const { name, members } = node.status;
     const alive =
       members.alive === 1
         ? `${name} is running, as the only member`
         : `All ${members.alive} members are alive`;
     const fine =
-      node.status.problems?.length === 0 &&
+      node.status.problems.length === 0 &&
       trouble === null &&
       notice("good", h("strong", {}, `${alive}, and ${name} sees nothing wrong.`));
     patch(

@@ -11,7 +11,7 @@ export function openDefinition({ client, node }: Session, table: Table): void {
     const traits = [key > 0 && "primary key", not_null && "NOT NULL", generated && "generated"];
     return [h("strong", {}, name), type, traits.filter(Boolean).join(", "), usual];
   });
-  const references = (node?.tables ?? []).flatMap(({ name, references: all = [] }) =>
+  const references = (node?.tables ?? []).flatMap(({ name, references: all }) =>
     all
       .filter((one) => name === table.name || one.table === table.name)
       .map((one) => [`${name} (${one.columns.join(", ")})`, targetText(one), one.on_delete]),

@@ -7,10 +7,10 @@ import { count } from "../format.ts";
 import type { Table } from "../session.ts";
 import { type Filter, keyOf, type TableRow } from "./page-query.ts";
 
-export type Reference = NonNullable<Table["references"]>[number];
+export type Reference = Table["references"][number];
 
 /** The column's foreign key; of several, the one with the fewest columns. */
-export function referenceOf({ references = [] }: Table, column: string): Reference | undefined {
+export function referenceOf({ references }: Table, column: string): Reference | undefined {
   const found = references.filter(({ columns }) => columns.includes(column));
   return found.sort((a, b) => a.columns.length - b.columns.length)[0];
 }
@@ -63,7 +63,7 @@ export function reachQuery(
   // A map goes on with what is added meanwhile.
   for (const parent of parents.values())
     for (const child of tables)
-      for (const { table, columns, to, on_delete } of child.references ?? []) {
+      for (const { table, columns, to, on_delete } of child.references) {
         if (table !== parent.name) continue;
         const fate = fates.findIndex(([actions]) => actions.test(on_delete));
         if (fate === 0) parents.set(child.name, child);

@@ -132,7 +132,7 @@ export class RowStore {
     } catch (error) {
       if (!(error instanceof PatinaError)) throw error;
       // SQLite's message names no column.
-      const rules = (this.table.references ?? [])
+      const rules = this.table.references
         .filter(({ columns }) => columns.some((name) => (changes?.get(name) ?? null) !== null))
         .map((one) => `${one.columns.join(", ")} must be in ${targetText(one)}`);
       if (error.message.startsWith("FOREIGN KEY") && rules.length > 0)

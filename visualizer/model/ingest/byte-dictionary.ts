@@ -16,10 +16,6 @@ export class ByteDictionary {
   /** Slot → id + 1, 0 for free. The size is a power of two and at least twice the count. */
   #slots = new Int32Array(512);
 
-  get size(): number {
-    return this.#count;
-  }
-
   /** The id of `bytes[start, end)`, a new one if they were never seen. */
   intern(bytes: Uint8Array, start: number, end: number): number {
     let hash = 0x811c9dc5 | 0;

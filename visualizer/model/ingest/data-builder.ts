@@ -1,4 +1,5 @@
 /** Versions, rows and cells, gathered while a trace is read. */
+import { compareIds } from "../../../core/base/ids.ts";
 import { isObject } from "../../../core/base/is-object.ts";
 import { grown, IntList } from "../grow.ts";
 import { IndexMap } from "./index-map.ts";
@@ -72,14 +73,10 @@ export class VersionBuilder {
 
 /** Place of each actor in the order of their ids. */
 function actorOrder(ids: readonly string[]): Int32Array {
-  const sorted = ids.map((_, i) => i).sort((a, b) => compareText(ids[a] ?? "", ids[b] ?? ""));
+  const sorted = ids.map((_, i) => i).sort((a, b) => compareIds(ids[a] ?? "", ids[b] ?? ""));
   const order = new Int32Array(ids.length);
   for (const [place, i] of sorted.entries()) order[i] = place;
   return order;
-}
-
-export function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }
 
 interface TableBuilder {

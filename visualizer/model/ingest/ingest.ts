@@ -156,7 +156,6 @@ export class TraceBuilder {
         version: this.#headVersion.toArray(),
       },
       rows: this.#rows.table(),
-      bytesRead: this.#bytes,
       unknownKinds: [...this.#unknownKinds],
       problem: this.#problem,
       ended: this.#ended,

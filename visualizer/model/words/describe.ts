@@ -15,7 +15,7 @@ import { Kind, diskNames, dropReasons, kindName, stateNames, viaNames } from "..
 import { isNodeNumber, type JsonObject } from "../ingest/line-fields.ts";
 import { isRebuild, milestoneTitle } from "../milestones.ts";
 import { moduleTitle, statementsOf, valuesText } from "../module-events.ts";
-import { orderText } from "../timeline.ts";
+import { orderText, plainText } from "../timeline.ts";
 import {
   actorName,
   nodeName,
@@ -84,11 +84,12 @@ export function titleOf(trace: Trace, i: number): string {
     case Kind.state:
       return `${name} reports its state`;
     case Kind.fault:
-      return orderText(trace, faultOf(trace, i)) ?? `fault: ${faultKind(trace, i)}`;
     case Kind.lift:
-      return orderText(trace, faultOf(trace, i)) === null
-        ? `lifted: ${faultKind(trace, i)}`
-        : "the operator is done";
+      return faultTitle(trace, i);
+    case Kind.leave:
+      return sideObject(trace, trace.ref[i] as number)["removed"] === true
+        ? `${name} is switched off, since it was removed from the cluster`
+        : `${name}: leave`;
     case Kind.violation:
       return `violation of ${String(sideObject(trace, trace.ref[i] as number)["check"])}`;
     case Kind.merge:
@@ -138,14 +139,14 @@ function rangeEnd(trace: Trace, i: number): string {
   return to > (trace.value[i] as number) ? `–${to}` : "";
 }
 
-function faultOf(trace: Trace, i: number): JsonObject {
-  const { fault } = sideObject(trace, trace.ref[i] as number);
-  return isObject(fault) ? fault : {};
-}
-
-function faultKind(trace: Trace, i: number): string {
-  const { kind } = faultOf(trace, i);
-  return typeof kind === "string" ? kind : "fault";
+function faultTitle(trace: Trace, i: number): string {
+  const { fault: given } = sideObject(trace, trace.ref[i] as number);
+  const fault: JsonObject = isObject(given) ? given : {};
+  const kind = typeof fault["kind"] === "string" ? fault["kind"] : "fault";
+  const [order, plain] = [orderText(trace, fault), plainText(trace, fault)];
+  if (trace.kind[i] === Kind.fault) return order ?? plain ?? `fault: ${kind}`;
+  if (order !== null) return "the operator is done";
+  return plain === null ? `lifted: ${kind}` : `end of “${plain}”`;
 }
 
 export function fieldsOf(trace: Trace, i: number, rows?: RowReader): Field[] {

@@ -1,4 +1,5 @@
 /** What a commit does to the cluster's schema, in words, read from its rows (`core/schema/schema-rows.ts`). */
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { canaryKind } from "../../../core/schema/canary.ts";
 import { objectKinds, schemaTable } from "../../../core/schema/schema-rows.ts";
 import { Policies } from "../policies.ts";
@@ -10,12 +11,7 @@ const found = new WeakMap<Trace, ReadonlyMap<number, string>>();
 
 /** By version id, for those that change the schema: "adds column note to kv". */
 export function schemaChanges(trace: Trace): ReadonlyMap<number, string> {
-  let changes = found.get(trace);
-  if (changes === undefined) {
-    changes = readChanges(trace);
-    found.set(trace, changes);
-  }
-  return changes;
+  return getOrAdd(found, trace, () => readChanges(trace));
 }
 
 function readChanges(trace: Trace): Map<number, string> {

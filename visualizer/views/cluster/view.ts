@@ -4,14 +4,20 @@ import type { Ctx, Size } from "../../draw/ctx.ts";
 import { fitStart, fitText } from "../../draw/labels.ts";
 import { type LegendItem, lineSign } from "../../draw/legend.ts";
 import { font, type Palette } from "../../draw/palette.ts";
-import { circle, cross, hatch, stateGlyph } from "../../draw/shapes.ts";
+import { circle, cross, hatch, sickGlyph, stateGlyph } from "../../draw/shapes.ts";
 import { regionNameAt } from "../../model/regions.ts";
 import { behind } from "../../model/convergence.ts";
 import { formatCount, formatTime } from "../../model/format.ts";
 import { Kind, type StateName, stateNames } from "../../model/kinds.ts";
 import { stateOf, viewOf } from "../../model/members.ts";
 import { localAt } from "../../model/module-events.ts";
-import { bandsAt, type NodeStatus, statusesAt, statusText } from "../../model/timeline.ts";
+import {
+  bandsAt,
+  conditionText,
+  type NodeStatus,
+  sicknessAt,
+  statusesAt,
+} from "../../model/timeline.ts";
 import { nodeName } from "../../model/trace.ts";
 import { eventsOf } from "../../model/trace-index.ts";
 import { CanvasView } from "../canvas-view.ts";
@@ -32,6 +38,8 @@ interface Look {
   readonly state: StateName;
   readonly status: NodeStatus | "up";
   readonly incarnation: number;
+  /** What really ails it, whatever the observer believes; empty if nothing. */
+  readonly sickness: string;
 }
 
 export class ClusterView extends CanvasView {
@@ -114,7 +122,8 @@ export class ClusterView extends CanvasView {
     if (scene.state.tree) this.#drawTree(ctx, scene, places);
     this.#drawMessages(ctx, size, scene, places);
     const looks = looksOf(scene);
-    for (const n of scene.loaded.lanes) this.#drawNode(ctx, scene, places, n, looks[n] as Look);
+    for (const n of scene.loaded.lanes)
+      this.#drawNode(ctx, size, scene, places, n, looks[n] as Look);
     drawLegend(ctx, size, scene, looks);
   }
 
@@ -263,7 +272,7 @@ export class ClusterView extends CanvasView {
     ctx.globalAlpha = 1;
   }
 
-  #drawNode(ctx: Ctx, scene: Scene, places: Places, n: number, look: Look): void {
+  #drawNode(ctx: Ctx, { width }: Size, scene: Scene, places: Places, n: number, look: Look): void {
     const { palette, state, loaded } = scene;
     const [x, y] = [places.x[n] as number, places.y[n] as number];
     const r = places.radius;
@@ -273,7 +282,8 @@ export class ClusterView extends CanvasView {
     circle(ctx, x, y, r);
     ctx.fillStyle = palette.panel;
     ctx.fill();
-    ctx.strokeStyle = palette.states[look.state];
+    const looksSick = look.sickness !== "" && look.state === "alive";
+    ctx.strokeStyle = looksSick ? palette.sick : palette.states[look.state];
     ctx.lineWidth = r > 8 ? 3 : 1.5;
     ctx.stroke();
     if (look.status === "crashed" || look.status === "paused") {
@@ -285,7 +295,8 @@ export class ClusterView extends CanvasView {
       hatch(ctx, x - r, y - r, r * 2, r * 2, colour, look.status === "crashed" ? 1 : -1, 5);
       ctx.restore();
     }
-    if (r >= 5) stateGlyph(ctx, look.state, x, y, Math.min(7, r * 0.42), palette);
+    if (r >= 5 && looksSick) sickGlyph(ctx, x, y, Math.min(8, r * 0.5), palette);
+    else if (r >= 5) stateGlyph(ctx, look.state, x, y, Math.min(7, r * 0.42), palette);
     if (state.observer === n) ring(ctx, x, y, r + 5, palette.copper, [3, 2]);
     if (state.selection?.type === "node" && state.selection.n === n)
       ring(ctx, x, y, r + 5, palette.accent, []);
@@ -310,8 +321,15 @@ export class ClusterView extends CanvasView {
     ctx.fillStyle = palette.ink;
     ctx.fillText(name, x, y + r + 5);
     const local = localAt(loaded.trace, loaded.index.module, n, state.event);
-    if ((lag === 0 && local === null) || r < 12) return;
+    if (r < 12) return;
     ctx.font = font(10.5);
+    if (look.sickness !== "") {
+      const text = fitStart(ctx, `sick: ${look.sickness}`, 170);
+      const half = ctx.measureText(text).width / 2;
+      ctx.fillStyle = palette.sick;
+      ctx.fillText(text, Math.max(half + 2, Math.min(x, width - half - 2)), y - r - 15);
+    }
+    if (lag === 0 && local === null) return;
     ctx.fillStyle = palette.soft;
     ctx.fillText(
       local === null ? `−${formatCount(lag)}` : fitStart(ctx, local.text, 140),
@@ -380,13 +398,22 @@ const realState: Readonly<Record<NodeStatus | "up", StateName>> = {
   crashed: "down",
   paused: "suspect",
   left: "left",
+  removed: "left",
   absent: "unknown",
   down: "down",
   suspect: "suspect",
 };
 
 /** How each node looks: as it is, or as the observer believes. */
-function looksOf({ loaded, state }: Scene): Look[] {
+function looksOf(scene: Scene): Look[] {
+  const { timeline } = scene.loaded.index;
+  return statesOf(scene).map((look, n) => ({
+    ...look,
+    sickness: sicknessAt(timeline, n, scene.state.t),
+  }));
+}
+
+function statesOf({ loaded, state }: Scene): Omit<Look, "sickness">[] {
   const { trace, index } = loaded;
   const statuses = statusesAt(index.timeline, trace.nodes.length, state.t);
   const { observer } = state;
@@ -414,7 +441,7 @@ function tipLines(scene: Scene, n: number): string[] {
   const region = regionNameAt(loaded.index.regions, n, state.event);
   return [
     region === "" ? name : `${name} · ${region}`,
-    statusText[look.status],
+    conditionText(loaded.index.timeline, n, state.t),
     ...(state.observer >= 0 && state.observer !== n
       ? [
           `${nodeName(loaded.trace, state.observer)} considers it ${look.state}${look.incarnation >= 0 ? `, incarnation ${look.incarnation}` : ""}`,
@@ -440,11 +467,12 @@ function drawLegend(
     const name = (looks[n] as Look).state;
     counts.set(name, (counts.get(name) ?? 0) + 1);
   }
+  const sick = looks.filter(({ sickness }) => sickness !== "").length;
   if (state.layout === "map") {
     // The map's dots lie below.
     ctx.fillStyle = palette.panel;
     ctx.globalAlpha = 0.85;
-    ctx.fillRect(6, 6, 140, 18 * (counts.size + (state.tree ? 4 : 2)) + 6);
+    ctx.fillRect(6, 6, 140, 18 * (counts.size + Math.sign(sick) + (state.tree ? 4 : 2)) + 6);
     ctx.globalAlpha = 1;
   }
   ctx.font = font(11);
@@ -476,6 +504,12 @@ function drawLegend(
       32,
       y,
     );
+    y += 17;
+  }
+  if (sick > 0) {
+    sickGlyph(ctx, 20, y, 5, palette);
+    ctx.fillStyle = palette.ink;
+    ctx.fillText(`${sick} running but sick`, 32, y);
     y += 17;
   }
   const notes: (readonly [string, readonly number[] | null])[] = [];

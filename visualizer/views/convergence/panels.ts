@@ -2,6 +2,7 @@
 import { scaleLinear } from "d3-scale";
 import { area as areaShape, curveStepAfter, line as lineShape } from "d3-shape";
 import type { Ctx } from "../../draw/ctx.ts";
+import { fitStart } from "../../draw/labels.ts";
 import { areaSign, type LegendItem, lineSign } from "../../draw/legend.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { behind, stepAt } from "../../model/convergence.ts";
@@ -101,15 +102,32 @@ export function drawFaults(ctx: Ctx, box: Box, { loaded, state, palette }: Scene
   const x = (t: number): number =>
     box.left + ((t - state.from) / (state.to - state.from)) * box.width;
   for (const band of loaded.index.timeline.bands) {
-    if (!isNetworkFault(band)) continue;
+    if (!isNetworkFault(band) && band.sickness === null) continue;
     const from = Math.max(box.left, x(band.from));
     const to = Math.min(box.left + box.width, x(band.to));
     if (to < from) continue;
     ctx.globalAlpha = 0.1;
-    ctx.fillStyle = palette.fault;
+    ctx.fillStyle = band.sickness === null ? palette.fault : palette.sick;
     ctx.fillRect(from, box.top, Math.max(1.5, to - from), box.height);
   }
   ctx.globalAlpha = 1;
+}
+
+/** Names the tint of each sickness, as far as the chart has rows for them. */
+export function drawSickLabels(ctx: Ctx, box: Box, { loaded, state, palette }: Scene): void {
+  const bands = loaded.index.timeline.bands.filter(
+    ({ sickness, from, to }) => sickness !== null && to > state.from && from < state.to,
+  );
+  ctx.font = font(10.5, 600);
+  ctx.fillStyle = palette.sick;
+  ctx.textAlign = "left";
+  ctx.textBaseline = "top";
+  for (const [row, band] of bands.slice(0, Math.floor(box.height / 13)).entries()) {
+    const text = fitStart(ctx, band.text, box.width - 8);
+    const x = (Math.max(0, band.from - state.from) / (state.to - state.from)) * box.width;
+    const left = Math.min(x + 4, box.width - ctx.measureText(text).width);
+    ctx.fillText(text, box.left + left, box.top + 2 + row * 13);
+  }
 }
 
 /** Columns of pixels at which a chart is sampled, as times. */

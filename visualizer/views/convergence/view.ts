@@ -4,7 +4,7 @@ import type { LegendItem } from "../../draw/legend.ts";
 import { font } from "../../draw/palette.ts";
 import { behind, stepAt } from "../../model/convergence.ts";
 import { formatCount, formatTime } from "../../model/format.ts";
-import { statusesAt } from "../../model/timeline.ts";
+import { sickLines, statusesAt } from "../../model/timeline.ts";
 import { lastAt, nodeName } from "../../model/trace.ts";
 import { CanvasView } from "../canvas-view.ts";
 import { faultSigns } from "../signs.ts";
@@ -18,6 +18,7 @@ import {
   type Chart,
   chartSigns,
   drawFaults,
+  drawSickLabels,
   messagesChart,
   shareChart,
   statesChart,
@@ -89,6 +90,7 @@ export class ConvergenceView extends CanvasView {
       const plot = { ...box, top: box.top + 22, height: box.height - 26 };
       drawFaults(ctx, plot, scene);
       charts[i]?.draw(ctx, box, scene);
+      if (i === 0) drawSickLabels(ctx, plot, scene);
     }
     drawTimeAxis(
       ctx,
@@ -206,5 +208,6 @@ function tipLines({ loaded }: Scene, t: number): string[] {
     worst < 0
       ? "no node is behind"
       : `${nodeName(trace, worst)} is furthest behind: ${formatCount(most)} versions`,
+    ...sickLines(trace, index.timeline, t),
   ].filter((line) => line !== "");
 }

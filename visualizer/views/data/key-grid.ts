@@ -215,15 +215,19 @@ function apartText(
 ): string {
   const columns = trace.rows.tables[trace.rows.table[row] as number]?.columns ?? [];
   const apart = new Set<number>();
-  let whole = false;
+  const remarks = new Set<string>();
   for (const [k, vision] of visions.entries()) {
     if (codes[at * visions.length + k] === Difference.same) continue;
     const differing = rows.differingColumns(row, vision, references[k] as Vision);
-    if (differing === null) whole = true;
+    if (rows.readsSame(row, vision, references[k] as Vision))
+      remarks.add(
+        differing === null ? "only its lives, not its values" : "only its stamps, not its values",
+      );
+    else if (differing === null) remarks.add("the whole row");
     else for (const column of differing) apart.add(column);
   }
   const names = columns.filter((_, column) => apart.has(column));
-  return [...(whole ? ["the whole row"] : []), ...names].join(", ");
+  return [...names, ...remarks].join(", ");
 }
 
 export function keyText(loaded: Loaded, row: number): string {

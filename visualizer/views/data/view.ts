@@ -8,7 +8,7 @@ import {
 } from "../../model/diff.ts";
 import { formatCount } from "../../model/format.ts";
 import { nodeName } from "../../model/trace.ts";
-import { statusesAt } from "../../model/timeline.ts";
+import { sickLines, statusesAt } from "../../model/timeline.ts";
 import type { Vision } from "../../model/row-reader.ts";
 import { h, setText } from "../../ui/dom.ts";
 import type { Actions, Scene, View } from "../view.ts";
@@ -84,7 +84,8 @@ export class DataView implements View {
     const diffs = diffTables(loaded.rows, compared.references, compared.visions);
     const apart = apartByNode(diffs, all.length);
     const unknown = unknownNodes(scene);
-    setText(this.#summary, summarise(scene, all, apart, unknown));
+    const sick = sickLines(trace, index.timeline, state.t).map((line) => ` ${line}.`);
+    setText(this.#summary, summarise(scene, all, apart, unknown) + sick.join(""));
     const shown = shownLanes(apart);
     this.#overview.update(scene, all, shown, diffs, unknown);
     const table = openTable(scene);
@@ -210,13 +211,15 @@ function summarise(
         "was written before this trace began, or elsewhere, is not in it."
       : "";
   const others = loaded.told.length - nodes.length;
-  const away = others === 0 ? "" : ` Not compared: ${others} that left or will join later.`;
+  const away =
+    others === 0 ? "" : ` Not compared: ${others} that left, were removed or will join later.`;
   const most = apart.reduce((max, x) => Math.max(max, x), 0);
   const against =
     state.reference === "end" ? "the final state" : "the merge of everything written so far";
   const [only] = nodes.length === 1 ? nodes : [];
   const followed = only === undefined ? "Every followed node" : nodeName(loaded.trace, only);
-  const who = unknown.length === 0 ? "Every node" : followed;
+  const every = others === 0 ? "Every node" : "Every member";
+  const who = unknown.length === 0 ? every : followed;
   if (most === 0) return `${wrong}${who} holds ${against}.${rest}${away}${told}`;
   const worst = nodeName(loaded.trace, nodes[apart.indexOf(most)] as number);
   const equal = apart.filter((x) => x === 0).length;

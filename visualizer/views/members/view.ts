@@ -2,14 +2,16 @@
  * Membership matrix: a row for each observer, a column for each subject, and in each cell the
  * observer's view of the subject.
  */
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
+import { wrapped } from "../../../sim/picture/svg.ts";
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { fitText } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
-import { hatch, stateGlyph } from "../../draw/shapes.ts";
+import { hatch, sickGlyph, stateGlyph } from "../../draw/shapes.ts";
 import { formatDuration, formatTime } from "../../model/format.ts";
 import { type Standing, standings } from "../../model/kinds.ts";
 import { aliveFromStart, maxMatrixNodes, stateOf } from "../../model/members.ts";
-import { statusesAt } from "../../model/timeline.ts";
+import { conditionText, sicknessAt, statusesAt } from "../../model/timeline.ts";
 import { nodeName } from "../../model/trace.ts";
 import { verdictReason } from "../../model/words/describe.ts";
 import { CanvasView } from "../canvas-view.ts";
@@ -60,6 +62,7 @@ export class MembersView extends CanvasView {
     drawCells(ctx, scene, g);
     drawNames(ctx, scene, g, names);
     drawFrame(ctx, scene, g);
+    drawSickness(ctx, scene, g);
     drawLegend(ctx, scene, g, size, palette);
   }
 
@@ -152,9 +155,7 @@ function drawCells(ctx: Ctx, scene: Scene, g: Grid): void {
       const next = column === row ? null : name;
       if (next === before && g.cell <= 6) continue;
       if (before !== null) {
-        const list = runs.get(before) ?? [];
-        list.push([row, start, column]);
-        runs.set(before, list);
+        getOrAdd(runs, before, () => []).push([row, start, column]);
       }
       start = column;
       before = next;
@@ -263,6 +264,27 @@ function drawFrame(ctx: Ctx, { loaded, state, palette }: Scene, g: Grid): void {
   }
 }
 
+/** A sick node answers pings, so the others consider it alive. Its column is framed, and its own cell says why. */
+function drawSickness(ctx: Ctx, { loaded, state, palette }: Scene, g: Grid): void {
+  for (const [lane, n] of loaded.lanes.slice(0, g.count).entries()) {
+    const sickness = sicknessAt(loaded.index.timeline, n, state.t);
+    if (sickness === "") continue;
+    const [x, y] = [g.left + (lane + 0.5) * g.cell, g.top + (lane + 0.5) * g.cell];
+    const hasWords = g.cell >= wordCell;
+    ctx.strokeStyle = palette.sick;
+    ctx.lineWidth = 2;
+    ctx.strokeRect(x - g.cell / 2, g.top, g.cell, g.count * g.cell);
+    sickGlyph(ctx, x, y - (hasWords ? 20 : 0), Math.min(7, g.cell * 0.3), palette);
+    if (!hasWords) continue;
+    ctx.font = font(10.5);
+    ctx.textAlign = "center";
+    ctx.textBaseline = "middle";
+    const lines = wrapped(`sick: ${sickness}`, g.cell - 6, 10.5);
+    for (const [i, line] of lines.slice(0, 3).entries())
+      ctx.fillText(i === 2 && lines.length > 3 ? `${line}…` : line, x, y - 3 + 12 * i);
+  }
+}
+
 function drawLegend(ctx: Ctx, scene: Scene, g: Grid, size: Size, palette: Palette): void {
   const counts = new Map<Standing, number>();
   const stride = Math.max(1, Math.floor(g.count / 400));
@@ -305,21 +327,28 @@ function drawLegend(ctx: Ctx, scene: Scene, g: Grid, size: Size, palette: Palett
 function tipLines(scene: Scene, [row, column]: readonly [number, number]): string[] {
   const { loaded, state } = scene;
   const { trace, members, lanes } = loaded;
+  const { timeline } = loaded.index;
   const [observer, subject] = [lanes[row] as number, lanes[column] as number];
-  if (row === column) return [nodeName(trace, observer), "itself"];
+  if (row === column)
+    return [nodeName(trace, observer), conditionText(timeline, observer, state.t)];
   const event = members.last[observer * members.nodes + subject] as number;
   const title = `${nodeName(trace, observer)} about ${nodeName(trace, subject)}`;
   const verdict = verdictOf(scene, observer, subject);
   const since = (i: number): string => `for ${formatDuration(state.t - (trace.t[i] as number))}`;
-  const silence =
-    verdict === undefined ? [] : [`silent ${since(verdict)}: ${verdictReason(trace, verdict)}`];
-  if (event === aliveFromStart) return [title, "alive, since the run began", ...silence];
+  const sickness = sicknessAt(timeline, subject, state.t);
+  const remarks = [
+    ...(verdict === undefined
+      ? []
+      : [`silent ${since(verdict)}: ${verdictReason(trace, verdict)}`]),
+    ...(sickness === "" ? [] : [`in truth it is sick: ${sickness}`]),
+  ];
+  if (event === aliveFromStart) return [title, "alive, since the run began", ...remarks];
   if (loaded.index.told[observer] !== 1) return [title, "its view is not in this trace"];
   if (event < 0) return [title, "has not heard of it"];
   return [
     title,
     `${stateOf(trace, event)}, incarnation ${trace.value[event]}`,
     since(event),
-    ...silence,
+    ...remarks,
   ];
 }

@@ -10,6 +10,7 @@ import { isOnLanes } from "../../model/timeline.ts";
 import { sideObject } from "../../model/trace.ts";
 import { messageLook } from "../signs.ts";
 import type { Detail } from "./detail.ts";
+import { bandTint } from "./draw-lanes.ts";
 import { markRise } from "./draw-marks.ts";
 import { byKind, lineOf } from "./draw-messages.ts";
 import type { Geometry } from "./geometry.ts";
@@ -66,11 +67,15 @@ export function drawLabels(
       band.from < g.to &&
       (isOnLanes(band) || g.namedEvery > 1),
   );
-  for (const { from, nodes, text } of faults.slice(0, maxTried)) {
-    const x = Math.max(g.left, g.x(from)) + ctx.measureText(text).width / 2 + 8;
-    labels.put(text, palette.fault, [
-      [x, g.y(nodes[0] as number) + Math.max(11, g.laneHeight / 2 - 7)],
-    ]);
+  faults.sort((a, b) => Number(a.sickness === null) - Number(b.sickness === null));
+  for (const band of faults.slice(0, maxTried)) {
+    const text = fitStart(ctx, band.text, g.right - g.left - 12);
+    const half = ctx.measureText(text).width / 2;
+    const x = Math.min(g.right - half - 2, Math.max(g.left, g.x(band.from)) + half + 8);
+    const [y, edge] = [g.y(band.nodes[0] as number), Math.max(11, g.laneHeight / 2 - 7)];
+    const rows = g.laneHeight < 60 ? [edge] : [edge, edge - height, -edge];
+    const places = rows.map((dy): Place => [x, y + dy]);
+    labels.put(text, bandTint(band, palette)[0], places);
   }
   if (g.laneHeight < 30) return;
 

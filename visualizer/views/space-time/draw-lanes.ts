@@ -12,6 +12,7 @@ import {
   statusText,
 } from "../../model/timeline.ts";
 import type { NodeInfo } from "../../model/trace.ts";
+import { isOrdinaryEvent } from "../../model/words/fault-words.ts";
 import { drawTimeAxis } from "../time-axis.ts";
 import { drawDrift, drawLocals } from "./draw-story.ts";
 import { axisHeight, type Geometry } from "./geometry.ts";
@@ -112,12 +113,11 @@ export function drawBand(
   if (band.kind === "partition") {
     drawSides(ctx, loaded, band, g, x, width, palette);
   } else if (isOnLanes(band)) {
-    ctx.globalAlpha = 0.16;
-    ctx.fillStyle = palette.copper;
+    [ctx.fillStyle, ctx.globalAlpha] = bandTint(band, palette);
     for (const n of band.nodes) ctx.fillRect(x, g.y(n) - g.laneHeight / 2, width, g.laneHeight);
     ctx.globalAlpha = 1;
   } else return;
-  ctx.strokeStyle = palette.fault;
+  ctx.strokeStyle = band.kind === "partition" ? palette.fault : bandTint(band, palette)[0];
   ctx.lineWidth = 1;
   ctx.setLineDash([4, 3]);
   ctx.beginPath();
@@ -130,6 +130,15 @@ export function drawBand(
   }
   ctx.stroke();
   ctx.setLineDash([]);
+}
+
+/** Sickness stands out, and an application's ordinary life recedes. */
+export function bandTint(
+  { kind, sickness }: FaultBand,
+  palette: Palette,
+): [colour: string, alpha: number] {
+  if (sickness !== null) return [palette.sick, 0.13];
+  return isOrdinaryEvent(kind) ? [palette.soft, 0.07] : [palette.copper, 0.16];
 }
 
 /** Each side in its colour, and a wall wherever neighbouring lanes are on different sides. */

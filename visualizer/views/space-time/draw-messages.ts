@@ -1,4 +1,5 @@
 /** Messages as lines from send to receive, cut where they were dropped. */
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
 import type { Palette } from "../../draw/palette.ts";
@@ -50,9 +51,7 @@ const sets = new WeakMap<readonly number[], ReadonlySet<number>>();
  * frame.
  */
 function setOf(group: readonly number[]): ReadonlySet<number> {
-  const set = sets.get(group) ?? new Set(group);
-  sets.set(group, set);
-  return set;
+  return getOrAdd(sets, group, () => new Set(group));
 }
 
 /** How far a dropped message gets: to a dead receiver, to the wall of a partition, or else between two lanes. */

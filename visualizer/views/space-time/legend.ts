@@ -4,11 +4,12 @@ import { milestoneGlyph } from "../../draw/milestone-glyph.ts";
 import { hatch, stateGlyph } from "../../draw/shapes.ts";
 import { stateNames } from "../../model/kinds.ts";
 import { milestoneText } from "../../model/milestones.ts";
-import { isOnLanes, statusText } from "../../model/timeline.ts";
+import { type FaultBand, isOnLanes, statusText } from "../../model/timeline.ts";
+import { isOrdinaryEvent } from "../../model/words/fault-words.ts";
 import { messageSigns } from "../signs.ts";
 import type { Scene } from "../view.ts";
 import type { Detail } from "./detail.ts";
-import { spanHatch } from "./draw-lanes.ts";
+import { bandTint, spanHatch } from "./draw-lanes.ts";
 import { callShape, markSigns } from "./draw-marks.ts";
 import { driftAlpha, localAlpha } from "./draw-story.ts";
 
@@ -32,8 +33,10 @@ export function legendOf(scene: Scene, { messages, marks }: Detail): LegendItem[
       items.push(item);
   if (bands.some((band) => band.kind === "partition" && isSeen(band)))
     items.push(["partition", lineSign(palette.ink, [], 2.5)]);
-  if (bands.some((band) => isOnLanes(band) && isSeen(band)))
-    items.push(["fault of a node or link", areaSign(palette.copper, 0.16)]);
+  const tinted = bands.filter((band) => isOnLanes(band) && isSeen(band));
+  items.push(
+    ...new Map(tinted.map((band) => [tintName(band), areaSign(...bandTint(band, palette))])),
+  );
   if (trace.versions.count > 0)
     items.push([
       "versions behind",
@@ -72,4 +75,9 @@ export function legendOf(scene: Scene, { messages, marks }: Detail): LegendItem[
   for (const kind of new Set(milestones.map((one) => one.kind)))
     items.push([milestoneText[kind], (ctx) => milestoneGlyph(ctx, kind, 0, 0, 6.5, palette)]);
   return items;
+}
+
+function tintName({ kind, sickness }: FaultBand): string {
+  if (sickness !== null) return "sick host";
+  return isOrdinaryEvent(kind) ? "load or task" : "fault of a node or link";
 }

@@ -1,4 +1,5 @@
 /** The messages that cross a window of time, found without looking at all of them. */
+import { countBefore } from "../../../core/base/bisect.ts";
 import type { Loaded } from "../../app/loaded.ts";
 import { IntList } from "../../model/grow.ts";
 import { Kind } from "../../model/kinds.ts";
@@ -72,16 +73,8 @@ function unfinishedIn(
   from: number,
   to: number,
 ): Int32Array {
-  const placeOf = (time: number): number => {
-    let low = 0;
-    let high = sends.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((t[sends[middle] as number] as number) < time) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  };
+  const placeOf = (time: number): number =>
+    countBefore(sends, (send) => (t[send] as number) < time);
   return sends.subarray(placeOf(from - (to - from) / 20), placeOf(to));
 }
 

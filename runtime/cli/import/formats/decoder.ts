@@ -1,6 +1,11 @@
-/** Finds the encoding of a text and decodes it. Invalid bytes are an error, never replaced. */
+/** What an import reads beyond Unicode: the encoding that the user or a dump states, or else Windows-1252. */
 import { isAscii } from "node:buffer";
-import { TextDecoder } from "node:util";
+import {
+  encodingOf,
+  lineBreaks,
+  markedEncoding,
+  StrictDecoder,
+} from "../../../engine/config/read-text.ts";
 import { CliError, exitCodes, usageError } from "../../common/exit-codes.ts";
 import { shownText } from "./records.ts";
 
@@ -21,10 +26,9 @@ export class Decoder {
   /** What to tell the user, if the text is not UTF-8 and nothing states its encoding. */
   guess: string | null = null;
   readonly #name: string;
-  #decoder: TextDecoder;
+  #decoder: StrictDecoder;
   /** True while all bytes were ASCII, which UTF-8 and Windows-1252 share. */
   #isOpen: boolean;
-  #line = 1;
 
   /** @throws CliError if the given encoding is unknown. */
   constructor(name: string, head: Buffer, given: string | undefined) {
@@ -34,11 +38,12 @@ export class Decoder {
       aliases.get(given?.toLowerCase() ?? "") ??
       given ??
       dumpEncoding(head);
-    const known = stated ?? wideEncoding(head);
-    if (known !== stated) this.guess = `read as ${known}; --encoding names another encoding`;
-    this.#isOpen = known === undefined;
+    const known = stated ?? encodingOf(head);
+    this.#isOpen = stated === undefined && known === "utf-8";
+    if (known !== stated && !this.#isOpen)
+      this.guess = `read as ${known}; --encoding names another encoding`;
     try {
-      this.#decoder = strict(known ?? "utf-8");
+      this.#decoder = new StrictDecoder(known);
     } catch {
       throw usageError(
         `${given === undefined ? name : "--encoding"}: unknown encoding ${known}; try utf-8 or windows-1252`,
@@ -60,16 +65,11 @@ export class Decoder {
       if (!isUtf8 && !chunk.includes("\ufffd")) this.#assumeWestern(chunk);
     }
     try {
-      const text = this.#decoder.decode(chunk ?? undefined, { stream: chunk !== null });
-      this.#line += lineBreaks(text);
-      return text;
+      return this.#decoder.decode(chunk);
     } catch {
-      const loose = new TextDecoder(this.encoding).decode(chunk ?? undefined);
-      // The chunk may begin inside a character.
-      const line = this.#line + lineBreaks(loose.slice(0, Math.max(0, loose.indexOf("\ufffd", 3))));
       throw new CliError(
         exitCodes.failure,
-        `${this.#name}, line ${line}: not valid ${this.encoding}; correct it, or name the encoding with --encoding`,
+        `${this.#name}, line ${this.#decoder.line}: not valid ${this.encoding}; correct it, or name the encoding with --encoding`,
       );
     }
   }
@@ -82,7 +82,7 @@ export class Decoder {
     const isWestern = words.length < 2 || 2 * words.join("").length < runs.join("").length;
     const sample =
       (isWestern ? /\w{0,20}[\x80-\xff][\w\x80-\xff]*/.exec(bytes)?.[0] : words[0]) ?? "";
-    const line = this.#line + lineBreaks(bytes.slice(0, bytes.indexOf(sample)));
+    const line = this.#decoder.line + lineBreaks(bytes.slice(0, bytes.indexOf(sample)));
     const readAs = (encoding: string): string =>
       shownText(new TextDecoder(encoding).decode(Buffer.from(sample, "latin1")));
     if (!isWestern) {
@@ -92,20 +92,9 @@ export class Decoder {
         `${this.#name}, line ${line}: not UTF-8; name the encoding with --encoding. The line has ${readings.filter((one) => !one.includes("\ufffd")).join(", or ")}`,
       );
     }
-    this.#decoder = strict("windows-1252");
+    this.#decoder = new StrictDecoder("windows-1252", this.#decoder.line);
     this.guess = `read as windows-1252, which gives ${readAs("windows-1252")} on line ${line}; --encoding names another encoding`;
   }
-}
-
-function strict(encoding: string): TextDecoder {
-  return new TextDecoder(encoding, { fatal: true });
-}
-
-function markedEncoding(head: Buffer): string | undefined {
-  const mark = head.toString("hex", 0, 3);
-  if (mark === "efbbbf") return "utf-8";
-  if (mark.startsWith("fffe")) return "utf-16le";
-  return mark.startsWith("feff") ? "utf-16be" : undefined;
 }
 
 /** The encoding that the output of pg_dump states. SQL_ASCII stands for any. */
@@ -117,20 +106,4 @@ function dumpEncoding(head: Buffer): string | undefined {
     ?.replace("WIN", "windows-")
     .replace("LATIN", "l")
     .replace(/_|(?<=KOI8)/g, "-");
-}
-
-/** UTF-16 without a byte-order mark: every other byte of digits, delimiters and Latin letters is zero. */
-function wideEncoding(head: Buffer): string | undefined {
-  const start = head.subarray(0, 1024);
-  const zeros = (side: number): number => start.filter((b, i) => b === 0 && i % 2 === side).length;
-  const [even, odd] = [zeros(0), zeros(1)];
-  if (Math.max(even, odd) < Math.max(2, start.length / 8, 8 * Math.min(even, odd)))
-    return undefined;
-  return odd > even ? "utf-16le" : "utf-16be";
-}
-
-export function lineBreaks(text: string): number {
-  let count = 0;
-  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count++;
-  return count;
 }

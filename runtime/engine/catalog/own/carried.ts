@@ -10,7 +10,7 @@ import * as v from "valibot";
 import { ConfigError } from "../../config/config-error.ts";
 import { copyAccess } from "../../store/copies/backup-access.ts";
 import type { StoredRow } from "./stored.ts";
-import { syncFolderLater } from "../../store/file/sync.ts";
+import { syncFolder, syncFolderLater } from "../../store/file/sync.ts";
 
 const rowsForm = v.array(
   v.object({
@@ -33,6 +33,7 @@ export function carryRegistrations(dbPath: string): void {
     writeFileSync(`${file}.partial`, JSON.stringify(rows), { mode: 0o600, flush: true });
     copyAccess(dbPath, `${file}.partial`);
     renameSync(`${file}.partial`, file);
+    syncFolder(dirname(file));
   } catch (error) {
     if (!(error instanceof Database.SqliteError)) throw error;
   } finally {

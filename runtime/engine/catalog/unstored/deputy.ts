@@ -1,4 +1,4 @@
-/** Writes the rows that a stalled member has announced (ST05), for programs that read the file and for older releases. */
+/** Writes the rows that a stalled member has announced (ST05), for programs that read the file. */
 import { deputyDelayMs } from "../../../../core/stall/deputy.ts";
 import type { Logger } from "../../observe/logger.ts";
 import type { MemberInfo, NodeService, Statement } from "../../service/node-service.ts";

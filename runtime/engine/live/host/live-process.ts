@@ -4,6 +4,8 @@
  * out to subscribers, so one message serves all of them.
  */
 import { existsSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { endsWithin } from "../../../base/process/ends-within.ts";
 import { fitLive, type LiveRoom } from "../../config/memory.ts";
 import { Child } from "../../../base/process/child.ts";
 import type {
@@ -58,6 +60,7 @@ const pingMs = 1000;
 /** After more exits than this within `endsMs`, the process is not restarted. */
 const maxEnds = 5;
 const endsMs = 60_000;
+const slowClientMs = 100;
 const closeMs = 2000;
 const loggedSqlLength = 200;
 
@@ -135,15 +138,7 @@ export class LiveProcess implements LiveQueries {
     const why = new ServiceError("shutting_down", "the node is stopping");
     for (const subscriber of this.#subscribers.values()) subscriber.end(why);
     this.#updates.close(why);
-    const host = this.#host;
-    if (host !== null) {
-      let timer: NodeJS.Timeout | null = null;
-      await Promise.race([
-        this.#calls.call("close"),
-        new Promise((resolve) => (timer = setTimeout(resolve, closeMs))),
-      ]);
-      if (timer !== null) clearTimeout(timer);
-    }
+    if (this.#host !== null) await endsWithin(this.#calls.call("close"), closeMs);
     this.abandon();
   }
 
@@ -172,6 +167,20 @@ export class LiveProcess implements LiveQueries {
     return true;
   }
 
+  /** Removes all former rows from the log, after a purge. @throws ServiceError if it has to be tried again */
+  async erase(): Promise<void> {
+    const { logPath, keepMs, node } = this.#options;
+    if (logPath === null || !existsSync(logPath)) return;
+    if (!isReadable(node)) await node.awaitReadable();
+    const renewed = await this.#call("renewRows");
+    const isBehind = ({ number, id, last }: HostSubscriber): boolean =>
+      this.#subscribers.has(number) && (last ?? 0) < (renewed.get(id) ?? 0);
+    // A slow client gets as long as the log would have kept its changes anyway.
+    const [subscribers, untilMs] = [[...this.#subscribers.values()], performance.now() + keepMs];
+    while (subscribers.some(isBehind) && performance.now() < untilMs) await sleep(slowClientMs);
+    await this.#call("eraseChanges", renewed);
+  }
+
   // Client requests
 
   subscribe(
@@ -194,7 +203,7 @@ export class LiveProcess implements LiveQueries {
     signal?: AbortSignal,
   ): Promise<LiveSubscription> {
     const { node } = this.#options;
-    if (!isReadable(node)) await node.awaitReadable?.();
+    if (!isReadable(node)) await node.awaitReadable();
     const listener = ++this.#lastId;
     const leave = (): void => this.#host?.send({ type: "leave", listener });
     const following = this.#call("follow", listener, asked, start);
@@ -240,7 +249,7 @@ export class LiveProcess implements LiveQueries {
 
   async watch(table: string, from: number | null, sink: UpdateSink): Promise<LiveSubscription> {
     const { node } = this.#options;
-    if (!isReadable(node)) await node.awaitReadable?.();
+    if (!isReadable(node)) await node.awaitReadable();
     return this.#updates.watch(table, from, sink);
   }
 

@@ -6,6 +6,7 @@
 import { Admissions } from "./admissions.ts";
 import { Background } from "./scheduling/background.ts";
 import type { EngineParts } from "./engine-parts.ts";
+import { eraseChanges, renewRows } from "./erase-log.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import { EngineSubscribers } from "./delivery/engine-subscribers.ts";
 import { LiveLog } from "../live-log.ts";
@@ -39,6 +40,8 @@ export class LiveEngine {
       ),
     find: (id) => this.#parts.subscriptions.withId(id)?.query.request ?? null,
     list: () => Array.from(this.#parts.subscriptions, (live) => infoOf(live, performance.now())),
+    renewRows: () => renewRows(this.#parts, this.#lifecycle),
+    eraseChanges: (renewed) => eraseChanges(this.#parts, renewed),
     ping: () => {
       // The node creates tables of its own, and statistics, without announcing a new schema.
       if (!this.#closed && this.#followsSchema()) this.#parts.scheduler.checkSchema();

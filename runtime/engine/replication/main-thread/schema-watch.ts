@@ -15,7 +15,7 @@ import { uniqueDifferences, uniqueIndex } from "../unique-differences.ts";
 export interface SchemaWatchOptions {
   /** Statements of this node's replicated tables and their UNIQUE indexes. */
   own(): readonly string[];
-  /** A peer's statements; null if it does not answer, as with an older release. */
+  /** A peer's statements; null if it does not answer. */
   ask(peer: string): Promise<readonly string[] | null>;
   /** Prompts a peer to compare schemas too. */
   hint(peer: string): void;
@@ -51,7 +51,7 @@ interface Other {
   readonly alike: boolean;
   readonly sinceMs: number;
   askedMs: number;
-  /** How the peer's schema differs. Undefined if it was not asked yet; null if its release does not answer. */
+  /** How the peer's schema differs. Undefined if it was not asked yet; null if it did not answer. */
   differences: readonly SchemaDifference[] | null | undefined;
 }
 
@@ -243,7 +243,7 @@ export class SchemaWatch {
       if (other.sinceMs > sinceMs || !this.#options.isHere(peer)) continue;
       const what =
         differences === null
-          ? "the details are unknown, because it runs an older release"
+          ? "the details are unknown, because it has not sent them"
           : listed(differences.map(describeDifference), "; ");
       const fault = differences === null ? null : differences.some(({ lasting }) => lasting);
       const group = groups.get(what) ?? { what, nodes: [], fault };

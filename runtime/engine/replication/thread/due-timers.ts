@@ -15,10 +15,6 @@ export class DueTimers {
     this.#late = late;
   }
 
-  get size(): number {
-    return this.#heap.size;
-  }
-
   /** @param nowMs the value of `performance.now()` */
   add(nowMs: number, token: number, delayMs: number): void {
     this.#heap.push(nowMs + delayMs, token);

@@ -3,20 +3,20 @@ import type { Address } from "../../../../core/base/ids.ts";
 import { Locks } from "../../../../core/locks/locks.ts";
 import type { LockEffect, LockOutcome, LockWish } from "../../../../core/locks/port.ts";
 import type { Reach } from "../../../../core/turn/reach.ts";
-import { ReplicaView } from "../../../../core/turn/replica-view.ts";
 import type { LockMessage } from "../../../../core/wire/lock-messages.ts";
 import type { Head } from "../../../../core/wire/turn-messages.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 import { SystemRng } from "../../../base/process/random.ts";
-import type { LockCalls } from "../../service/locks/cluster-locks.ts";
 import type { LifeHost } from "./peers/life-host.ts";
+import { ViewForLocks } from "./peers/previous-release.ts";
 import type { ReplicaHost } from "./replica-host.ts";
-import { readClocks } from "./turn-host.ts";
+import type { MainThread } from "../net-messages.ts";
+import { readClocks } from "../../../base/process/clock.ts";
 
 export class LockHost {
   readonly #machine: Locks;
   readonly #host: ReplicaHost;
-  readonly #main: LockCalls;
+  readonly #main: MainThread;
   readonly #send: (to: Address, message: LockMessage) => void;
   readonly #waiting = new Map<number, (outcome: LockOutcome | null) => void>();
   /** The commits that wait for the members to confirm their sessions' locks. */
@@ -28,11 +28,11 @@ export class LockHost {
     host: ReplicaHost,
     { life }: LifeHost,
     majority: Reach,
-    main: LockCalls,
+    main: MainThread,
     send: (to: Address, message: LockMessage) => void,
   ) {
     const nowMs = performance.now();
-    const view = new ReplicaView(host.replica, life, nowMs);
+    const view = new ViewForLocks(host.replica, life, nowMs);
     this.#machine = new Locks(view, majority, new SystemRng(), nowMs);
     this.#host = host;
     this.#main = main;
@@ -76,7 +76,7 @@ export class LockHost {
     this.#machine.holdsUp(id, owners);
   }
 
-  heard(from: Address, message: LockMessage | null): void {
+  heard(from: Address, message: LockMessage): void {
     // The versions that the asker will wait for may be in a batch.
     if (message?.kind === "ask") this.#host.handle({ type: "hurry" });
     this.#carryOut(this.#machine.message(readClocks(), from, message));
@@ -99,7 +99,7 @@ export class LockHost {
     for (const effect of effects) {
       if (effect.type === "send") this.#send(effect.to, effect.message);
       else if (effect.type === "decided") this.#answer(effect.id, effect.outcome);
-      else this.#main.tellHolder(effect.id, effect.type, this.#nameOf(effect.to));
+      else void this.#main.call("tellHolder", effect.id, effect.type, this.#nameOf(effect.to));
     }
     for (const commit of this.#confirming) {
       const standing = this.#machine.standingOf(commit.owner);

@@ -16,7 +16,7 @@ import { type Opened, StoreClient } from "../../writer/client/store-client.ts";
 import { LoadReports } from "./monitoring/load-reports.ts";
 import { SnapshotExchange } from "./snapshots/exchange.ts";
 import { LifeHost } from "./peers/life-host.ts";
-import type { MainCalls, NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
+import type { MainThread, NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
 import { NetRequests, type NodeParts } from "./net-requests.ts";
 import { makeSigning } from "./signatures/net-signing.ts";
 import { logNotice } from "./monitoring/notice-log.ts";
@@ -33,13 +33,12 @@ import { answerCall, Calls, type Reply } from "../../../base/process/rpc.ts";
 import { afterDamage } from "../../../base/sqlite/store-error.ts";
 import { Admission } from "./peers/admission.ts";
 import { RevocationHost } from "./peers/revocation-host.ts";
-import type { LockCalls } from "../../service/locks/cluster-locks.ts";
-import type { TurnCalls } from "../../service/turn/node-turn.ts";
 import { DecreeHost } from "./peers/decree-host.ts";
 import { Authorship, doubtOf } from "./authorship.ts";
 import { MemberReports } from "./monitoring/member-reports.ts";
 import { OwnCertificates } from "./signatures/own-certificates.ts";
 import { transportEvents } from "./transport-events.ts";
+import { PurgeHost } from "./purge-host.ts";
 import { StallHost } from "./stall-host.ts";
 
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
@@ -70,9 +69,7 @@ export class NetNode {
   #stopping = false;
   /** The latest identity epoch taken since startup. */
   #newestEpoch = 0;
-  readonly #main = new Calls<MainCalls & TurnCalls & LockCalls, string>((call) =>
-    this.#reports.send(call),
-  );
+  readonly #main: MainThread = new Calls((call) => this.#reports.send(call));
   readonly #loggedMembers = new Set<string>();
   readonly #load = new LoadReports();
   readonly #snapshots: SnapshotExchange;
@@ -81,9 +78,15 @@ export class NetNode {
     isCutOff: () => this.#parts.revocations?.isCutOff,
     isClockOff: () => this.#requests.clocks.isOff,
     onRound: () => this.#tick(),
-    forgettable: (regional) => {
-      if (this.#requests.collections.takeRound(performance.now()))
-        this.#parts.host?.handle({ type: "collect", regional });
+    reported: (news) => this.#parts.purges?.schedule.storeReported(performance.now(), news),
+    listed: ({ ids, awaitsPurge }) => {
+      if (awaitsPurge) this.#parts.purges?.schedule.wantOnce(performance.now());
+      else this.#reports.send({ type: "incrementsDue", ids });
+    },
+    // In this order, so that a failing voter's file does not have the log of live queries emptied again and again.
+    erase: async () => {
+      await this.#requests.agreement?.erase();
+      await this.#main.call("erase");
     },
     damaged: (what) => this.#reports.log("error", damageMessage, { what }),
   });
@@ -121,9 +124,7 @@ export class NetNode {
       if (why === null && tls.ca !== ca) this.#admission.authoritiesChanged();
       return why;
     });
-    this.#snapshots = new SnapshotExchange(options.db.path, this.#parts, this.#members.rtts, () =>
-      this.#requests.hasNamedLives(),
-    );
+    this.#snapshots = new SnapshotExchange(options, this.#parts, this.#members.rtts);
     this.#requests.snapshots = this.#snapshots;
     this.#admission = this.#requests.admission = new Admission(options, this.#parts);
   }
@@ -168,8 +169,7 @@ export class NetNode {
     const address = (gossip.externalAddr ?? transport.listening) as Address;
     const { node: nodeId, actor, schema } = opened;
     const { region, movesTo } = opened;
-    const namedLives = this.#options.db.allowDowngrade === true ? "defers" : "reads";
-    const identity: Identity = { address, nodeId, epoch, actor, name, region, namedLives };
+    const identity: Identity = { address, nodeId, epoch, actor, name, region };
     if (movesTo !== null) this.#reports.log("warn", movingMessage, { from: region, to: movesTo });
     const doubt = doubtOf(opened, address);
     // On another machine and at another address, the database may be an image of any age (RD12).
@@ -184,6 +184,13 @@ export class NetNode {
         this.#requests.stallChanged();
       },
       noted: (about, values) => this.#reports.send({ type: "notes", about, values }),
+    });
+    this.#parts.purges = new PurgeHost({
+      host: this.#parts.host,
+      db: this.#options.db,
+      beganMs: opened.beganMs,
+      review: () => this.#upkeep.review(),
+      send: (to, bytes) => transport.send(to, "host", true, bytes),
     });
     if (this.#certificates.signing !== null) {
       this.#parts.revocations = new RevocationHost({
@@ -241,14 +248,7 @@ export class NetNode {
       host: this.#parts.host,
       reports: this.#reports,
     });
-    this.#requests.start(this.#parts.host, this.#parts.lifeHost, {
-      migrations: this.#main.method("migrations"),
-      fence: this.#main.method("fence"),
-      catchUp: () => void this.#main.call("catchUp"),
-      lostTurn: (stall) => void this.#main.call("lostTurn", stall),
-      endSession: (id) => void this.#main.call("endSession", id),
-      tellHolder: (...news) => void this.#main.call("tellHolder", ...news),
-    });
+    this.#requests.start(this.#parts.host, this.#parts.lifeHost, this.#main);
     await this.#parts.lifeHost.start();
     this.#requests.ranges.view = (away) => this.#parts.lifeHost?.view(away) ?? null;
     this.#upkeep.start();
@@ -283,8 +283,8 @@ export class NetNode {
       case "liveAnswer":
         this.#requests.questions.answerLive(command.peer as Address, command.id, command.queries);
         break;
-      case "refuseSnapshot":
-        this.#snapshots.refuse(command.why);
+      case "snapshotUnused":
+        this.#snapshots.unused(command.verdict, command.path);
         break;
       case "stall":
         this.#parts.stalls?.setStall(command.stall);
@@ -310,14 +310,8 @@ export class NetNode {
       path: db.path,
       clientSocket,
       open: () => ({
-        path: db.path,
+        ...db,
         name: this.#options.name,
-        synchronous: db.synchronous,
-        pagesKiB: db.pagesKiB,
-        bufferBytes: db.bufferBytes,
-        mergeModules: db.mergeModules,
-        scrubHours: db.scrubHours,
-        idempotencyHours: db.idempotencyHours,
         schema,
         region: this.#options.gossip.region,
         freshActor: randomHexId() as ActorId,
@@ -383,14 +377,14 @@ export class NetNode {
   }
 
   async #listen(): Promise<Transport | null> {
-    const { gossip, tls, plaintextAnywhere } = this.#options;
+    const { gossip, tls } = this.#options;
     try {
       this.#parts.transport = await this.#openTransport({
         listen: gossip.addr,
         ...(gossip.externalAddr === null ? {} : { advertise: gossip.externalAddr as Address }),
         clusterId: gossip.reseedId ?? gossip.clusterId,
         tls,
-        plaintextAnywhere,
+        plaintextAnywhere: gossip.plaintext === "force",
         kind: gossip.transport,
         maxPacketBytes: gossip.maxMtu,
         events: transportEvents({
@@ -488,8 +482,11 @@ export class NetNode {
         this.#parts.lifeHost?.memberChanged();
         this.#requests.membersChanged();
         break;
+      case "tooOld":
+        this.#admission.metTooOld(notice.about, notice.name);
+        break;
       case "collected":
-        this.#requests.collections.ended(performance.now(), notice.why);
+        if (notice.why !== null) this.#parts.purges?.schedule.failed(performance.now(), notice.why);
         break;
       case "schema":
         this.#reports.send({ type: "otherSchema", peer: notice.peer, hash: notice.hash });
@@ -519,6 +516,7 @@ export class NetNode {
     this.#load.poll(host?.replica.membership.pace ?? 1, this.#reports);
     this.#parts.revocations?.tick();
     this.#parts.decrees?.tick();
+    this.#parts.purges?.schedule.tick(performance.now());
     this.#snapshots.tick();
     this.#members.reportRtts();
   }

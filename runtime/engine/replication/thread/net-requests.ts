@@ -19,13 +19,14 @@ import type { StoreClient, WriterState } from "../../writer/client/store-client.
 import type { HandedOver } from "../../../../core/life/departure.ts";
 import type { LifeHost } from "./peers/life-host.ts";
 import type { WaitResult } from "../../../../core/wait/port.ts";
-import { decodeHost, encodeHost, locksId, turnId } from "../../../../core/wire/host-messages.ts";
+import { decodeHost, type HostMessage } from "../../../../core/wire/host-messages.ts";
 import type { SnapshotExchange } from "./snapshots/exchange.ts";
 import { type LiveAnswers, PeerQuestions } from "./peers/peer-questions.ts";
 import { ClockHost } from "./peers/clock-host.ts";
+import { encodeForPeer, withoutDisguise } from "./peers/previous-release.ts";
 import { RangeRelay } from "./peers/range-relay.ts";
 import { LoopDelay } from "./monitoring/loop-delay.ts";
-import type { MigrateReply, NetStatus, PlanReply } from "../net-messages.ts";
+import type { MainThread, MigrateReply, NetStatus, PlanReply } from "../net-messages.ts";
 import { netStatus, totals } from "./net-status.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { Reports } from "./reports.ts";
@@ -45,25 +46,27 @@ import type { RevocationHost } from "./peers/revocation-host.ts";
 import type { RevokeAnswer, RevokeRequest } from "../../../client/wire/revocation.ts";
 import { LockHost } from "./lock-host.ts";
 import type { LockOutcome, LockWish } from "../../../../core/locks/port.ts";
-import type { LockCalls } from "../../service/locks/cluster-locks.ts";
 import { TurnHost } from "./turn-host.ts";
 import type { TurnWish } from "../../../../core/turn/asker.ts";
 import type { Absentee, HeldTurn } from "../../../../core/turn/port.ts";
-import type { TurnCalls } from "../../service/turn/node-turn.ts";
 import type { Decree } from "../../../../core/wire/decree-messages.ts";
 import type { DecreesAnswer } from "../../../client/wire/decrees.ts";
 import type { Authority } from "../../security/authority.ts";
 import type { DecreeHost, Voiding } from "./peers/decree-host.ts";
 import type { RosterEntry } from "../../writer/messages.ts";
 import type { StoreFailures } from "../store-failures.ts";
-import { CollectionSchedule } from "./collection-schedule.ts";
+import type { MemberErasure } from "../../../../core/collect/inquiry.ts";
+import type { PurgeHost } from "./purge-host.ts";
 import type { StallHost } from "./stall-host.ts";
+import { isUp } from "../../../../core/life/copies.ts";
+import { readClocks } from "../../../base/process/clock.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
   readonly reports: Reports;
   readonly storeFailures: StoreFailures;
   stalls?: StallHost;
+  purges?: PurgeHost;
   store: StoreClient | null;
   host: ReplicaHost | null;
   transport: Transport | null;
@@ -90,13 +93,12 @@ const awaitPeersMs = 5000;
 
 export class NetRequests {
   readonly loopDelay = new LoopDelay();
-  readonly collections = new CollectionSchedule();
   readonly quarantined = new QuarantinedVersions();
   /** Unknown peers and malformed data that the transport rejected. */
   rejectedDoors = 0;
   admission: Admission | null = null;
   readonly questions = new PeerQuestions({
-    send: (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
+    send: (to, message) => this.#send(to, message),
     hinted: (peer) => this.#parts.reports.send({ type: "schemaHint", peer }),
     liveAsked: (peer, id, names) =>
       this.#parts.reports.send({ type: "liveAsked", peer, id, names }),
@@ -118,7 +120,9 @@ export class NetRequests {
   constructor(parts: NodeParts, rotate: (tls: TransportTls) => Promise<string | null>) {
     this.#parts = parts;
     this.rotate = rotate;
-    this.ranges = new RangeRelay(parts);
+    this.ranges = new RangeRelay(parts, (to, message) =>
+      this.#send(to, { kind: "ranges", message }),
+    );
     this.clocks = new ClockHost(
       parts,
       () => this.#turn?.reach.lostForMs(performance.now()) === null,
@@ -136,26 +140,24 @@ export class NetRequests {
     return this.#parts.sealing?.hasName(name) ?? false;
   }
 
-  start(host: ReplicaHost, lifeHost: LifeHost, main: TurnCalls & LockCalls): void {
+  start(host: ReplicaHost, lifeHost: LifeHost, main: MainThread): void {
     assert(this.#waits === null, "the network thread starts one replica");
-    this.#turn = new TurnHost(host, lifeHost, main, (to, message) => {
-      const bytes = encodeHost({ kind: "turn", id: turnId, message });
-      this.#parts.transport?.send(to, "host", true, bytes);
-    });
+    this.#turn = new TurnHost(host, lifeHost, main, (to, message) =>
+      this.#send(to, { kind: "turn", message }),
+    );
     const majority = this.#turn.reach;
     const isQuarantined = this.quarantined.hasAny.bind(this.quarantined);
     this.#waits = new WaitHost(
       { replica: host.replica, join: lifeHost.life, majority, isQuarantined },
-      (to, message) => this.#parts.transport?.send(to, "host", true, encodeHost(message)),
+      (to, message) => this.#send(to, message),
       () => host.handle({ type: "hurry" }),
     );
     this.#majorityWatch = new MajorityWatch(majority, (lostForMs) =>
       this.#parts.reports.send({ type: "majority", lostForMs }),
     );
-    this.#locks = new LockHost(host, lifeHost, majority, main, (to, message) => {
-      const bytes = encodeHost({ kind: "locks", id: locksId, message });
-      this.#parts.transport?.send(to, "host", true, bytes);
-    });
+    this.#locks = new LockHost(host, lifeHost, majority, main, (to, message) =>
+      this.#send(to, { kind: "locks", message }),
+    );
   }
 
   async acquireLocks(wish: LockWish): Promise<LockOutcome | null> {
@@ -196,6 +198,7 @@ export class NetRequests {
     this.ranges.membersChanged();
     this.#turn?.membersChanged();
     this.clocks.membersChanged();
+    this.#parts.purges?.schedule.retrySoon();
     this.#majorityWatch?.membersChanged();
   }
 
@@ -209,13 +212,14 @@ export class NetRequests {
     this.#parts.host?.handle({ type: "stall" });
     this.#waits?.stalled();
     this.membersChanged();
-    this.collections.retrySoon();
   }
 
   async tablesOf(command: OperatorCommand): Promise<CommandTables> {
     const answer = await this.#parts.store?.call({ type: "tablesOf", command });
     // The command itself reports why it is refused.
-    return answer?.type === "tables" ? answer.tables : { fenced: [], converted: [], uncounted: [] };
+    return answer?.type === "tables"
+      ? answer.tables
+      : { fenced: [], converted: [], copied: [], uncounted: [] };
   }
 
   stop(): void {
@@ -249,7 +253,10 @@ export class NetRequests {
   }
 
   askLive(names: readonly string[]): Promise<LiveAnswers> {
-    return this.questions.askLive(this.#reachable(), names);
+    const membership = this.#parts.host?.replica.membership;
+    const up = (membership?.members() ?? []).filter(isUp).map(({ address }) => address);
+    const peers = up.filter((address) => address !== membership?.identity.address);
+    return this.questions.askLive(peers, names);
   }
 
   /** For how long the oldest work of this thread has waited for the writer, at least. */
@@ -264,15 +271,16 @@ export class NetRequests {
     return { ...(this.#parts.store?.state ?? idle), waitedMs: this.waitedMs() };
   }
 
-  /** Handles a message on the `host` channel, outside the protocol. */
-  hostMessage(from: Address, bytes: Uint8Array): void {
+  /** Handles a message on the `host` channel, outside the protocol. @param name that of the sender's certificate */
+  hostMessage(from: Address, name: string | null, bytes: Uint8Array): void {
     let message: ReturnType<typeof decodeHost>;
     try {
       if (this.#parts.revocations?.heard(from, bytes) === true) return;
       if (this.#parts.decrees?.heard(from, bytes) === true) return;
       if (this.#parts.stalls?.heard(from, bytes) === true) return;
+      if (this.#parts.purges?.heard(from, bytes) === true) return;
       if (this.clocks.heard(from, bytes)) return;
-      message = decodeHost(bytes);
+      message = decodeHost(withoutDisguise(bytes));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       const why = error.message;
@@ -280,7 +288,7 @@ export class NetRequests {
       return;
     }
     if (message === null || this.questions.heard(performance.now(), from, message)) return;
-    if (this.snapshots?.heard(from, message) === true) return;
+    if (this.snapshots?.heard(from, name, message) === true) return;
     if (message.kind === "turn") this.#turn?.heard(from, message.message);
     if (message.kind === "locks") this.#locks?.heard(from, message.message);
     if (message.kind === "ranges") this.ranges.heard(from, message.message);
@@ -288,12 +296,9 @@ export class NetRequests {
       this.#waits?.heard(from, message);
   }
 
-  #reachable(): readonly Address[] {
-    const membership = this.#parts.host?.replica.membership;
-    const self = membership?.identity.address;
-    return (membership?.members() ?? []).flatMap(({ address, state }) => {
-      return address !== self && isReachable(state) ? [address] : [];
-    });
+  #send(to: Address, message: HostMessage): void {
+    const { host, transport } = this.#parts;
+    if (host !== null) transport?.send(to, "host", true, encodeForPeer(host.replica, to, message));
   }
 
   /** Call when versions of this author were applied. */
@@ -385,6 +390,7 @@ export class NetRequests {
       counters: {
         ...sealCounters(this.#parts.sealing),
         ...this.#parts.revocations?.counters,
+        ...this.#parts.purges?.counters,
         ...this.agreement?.loaded?.counters,
         other_cluster_refused: Number(this.admission?.hasMetStranger === true),
         other_authority_refused: Number(this.admission?.hasMetOtherAuthority === true),
@@ -403,13 +409,10 @@ export class NetRequests {
     const nowMs = performance.now();
     return {
       ...status,
-      whyNoPurge: this.collections.whyBlocked(nowMs),
+      oldNodes: this.admission?.oldNodes.list(nowMs) ?? [],
+      purgeDelay: this.#parts.purges?.schedule.delay(nowMs) ?? null,
       storeAgeMs: Math.ceil(nowMs - (this.#info?.at ?? 0)),
     };
-  }
-
-  async hasNamedLives(): Promise<boolean> {
-    return (await this.#storeInfo())?.hasNamedLives === true;
   }
 
   async #storeInfo(): Promise<StoreInfo | null> {
@@ -452,8 +455,25 @@ export class NetRequests {
   }
 
   awaitedMembers(): AwaitedMember[] {
-    const now = { monoMs: performance.now(), wallMs: Date.now() };
-    return this.#parts.host?.replica.awaitedMembers(now) ?? [];
+    return this.#parts.host?.replica.awaitedMembers(readClocks()) ?? [];
+  }
+
+  /** Asks for rounds until a purge has covered all that this node holds now. */
+  async purgeSoon(): Promise<void> {
+    await this.#awaitCommits();
+    this.#parts.purges?.schedule.want(performance.now());
+  }
+
+  /** See `NodeService.purge`. @returns null if purges are turned off */
+  async purge(timeoutMs: number): Promise<MemberErasure[] | null> {
+    const { purges } = this.#parts;
+    if (purges === undefined || purges.isOff) return null;
+    return await purges.purge(timeoutMs, this.#awaitCommits());
+  }
+
+  /** The store reports all earlier commits before it answers. */
+  async #awaitCommits(): Promise<void> {
+    await this.#parts.store?.call({ type: "actorOf", tables: [] });
   }
 
   /** Retires the absent members that have this name or address. @param force even without a majority (MR07) */
@@ -469,18 +489,17 @@ export class NetRequests {
     const isWanted = ({ name, address }: RosterEntry): boolean =>
       name === wanted || address === wanted;
     const named = members.filter(isWanted);
-    if (named.length > 0 && named.every(({ state }) => isReachable(state))) {
-      const predecessors = [...members.filter(({ state }) => !isReachable(state)), ...away]
+    if (named.length > 0 && named.every(isUp)) {
+      const predecessors = [...members.filter((one) => !isUp(one)), ...away]
         .filter((one) => isWanted(one) || lastAddressOf(one.address) === wanted)
         .map(({ address }) => address)
         .filter((address) => !named.some((one) => one.address === address));
       return { type: "running", predecessors: [...new Set(predecessors)] };
     }
     const absent = new Set(
-      (named.length > 0
-        ? named.filter(({ state }) => !isReachable(state))
-        : away.filter(isWanted)
-      ).map(({ address }) => address),
+      (named.length > 0 ? named.filter((one) => !isUp(one)) : away.filter(isWanted)).map(
+        ({ address }) => address,
+      ),
     );
     const life = this.#parts.lifeHost?.life;
     const isAlone = life?.isComplete === false || host.replica.membership.joining;
@@ -491,7 +510,7 @@ export class NetRequests {
     if (
       isNews &&
       !force &&
-      !(await this.checkMajority({ readsWrites: false, timeoutMs: awaitPeersMs }))
+      !(await this.checkMajority({ readsWrites: false, breaksTie: true, timeoutMs: awaitPeersMs }))
     )
       return { type: "minority" };
     this.ranges.membersChanged();
@@ -607,9 +626,4 @@ function sealCounters(sealing: Signing | null): Record<string, number> {
   if (sealing === null) return {};
   const { waiting, keys, ...counts } = sealing.stats();
   return { ...totals(counts, "seals_"), seals_waiting: waiting, author_keys: keys };
-}
-
-/** Whether a member in this state counts as reachable. */
-export function isReachable(state: string): boolean {
-  return state === "alive" || state === "suspect";
 }

@@ -1,4 +1,5 @@
 /** Collects the network thread's part of the node's status. */
+import { isTooOld } from "../../../../core/collect/older-members.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { nodePrefixOf } from "../../../../core/node/region.ts";
 import type { Transport } from "../../transport/transport.ts";
@@ -6,7 +7,6 @@ import type { StoreInfo } from "../../writer/messages.ts";
 import type { StoreClient } from "../../writer/client/store-client.ts";
 import type { NetStatus } from "../net-messages.ts";
 import type { PeerLag } from "../../service/node-service.ts";
-import { namingStatus } from "./monitoring/naming-status.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 export interface StatusSources {
@@ -41,7 +41,7 @@ export function netStatus(sources: StatusSources): NetStatus {
     queueSize: inbox + (store?.waitingRequests ?? 0),
     retired: host === null ? [] : endedMembers(host),
     unlisted: host === null ? [] : unlistedMembers(host),
-    ...(host && namingStatus(host.replica, info?.hasNamedLives === true)),
+    olderMembers: host === null ? [] : tooOldMembers(host),
     store: info,
     transport: transport?.stats() ?? null,
     loopDelay,
@@ -102,6 +102,11 @@ function known(host: ReplicaHost, listsAllHeads: boolean): typeof unknown {
 function endedMembers({ replica }: ReplicaHost): string[] {
   const listed = replica.membership.members().map(({ address }) => address);
   return listed.filter((address) => replica.records.hasEnded(address));
+}
+
+function tooOldMembers({ replica }: ReplicaHost): string[] {
+  const running = replica.membership.members().filter(({ state }) => state === "alive");
+  return running.filter((one) => isTooOld(one, replica.collection)).map(({ name }) => name);
 }
 
 /** Enough for all actors of a young cluster, and for a client to see that two nodes share a history. */

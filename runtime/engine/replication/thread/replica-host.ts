@@ -75,32 +75,15 @@ export interface SnapshotNeed {
   readonly era: number;
 }
 
-const forgottenWithout = "the other nodes purged deleted rows while this node was away";
+const forgottenWithout = "the other nodes have made a purge without this node";
 const oddOne = "this node's rows differ from those of all members that hold the same versions";
-
-export interface HostCounters {
-  appliedVersions: number;
-  appliedCells: number;
-  lostCells: number;
-  quarantinedVersions: number;
-  rejectedVersions: number;
-  farFutureStamps: number;
-  storeFailures: number;
-  commits: number;
-  committedBytes: number;
-  rejectedMessages: number;
-  overflows: number;
-  divergences: number;
-  repairedRows: number;
-  collections: number;
-}
 
 const maxStagedStamps = 4096;
 
 export class ReplicaHost {
   readonly replica: Replica;
   readonly lag = new LagWindow();
-  readonly counters: HostCounters = {
+  readonly counters = {
     appliedVersions: 0,
     appliedCells: 0,
     lostCells: 0,
@@ -163,10 +146,6 @@ export class ReplicaHost {
         options.late(ms);
       },
     );
-  }
-
-  get config(): ReplicaConfig {
-    return this.#options.config;
   }
 
   /** The highest version of this node that the protocol knows of. */

@@ -1,5 +1,7 @@
 /** Schedules the store's upkeep in slices: back to back while there is work, and rarely when nothing is written. */
+import type { StoreNews } from "../../../../core/collect/schedule.ts";
 import type { StoreClient } from "../../writer/client/store-client.ts";
+import type { ListedIncrements } from "../../writer/messages.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 
 const everyMs = 1000;
@@ -7,8 +9,8 @@ const everyMs = 1000;
 const pauseMs = 20;
 /** Upkeep runs this often even without writes: the store may have timed work of its own. */
 const idleMs = 60_000;
-/** The same while tombstones wait: a round that began before all members had the deletes purges none of them. */
-const idleWithTombstonesMs = 10_000;
+/** The same while a purge would free much: a round that began before all members had the deletes purges none of them. */
+const idleBeforePurgeMs = 10_000;
 
 export interface StoreUpkeepOptions {
   store(): StoreClient | null;
@@ -18,8 +20,11 @@ export interface StoreUpkeepOptions {
   isClockOff?(): boolean;
   /** Called on every upkeep round, whether or not the store has work. */
   readonly onRound: () => void;
-  /** Called when there are enough tombstones to be worth a round of collection. */
-  readonly forgettable: (regional: boolean) => void;
+  /** Called after each slice. */
+  readonly reported: (news: StoreNews) => void;
+  readonly listed: (increments: ListedIncrements) => void;
+  /** Removes what a purge covers from the files that the writer does not own. It is called again if it fails. */
+  readonly erase: () => Promise<unknown>;
   /** Called with one line for each damage that the store found. */
   readonly damaged: (what: string) => void;
 }
@@ -30,6 +35,10 @@ export class StoreUpkeep {
   #left: "now" | "later" | "no" = "later";
   #dueMs = 0;
   #isAsking = false;
+  #isErasing = false;
+  #erasedEra = 0;
+  #wantsReview = false;
+  #reviewedMs = -Infinity;
   #stopped = false;
 
   constructor(options: StoreUpkeepOptions) {
@@ -45,10 +54,26 @@ export class StoreUpkeep {
     this.#alarm.cancel();
   }
 
+  /** Has the store look soon which copies of old rows are left. */
+  review(): void {
+    this.#wantsReview = true;
+    this.#schedule(pauseMs);
+  }
+
   #schedule(delayMs: number): void {
     if (this.#stopped) return;
     if (delayMs === everyMs) this.#alarm.setRoughly(delayMs);
     else this.#alarm.set(performance.now() + delayMs);
+  }
+
+  async #erase(era: number): Promise<void> {
+    if (this.#isErasing || era <= this.#erasedEra) return;
+    this.#isErasing = true;
+    await this.#options.erase().then(
+      () => (this.#erasedEra = era),
+      () => {},
+    );
+    this.#isErasing = false;
   }
 
   async #round(): Promise<void> {
@@ -59,19 +84,28 @@ export class StoreUpkeep {
     const store = this.#options.store();
     const dirty = store?.takeDirty() === true;
     const nowMs = performance.now();
-    if (dirty || this.#left !== "no" || nowMs >= this.#dueMs) {
+    const review = this.#wantsReview;
+    this.#wantsReview = false;
+    if (dirty || review || this.#left !== "no" || nowMs >= this.#dueMs) {
       this.#dueMs = nowMs + idleMs;
       const isCutOff = this.#options.isCutOff?.();
       const isClockOff = this.#options.isClockOff?.();
       this.#isAsking = true;
-      const answer = await store?.call({ type: "upkeep", dirty, isCutOff, isClockOff }, "upkeep");
+      const state = { dirty, isCutOff, isClockOff, review, othersErasedEra: this.#erasedEra };
+      const answer = await store?.call({ type: "upkeep", ...state }, "upkeep");
       this.#isAsking = false;
       this.#left = answer?.type === "upkeep" ? answer.more : "no";
-      if (answer?.type === "upkeep" && answer.forgettable !== null) {
-        this.#dueMs = nowMs + idleWithTombstonesMs;
-        this.#options.forgettable(answer.forgettable === "regional");
+      if (answer?.type === "upkeep") {
+        if (answer.forgettable !== null || answer.hasGrown) this.#dueMs = nowMs + idleBeforePurgeMs;
+        if (review) this.#reviewedMs = nowMs;
+        this.#options.reported({ ...answer, reviewedMs: this.#reviewedMs });
+        if (answer.increments !== null) {
+          this.#dueMs = nowMs + everyMs;
+          this.#options.listed(answer.increments);
+        }
+        void this.#erase(answer.askedEra);
+        for (const what of answer.damage) this.#options.damaged(what);
       }
-      if (answer?.type === "upkeep") for (const what of answer.damage) this.#options.damaged(what);
     }
     if (this.#left === "now") this.#schedule(pauseMs);
   }

@@ -1,15 +1,12 @@
 /** Passes what the transport reports to the parts of the network thread that it concerns. */
 import type { Channel, Peer, TransportEvents } from "../../transport/transport.ts";
 import { plaintextRefusal } from "../../config/plaintext-peers.ts";
-import type { MainCalls } from "../net-messages.ts";
+import type { MainThread } from "../net-messages.ts";
 import type { NetRequests, NodeParts } from "./net-requests.ts";
 import { noteBuffers } from "../../../base/process/dead-buffers.ts";
 import { Unreached } from "./peers/unreached.ts";
 import { explainRefusal } from "./peers/other-cluster.ts";
-import type { Calls } from "../../../base/process/rpc.ts";
 import type { Admission } from "./peers/admission.ts";
-import type { LockCalls } from "../../service/locks/cluster-locks.ts";
-import type { TurnCalls } from "../../service/turn/node-turn.ts";
 import type { MemberReports } from "./monitoring/member-reports.ts";
 
 const faultMessage =
@@ -20,7 +17,7 @@ export interface TransportEventsOptions {
   readonly admission: Admission;
   readonly requests: NetRequests;
   readonly members: MemberReports;
-  readonly main: Calls<MainCalls & TurnCalls & LockCalls, string>;
+  readonly main: MainThread;
 }
 
 export function transportEvents(options: TransportEventsOptions): TransportEvents {
@@ -32,8 +29,9 @@ export function transportEvents(options: TransportEventsOptions): TransportEvent
     visited: main.method("visited"),
     metIssuer: (name, address) => void main.call("metIssuer", name, address),
     metMember: (name) => void main.call("metMember", name),
+    refusesRelease: ({ address, instance, greeting }) =>
+      admission.oldNodes.refusal(performance.now(), address, instance, greeting !== undefined),
     admit: (from, greeting) => {
-      parts.revocations?.met(from, greeting === null);
       const isAdmitted = admission.admit(from, greeting);
       if (!isAdmitted) return false;
       parts.decrees?.met(from);
@@ -107,7 +105,7 @@ function deliver(
   if (channel === "host") {
     if (requests.agreement?.heard(from.address, bytes) === true) return;
     if (sealing?.hostMessage(from, bytes) !== true) {
-      requests.hostMessage(from.address, bytes);
+      requests.hostMessage(from.address, from.name, bytes);
     }
   } else if (sealing !== null && channel !== "swim") {
     sealing.message(from, channel, bytes);

@@ -11,14 +11,14 @@ import { Reach } from "../../../../core/turn/reach.ts";
 import { ReplicaView } from "../../../../core/turn/replica-view.ts";
 import { SystemRng } from "../../../base/process/random.ts";
 import type { TurnWish } from "../../../../core/turn/asker.ts";
-import type { Now } from "../../../../core/node/event.ts";
-import type { TurnCalls } from "../../service/turn/node-turn.ts";
+import type { MainThread } from "../net-messages.ts";
+import { readClocks } from "../../../base/process/clock.ts";
 
 export class TurnHost {
   readonly reach: Reach;
   readonly #machine: Turn;
   readonly #host: ReplicaHost;
-  readonly #main: TurnCalls;
+  readonly #main: MainThread;
   readonly #send: (to: Address, message: TurnMessage) => void;
   readonly #waiting: ((turn: HeldTurn | null) => void)[] = [];
   readonly #known: KnownPeers;
@@ -28,7 +28,7 @@ export class TurnHost {
   constructor(
     host: ReplicaHost,
     { life, known }: LifeHost,
-    main: TurnCalls,
+    main: MainThread,
     send: (to: Address, message: TurnMessage) => void,
   ) {
     const view = new ReplicaView(host.replica, life, performance.now());
@@ -69,7 +69,7 @@ export class TurnHost {
     this.#carryOut(this.#machine.terminate(readClocks(), session));
   }
 
-  heard(from: Address, message: TurnMessage | null): void {
+  heard(from: Address, message: TurnMessage): void {
     this.#carryOut(this.#machine.message(readClocks(), from, message));
   }
 
@@ -86,9 +86,9 @@ export class TurnHost {
     for (const effect of effects) {
       if (effect.type === "send") this.#send(effect.to, effect.message);
       else if (effect.type === "held") this.#answer(effect.turn);
-      else if (effect.type === "catchUp") this.#main.catchUp();
-      else if (effect.type === "lost") this.#main.lostTurn(effect.stall);
-      else if (effect.type === "terminate") this.#main.endSession(effect.session);
+      else if (effect.type === "catchUp") void this.#main.call("catchUp");
+      else if (effect.type === "lost") void this.#main.call("lostTurn", effect.stall);
+      else if (effect.type === "terminate") void this.#main.call("endSession", effect.session);
       else if (effect.type === "save") void this.#save(effect);
       else void this.#fence(effect);
     }
@@ -103,7 +103,7 @@ export class TurnHost {
 
   async #save(effect: Extract<TurnEffect, { type: "save" }>): Promise<void> {
     if (!(await this.#known.saveRolls())) return;
-    const migrations = await this.#main.migrations();
+    const migrations = await this.#main.call("migrations");
     this.#carryOut(this.#machine.saved(readClocks(), effect, migrations));
   }
 
@@ -111,13 +111,9 @@ export class TurnHost {
     const { membership } = this.#host.replica;
     const isOther = holder !== null && holder !== membership.identity.address;
     const name = isOther ? (membership.memberOf(holder)?.name ?? holder) : null;
-    const own = await this.#main.fence(name, names);
+    const own = await this.#main.call("fence", name, names);
     // The versions that others now wait for may be in a batch.
     this.#host.handle({ type: "hurry" });
     this.#carryOut(this.#machine.fenced(readClocks(), token, own));
   }
-}
-
-export function readClocks(): Now {
-  return { monoMs: performance.now(), wallMs: Date.now() };
 }

@@ -13,7 +13,7 @@ import { machineMs } from "../../../base/process/clock.ts";
 import type { Claim } from "./claim.ts";
 
 const tablePrefix = "table ";
-/** Only tells who migrates. Release 0.5.0 ignores it. */
+/** Only tells who migrates. */
 const sessionPrefix = "session ";
 
 export function fenceNames({ tables, session }: Claim): string[] {
@@ -30,7 +30,7 @@ function isFenced(result: TransactResult): boolean {
 /** The turn to migrate, as a member that has granted it sees it. */
 export interface OpenTurn {
   readonly node: string;
-  /** Null for an operator's command, and for a node of an older release. */
+  /** Null for an operator's command. */
   readonly session: number | null;
   /** Both, in words. */
   readonly who: string;

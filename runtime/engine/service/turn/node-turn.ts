@@ -184,7 +184,7 @@ const maxNamed = 10;
 export function describeAbsent(absent: readonly Absentee[]): string {
   const named = absent.slice(0, maxNamed).map(({ name, address, why, isReplaced }) => {
     const who = isReplaced === true ? `the former ${name} at ${address}` : name;
-    return `${who} (${why === "older" ? "older release" : why})`;
+    return `${who} (${why})`;
   });
   const more = absent.length > maxNamed ? ` and ${absent.length - maxNamed} more` : "";
   return named.join(", ") + more;

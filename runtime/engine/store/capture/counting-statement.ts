@@ -5,6 +5,7 @@
  * value that it inserts into a counter, the amount that its DO UPDATE would add is an increment, and only the rest is
  * the initial value. Nodes that insert the row at once then get the sum that they would get one after the other.
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { isCount } from "../../../../core/crdt/policies.ts";
 import type { Token } from "../../../../core/sql/sql-tokens.ts";
@@ -80,9 +81,9 @@ export class CountingStatement {
   }
 
   #probesOf(plan: TablePlan): readonly (Probe | null)[] {
-    const probes = this.#probes.get(plan) ?? plan.rules.allColumns.map((i) => this.#probe(plan, i));
-    this.#probes.set(plan, probes);
-    return probes;
+    return getOrAdd(this.#probes, plan, () =>
+      plan.rules.allColumns.map((i) => this.#probe(plan, i)),
+    );
   }
 
   #probe(plan: TablePlan, i: number): Probe | null {

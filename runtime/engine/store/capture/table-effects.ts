@@ -1,4 +1,5 @@
 /** Tells which replicated tables a write may change: its own, and those that triggers and foreign-key actions reach. */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { effectsIn } from "../tables/reentrant-tables.ts";
@@ -19,9 +20,7 @@ export class TableEffects {
   /** @param table a table, local or replicated, or a view; null for any */
   of(table: string | null): readonly TablePlan[] {
     if (table === null) return this.#plans;
-    let plans = this.#reached.get(table);
-    if (plans === undefined) this.#reached.set(table, (plans = this.#search(table)));
-    return plans;
+    return getOrAdd(this.#reached, table, () => this.#search(table));
   }
 
   #search(table: string): readonly TablePlan[] {

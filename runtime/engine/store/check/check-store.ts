@@ -6,7 +6,8 @@ import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import { chunkStride } from "../log/payload.ts";
 import { IntervalSet } from "../../../../core/base/interval-set.ts";
 import { addRow, originsOf, type Row } from "../../../../core/crdt/row.ts";
-import { slotsOf } from "../../../../core/crdt/slots.ts";
+import { livesOf, slotsOf } from "../../../../core/crdt/slots.ts";
+import { valuesEqual } from "../../../../core/crdt/value.ts";
 import { StateSum } from "../../../../core/crdt/state-hash.ts";
 import { decodeChanges } from "../../../../core/wire/changes.ts";
 import { isAlive } from "../clocks/clock-cell.ts";
@@ -140,6 +141,7 @@ function checkTable(
         else dead++;
         countLive(row, live);
       }
+      checkShown(engine, plan, rows, problems);
     }
   } catch (error) {
     problems.push({ where, what: findingOf(error) });
@@ -172,6 +174,23 @@ function checkTable(
     });
   }
   return true;
+}
+
+/** The digest covers a row with several lives by the values in its clock, so those in the table need a check of their own. */
+function checkShown(
+  engine: Engine,
+  plan: TablePlan,
+  all: readonly Row[],
+  problems: Problem[],
+): void {
+  const rows = all.filter((row) => row.slots !== null && livesOf(row).length > 1);
+  const stored = engine.rows(plan).read(rows.map(({ key }) => key));
+  for (const [i, { key, values }] of rows.entries()) {
+    const isRight = stored[i]?.values.every((value, at) => valuesEqual(value, values[at] ?? null));
+    if (isRight === true || problems.length >= maxReported) continue;
+    const what = `row ${describeKey(key)} differs from the writes that it should show`;
+    problems.push({ where: plan.schema.name, what });
+  }
 }
 
 function countLive(row: Row, live: Map<number, number>): void {
@@ -270,6 +289,7 @@ function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: 
 
 function* idsCounted(engine: Engine): Generator<number> {
   for (const { id } of engine.packs.all()) yield id;
+  for (const { id } of engine.stamps.all()) yield id;
   const rows = engine.db.prepare("SELECT id FROM patina_log WHERE live IS NOT NULL").pluck();
   yield* rows.iterate() as IterableIterator<number>;
 }

@@ -83,7 +83,9 @@ export class Scrub {
   }
 
   #checkMissing(ids: readonly number[], rows: readonly LogRow[], packs: readonly number[]): void {
-    const there = new Set(rows.map(([id]) => id));
+    const stripped = this.#try(() => this.#engine.stamps.idsOver(ids[0] ?? 0, ids.at(-1) ?? 0));
+    if (stripped === undefined) return;
+    const there = new Set([...rows.map(([id]) => id), ...stripped]);
     for (const pack of packs) {
       const listed = this.#try(() => this.#engine.packs.idsIn(pack));
       // The pack is unreadable, so the missing ids cannot be determined.

@@ -50,7 +50,13 @@ export interface MainLife {
 const writer = new Writer(256);
 const listMark = 0;
 /** Hosts that insert one key at once mostly write the same values, so a value may refer to that of the slot before. */
-const [ownValue, valueAsBefore] = [0, 1];
+const [ownValue, valueAsBefore, valueInTable] = [0, 1, 2];
+
+/**
+ * Stands for the table's value, until `takeValues` puts that in its place. It is told by its identity. Only a purge
+ * writes it, from layout 11 on, and then for a column of all lives.
+ */
+export const inTable: Value = new Uint8Array(0);
 
 export function isAliveSlot({ causalLength }: PlainClock): boolean {
   return causalLength % 2 === 1;
@@ -82,6 +88,31 @@ export function clockBlob(
     writeSlots(slots, false);
   } else writeSlot(slots[0]);
   return writer.finish();
+}
+
+/**
+ * Leaves to the table the values that all of a row's lives share.
+ * @param ranks the columns that show the latest write
+ * @returns null if there are none to leave out
+ */
+export function withoutSharedValues(blob: Uint8Array, ranks: readonly number[]): Uint8Array | null {
+  const main = readMainLife(blob);
+  if (main === null || main.slot.values?.includes(inTable) === true) return null;
+  const slots = readClockBlob(blob);
+  const lives = slots.filter(isAliveSlot);
+  const shared = ranks.filter((rank) => {
+    const value = main.slot.values?.[rank];
+    return lives.every(({ values }) => {
+      const own = values?.[rank];
+      return own !== undefined && value !== undefined && valuesEqual(own, value);
+    });
+  });
+  if (shared.length === 0) return null;
+  const fewer = slots.map((slot) => {
+    const values = slot.values?.map((value, rank) => (shared.includes(rank) ? inTable : value));
+    return { ...slot, values: values ?? null };
+  });
+  return clockBlob(fewer, main);
 }
 
 export function blobOfMainLife(main: MainLife): Uint8Array {
@@ -146,6 +177,10 @@ function writeValues({ ids, values }: StoredSlot, before: StoredSlot | undefined
   for (let rank = 0; rank < ids.length; rank++) {
     if (ids[rank] === 0) continue;
     const [value, earlier] = [values?.[rank] as Value, before?.values?.[rank]];
+    if (value === inTable) {
+      writer.u8(valueInTable);
+      continue;
+    }
     const isSame = earlier !== undefined && valuesEqual(value, earlier);
     writer.u8(isSame ? valueAsBefore : ownValue);
     if (!isSame) writeValue(writer, value);
@@ -224,6 +259,8 @@ function readCounters(r: Reader): StoredCounter[] {
 function readValues(r: Reader, ids: readonly number[], before: StoredValues): StoredValues {
   return ids.map((id, rank) => {
     if (id === 0) return undefined;
-    return r.u8() === valueAsBefore ? before[rank] : readValue(r);
+    const form = r.u8();
+    if (form === valueInTable) return inTable;
+    return form === valueAsBefore ? before[rank] : readValue(r);
   });
 }

@@ -19,6 +19,7 @@ import type { LogOrigin, Origins } from "../log/log-origin.ts";
 import {
   clockBlob,
   countSlots,
+  inTable,
   isAliveSlot,
   type MainLife,
   readClockBlob,
@@ -32,6 +33,7 @@ import {
   isAliveText,
   logIdOf,
   mainWriterOf,
+  mayBeDeadSql,
   type PlainClock,
   readClockText,
   sentinelOfDead,
@@ -54,6 +56,22 @@ export function tombstoneOf(cell: ClockCell): number {
   if (typeof cell === "number") return cell < 0 ? logIdOf(cell) : 0;
   return typeof cell === "string" ? sentinelOfDead(cell) : 0;
 }
+
+/** Whether the row is deleted, or has a tombstone in one of several slots. */
+export function hasTombstone(cell: ClockCell | null): boolean {
+  if (cell === null) return false;
+  return cell instanceof Uint8Array ? countSlots(cell).dead > 0 : !isAlive(cell);
+}
+
+export function hasSeveralLives(cell: ClockCell): boolean {
+  return cell instanceof Uint8Array && countSlots(cell).alive > 1;
+}
+
+/**
+ * An SQL condition on a clock `c` that holds wherever `hasTombstone` or `hasSeveralLives` does, and passes over the usual live rows. Numbers sort
+ * before texts, and those before blobs. A list of slots begins with a 0.
+ */
+export const mayHaveTombstoneSql = `(c < 0 OR (c >= ${mayBeDeadSql} AND c < x'01'))`;
 
 /** How many tombstones the clock has besides the one that a deleted row counts as. */
 export function countBuried(cell: ClockCell | null): number {
@@ -194,12 +212,17 @@ export function unpackStored(
 
 /**
  * Fills in the values read from the table. Counters with tallies are computed from their unpacked base instead, and a row
- * with several lives has all its values in its clock.
+ * with several lives has its values in its clock, except those that a purge has left to the table.
  */
 export function takeValues(row: Row, values: Value[]): void {
   if (row.slots !== null) {
     const lives = livesOf(row);
-    if (lives.length > 1) return;
+    if (lives.length > 1) {
+      for (const one of [row, ...lives])
+        for (let i = 0; i < one.values.length; i++)
+          if (one.values[i] === inTable) one.values[i] = values[i] as Value;
+      return;
+    }
     for (const life of lives) life.values = values;
   }
   row.values = values;

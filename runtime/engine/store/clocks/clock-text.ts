@@ -166,6 +166,9 @@ export function isAliveText(clock: string): boolean {
   return readVarint() % 2 === 1;
 }
 
+/** In SQL, the texts that sort before this one are those of the shorter form, and so of live rows. */
+export const mayBeDeadSql = `char(${markedSlots + 1})`;
+
 /** The log row that deleted the row; 0 if the row is live. */
 export function sentinelOfDead(clock: string): number {
   return isAliveText(clock) ? 0 : readVarint();

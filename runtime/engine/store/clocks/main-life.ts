@@ -11,7 +11,7 @@ import { Row, tallyOf } from "../../../../core/crdt/row.ts";
 import type { StateSum } from "../../../../core/crdt/state-hash.ts";
 import { integerValue, type Value } from "../../../../core/crdt/value.ts";
 import type { LogOrigin, Origins } from "../log/log-origin.ts";
-import { blobOfMainLife, type MainLife } from "./clock-blob.ts";
+import { blobOfMainLife, inTable, type MainLife } from "./clock-blob.ts";
 import {
   type ClockCell,
   type ClockShape,
@@ -41,7 +41,8 @@ export class MainLifeRow {
   ): MainLifeRow | null {
     const { rules } = shape;
     const stored = rules.joined.length === 0 && rules.gone.size === 0 ? mainLifeIn(cell) : null;
-    if (stored === null) return null;
+    // The other lives refer to the table's values too, so an update must first give them their own.
+    if (stored === null || stored.slot.values?.includes(inTable) === true) return null;
     if (values.some((value, i) => typeof value === "bigint" && rules.policies[i] === "counter"))
       return null;
     const life = new Row(rules, row.keyText, row.key);

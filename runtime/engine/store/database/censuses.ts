@@ -39,21 +39,25 @@ export class Censuses {
     const heads = db.prepare<[], [number, number]>(
       "SELECT DISTINCT id, applied FROM patina_census",
     );
-    const payloads = db.prepare<[number], Uint8Array>(
-      "SELECT payload FROM patina_census WHERE id = ?",
-    );
     this.#adopt(
       heads
         .raw()
         .all()
         .map(([id, applied]) => {
-          return { id, census: new Census(payloads.pluck().iterate(id)), isApplied: applied === 1 };
+          const census = new Census(this.partsOf(id).map(({ payload }) => payload));
+          return { id, census, isApplied: applied === 1 };
         }),
     );
   }
 
+  /** The payloads of the census with this log id. */
+  partsOf(id: number): Pick<Chunk, "payload">[] {
+    const select = "SELECT payload FROM patina_census WHERE id = ? ORDER BY rowid";
+    return this.#engine.db.prepare<[number], Pick<Chunk, "payload">>(select).all(id);
+  }
+
   /** Call in the transaction that merges the version, like the other methods that write. */
-  add(origin: LogOrigin, chunks: Iterable<Chunk>): void {
+  add(origin: LogOrigin, chunks: Iterable<Pick<Chunk, "payload">>): void {
     const { db } = this.#engine;
     const payloads = Array.from(chunks, ({ payload }) => payload);
     db.exec(tableSql);

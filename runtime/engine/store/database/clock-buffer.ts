@@ -4,9 +4,9 @@
  * span. A transaction that changes many clocks, or those of neighbouring existing rows, writes them to the tables
  * directly.
  */
-import { placeholders } from "../../../base/sqlite/db.ts";
-import { type ClockEntry, type RowKey } from "../clocks/clock-index.ts";
-import { type ClockCell, isAlive } from "../clocks/clock-cell.ts";
+import { placeholders, type StatementCache } from "../../../base/sqlite/db.ts";
+import { type BufferedClock, type ClockEntry, type RowKey } from "../clocks/clock-index.ts";
+import { type ClockCell, hasSeveralLives, hasTombstone, isAlive } from "../clocks/clock-cell.ts";
 import {
   addRange,
   type ClockRange,
@@ -17,8 +17,6 @@ import {
 import { ClockWriter } from "./clock-table.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import type { BufferedClock } from "../clocks/clock-index.ts";
-import type { StatementCache } from "../../../base/sqlite/db.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { mark } from "../../../base/process/marks.ts";
 
@@ -102,6 +100,7 @@ export class ClockBuffer {
       this.place(plan, key, rowKey, cell, 0, 0, false);
       return;
     }
+    this.#listTombstone(plan, key, rowKey, cell);
     if (isNew && dense && !this.#direct && this.#addToRun(plan, rowKey, cell)) return;
     if (
       this.#direct ||
@@ -111,6 +110,13 @@ export class ClockBuffer {
       return;
     }
     this.#bufferAndLog(plan, { rowKey, key: copyKey(key), cell, rowid: 0, forgets: 0 });
+  }
+
+  #listTombstone(plan: TablePlan, key: readonly Value[], rowKey: RowKey, cell: ClockCell): void {
+    if (plan.tombstones === null || !(hasTombstone(cell) || hasSeveralLives(cell))) return;
+    const { keys } = plan.tombstones;
+    if (keys.size < this.#statements.thresholds.listedTombstones) keys.set(rowKey, key.map(owned));
+    else plan.tombstones = null;
   }
 
   /** Adds a new row to the current run, or starts a run with it. @returns false if the row cannot be in a span. */
@@ -161,6 +167,7 @@ export class ClockBuffer {
     forgets: number,
     born: boolean,
   ): void {
+    this.#listTombstone(plan, key, rowKey, cell);
     const clock = { rowKey, key: copyKey(key), cell, rowid, forgets };
     if (!born || rowid === 0) {
       if (this.#direct) this.#forget(forgets);

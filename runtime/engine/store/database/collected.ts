@@ -1,14 +1,11 @@
-/**
- * Stores what the cluster has agreed about collecting tombstones. The first round creates the table and raises the
- * file's layout version, since a release that knows nothing of collection must refuse the file.
- */
+/** Stores what the cluster has agreed about collecting tombstones. The first round creates the table. */
 import { Purged } from "../../../../core/crdt/purged.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { allStable, type Collection, nothingCollected } from "../../../../core/node/collection.ts";
 import type { Db, StatementCache } from "../../../base/sqlite/db.ts";
-import { collectedLayout, raiseLayout } from "./layout.ts";
+import { erasingLayout } from "./layout.ts";
 
 export class Collected {
   readonly #db: Db;
@@ -61,7 +58,7 @@ export class Collected {
     this.#statements
       .get("REPLACE INTO patina_collection VALUES (1, ?)")
       .run(JSON.stringify(collection));
-    raiseLayout(this.#db, collectedLayout);
+    if (collection.erases === true) this.#db.pragma(`user_version = ${erasingLayout}`);
     this.#adopt(collection);
   }
 

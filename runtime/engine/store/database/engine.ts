@@ -23,9 +23,10 @@ import { KeyRuns } from "../tables/key-runs.ts";
 import { NumberPool } from "../sequences/number-pool.ts";
 import { RefCounts } from "../log/ref-counts.ts";
 import { type RefChanges, Origins } from "../log/log-origin.ts";
-import { ArrivalLog } from "../log/arrival-log.ts";
-import { InsertLog } from "../log/insert-log.ts";
+import { Baseline } from "../log/baseline.ts";
+import { FormerActors } from "../log/former-actors.ts";
 import { PackedLog } from "../log/packed-log.ts";
+import { StampLog } from "../log/stamp-log.ts";
 import { RowStore } from "../tables/row-store.ts";
 import { readDigests, readState, readUnfolded, writeState } from "./stored-state.ts";
 import { TableWrites } from "./table-writes.ts";
@@ -83,6 +84,7 @@ export class Engine {
   readonly writes = new TableWrites();
   readonly origins: Origins;
   readonly packs: PackedLog;
+  readonly stamps: StampLog;
   readonly live: RefCounts;
   readonly log: VersionLog;
   readonly waiting: ClockBuffer;
@@ -93,8 +95,8 @@ export class Engine {
   readonly changes: ChangeFeed;
   readonly collected: Collected;
   readonly censuses = new Censuses(this);
-  readonly inserts: InsertLog;
-  readonly arrivals: ArrivalLog;
+  readonly baseline = new Baseline(this);
+  readonly formerActors: FormerActors;
   readonly region: StoredRegion;
   /** While this store is rebuilt from another store's versions: the origins of that store's rows. Otherwise null. */
   roots: Roots | null = null;
@@ -107,6 +109,9 @@ export class Engine {
   sealer: Sealer | null = null;
   /** Gets the bytes of the current local transaction's version, and may refuse it by throwing `OpError`. */
   checkSize: ((bytes: number) => void) | null = null;
+  /** Gets the clock of each row before a local commit changes it. */
+  onReplacedClock: ((plan: TablePlan, key: readonly Value[], cell: ClockCell) => void) | null =
+    null;
   /** Whether the current local transaction is a client's, which may not write agreed keys or delete registered checks. */
   guardsMirror = false;
   readonly fence = new Fence();
@@ -118,6 +123,8 @@ export class Engine {
   rules: ReadonlyMap<string, TableRules> = new Map();
   /** The ids of dropped tables. Writes to them are ignored. */
   gone: ReadonlySet<string> = new Set();
+  /** The keys of the rows with several lives that may have hidden cells, by table id and key text. Purges list them. */
+  readonly severalLives = new Map<string, Map<string, readonly Value[]>>();
   /** Canary tables whose versions this node holds back. */
   held: HeldTables = new Map();
   /** What the quarantined versions hold back; null until it is read from the file (`merge/quarantine.ts`). */
@@ -173,15 +180,15 @@ export class Engine {
     db.pragma("foreign_keys = ON");
     this.statements = new StatementCache(db, thresholds);
     this.packs = new PackedLog(this.statements);
-    this.live = new RefCounts(this.statements);
-    this.origins = new Origins(db, this.actors, this.packs, thresholds);
-    this.log = new VersionLog(this.statements, this.packs, this.live);
+    this.stamps = new StampLog(this.statements);
+    this.live = new RefCounts(this.statements, () => this.collected.collection.erases === true);
+    this.origins = new Origins(db, this.actors, this.packs, this.stamps, thresholds);
+    this.log = new VersionLog(this.statements, this.packs, this.stamps, this.live);
     this.waiting = new ClockBuffer(this.statements);
     this.indexes = new IndexKeeping(db);
     this.changes = new ChangeFeed(db, thresholds.reportedRows);
     this.collected = new Collected(db, this.statements);
-    this.inserts = new InsertLog(this.statements);
-    this.arrivals = new ArrivalLog(this.statements);
+    this.formerActors = new FormerActors(this.statements);
     this.region = new StoredRegion(db, this.statements);
     this.keys = new KeyRuns(db, this.statements, identity.actor);
     this.numbers = new NumberPool(db, () => this.identity.actor);
@@ -421,11 +428,8 @@ export class Engine {
     this.beginBulk();
   }
 
-  /**
-   * Finishes a transaction's merging, and returns its changes for the log row about to be written.
-   * @param inserted see `RedoRecord`
-   */
-  settle(inserted: readonly number[] | null = null): Settled {
+  /** Finishes a transaction's merging, and returns its changes for the log row about to be written. */
+  settle(): Settled {
     const live = this.origins.settle();
     let older: number[] = [];
     for (let i = 0; i < live.length; i += 2) {
@@ -438,15 +442,7 @@ export class Engine {
     this.waiting.flush();
     if (this.waiting.tooMany) return { effects: null, live };
     const clock = this.clock.save();
-    const effects = encodeRedoRecord(
-      clock,
-      this.#farSeen,
-      this.#planList,
-      this.waiting,
-      older,
-      inserted,
-      this.arrivals.takeNew(),
-    );
+    const effects = encodeRedoRecord(clock, this.#farSeen, this.#planList, this.waiting, older);
     return { effects, live };
   }
 
@@ -511,8 +507,6 @@ export class Engine {
     this.log.fold();
     this.live.fold();
     this.packs.pack(this.lastId);
-    this.inserts.fold();
-    this.arrivals.fold();
     for (const log of this.actors.logs) saveActor(this.statements, log);
     const sums = this.statements.get(
       "UPDATE patina_object SET hash_a = ?, hash_b = ?, rows = ?, dead = ? WHERE n = ?",
@@ -553,7 +547,7 @@ export class Engine {
     try {
       this.inTransaction(() => {
         this.fold();
-        this.log.shrink(upTo);
+        this.log.shrink(upTo, this.baseline.keptUpTo);
       });
     } finally {
       if (usual === 1) this.db.pragma("synchronous = NORMAL");
@@ -569,9 +563,8 @@ export class Engine {
     this.keys.renew(actor);
     this.inTransaction(() => {
       const { identity } = this;
-      this.inserts.fold();
-      if (node === null) this.inserts.markOwn(this.#own.n, this.#own.head + 1);
-      else this.inserts.disown((n) => this.actors.byNumber(n).head);
+      for (const log of this.actors.logs) if (this.isOwn(log)) this.formerActors.add(log.n, null);
+      if (node !== null) this.formerActors.close((n) => this.actors.byNumber(n).head);
       this.identity = node === null ? { ...identity, actor } : { actor, node, epoch: 0 };
       this.#own = this.actors.findOrAdd(actor);
       this.fold();
@@ -580,9 +573,7 @@ export class Engine {
 
   /** The author's last version that this node has written, also before a restore or rebuild; 0 if there is none. */
   ownHeadOf(log: ActorLog): number {
-    const isOwn =
-      log === this.#own || log.actor === this.regionalActor || this.inserts.firstOf(log.n) !== null;
-    return isOwn ? log.head : this.inserts.inheritedOf(log.n);
+    return Math.min(log.head, this.isOwn(log) ? Infinity : this.formerActors.headOf(log.n));
   }
 
   saveEpoch(epoch: number): void {
@@ -637,13 +628,13 @@ export class Engine {
     this.live.clear();
     this.origins.clear();
     this.log.clearTail();
-    this.inserts.clear();
-    this.arrivals.clear();
     this.packs.load(state.packed);
+    this.stamps.load();
     this.waiting.clear(this.plans.values());
     loadActors(this.statements, this.actors);
     this.collected.load();
     this.censuses.load();
+    this.baseline.load();
     this.origins.names.since = readNamedSince(this.db);
     this.region.load();
     this.#own = this.actors.findOrAdd(state.actor);
@@ -655,7 +646,7 @@ export class Engine {
         this.log.addTail(row.actor, row.version, row.id);
       }
       if (row.live !== null) this.live.begin(row.id, row.live);
-      if (row.effects !== null) clock = this.#replay(decodeRedoRecord(row.effects), row);
+      if (row.effects !== null) clock = this.#replay(decodeRedoRecord(row.effects));
       this.#nextId = Math.max(this.#nextId, row.id + 1);
     }
     this.clock = new HybridClock(clock, this.driftMs);
@@ -673,12 +664,7 @@ export class Engine {
     }
   }
 
-  #replay(
-    { clock, farSeen, tables, live, inserted, arrivals }: RedoRecord,
-    { actor, version }: { readonly actor: number; readonly version: number },
-  ): ClockState {
-    if (inserted !== null) this.inserts.add(actor, version, inserted);
-    this.arrivals.replay(arrivals);
+  #replay({ clock, farSeen, tables, live }: RedoRecord): ClockState {
     this.#farSeen = farSeen;
     for (let i = 0; i < live.length; i += 2) {
       this.live.add(live[i] as number, live[i + 1] as number);

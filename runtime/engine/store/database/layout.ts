@@ -10,12 +10,13 @@
  *   a row with version 0 holds only a stamp, such as one that came by repair.
  * - `patina_pack`: small versions, many to a row. `head` lists them, and `content` is their payloads and seals
  *   concatenated (`version-pack.ts`). `id` and `last`: their first and last log id.
+ * - `patina_stripped`: the author, number and stamp of versions whose content a purge has dropped (`stamp-log.ts`).
  * - `patina_live`: each version's current reference count, 256 log ids to a row (`ref-counts.ts`). `dead`: how many
  *   of these counts are zero.
  * - `patina_run`: maps versions to log ids: `count` versions from `version` on have the log ids from `id` on.
  *   Versions whose content was dropped are missing at those ids.
- * - `patina_actor`: authors, each with the ranges of versions held and a checksum of both; the checksum is NULL in
- *   rows written before layout 4.
+ * - `patina_actor`: authors, each with the ranges of versions held and a checksum of both; the checksum is NULL
+ *   in the node's own row of a new file.
  * - `patina_part`: chunks of versions that are not complete yet. Older files have it WITHOUT ROWID, where a search
  *   reads the payload of each row that it passes.
  * - `patina_stage`: complete versions that wait for earlier ones (`stage-table.ts`).
@@ -33,12 +34,13 @@
  *   `keyed` in `patina_object`: some may still be stored by key.
  * - `patina_named`: since when the file has named lives (`named-since.ts`).
  * - `patina_census`: the censuses that are in force (`censuses.ts`).
- * - `patina_inserted`: which rows this node's own versions inserted (`insert-log.ts`).
- * - `patina_arrived`: which received version brought each row (`arrival-log.ts`).
+ * - `patina_baseline`: the versions that may have inserted rows without a name (`baseline.ts`).
+ * - `patina_former_actor`: the actors under which this node has written before (`former-actors.ts`).
+ * - `patina_erased`: the last era that this actor has erased from its files (`writer/erase/erase-files.ts`).
  * - `patina_began`: when the database was last empty (`began.ts`).
  * - `patina_revoked`: the revoked members (`revocation-table.ts`).
  * - `patina_lineage`: the marks by which the node recognizes its cluster (`lineage-table.ts`).
- * - `patina_policy_versions`: the versions of merge policies that its log may have (`writer/process/stored-policies.ts`).
+ * - `patina_policy_versions`: the versions of merge policies that its log may have (`writer/process/start/stored-policies.ts`).
  * - `patina_complete`: whether it has held all of the cluster's data (`complete.ts`).
  * - `patina_ranges`: the numbers that sequences may give on this node (`number-pool.ts`).
  * - `patina_position`: how far this node has counted in each sequence (`positions.ts`).
@@ -50,63 +52,25 @@
  */
 
 import { localCommitsTable } from "../tables/local-commits.ts";
-import { quoteName } from "../../../../core/sql/quoting.ts";
-import { guardsOf } from "../capture/capture-triggers.ts";
-import { type Db, StatementCache } from "../../../base/sqlite/db.ts";
-import { arrivalLogTable } from "../log/arrival-log.ts";
-import { insertLogTable } from "../log/insert-log.ts";
-import { RefCounts } from "../log/ref-counts.ts";
+import { baselineTable } from "../log/baseline.ts";
+import { formerActorsTable } from "../log/former-actors.ts";
 import { leftOutTableSql } from "./left-out-table.ts";
 import { stageTableSql } from "./stage-table.ts";
 
 /** "Ptna": identifies a Patina database to `file` and SQLite tools. */
 export const applicationId = 0x50746e61;
 
-/** Rises with each change of this layout. A release refuses a database with a newer layout. */
-export const layoutVersion = 8;
+/** The layout of a new file. A release refuses a layout that it does not know. */
+export const layoutVersion = 10;
 
-/**
- * The layout of a file once its cluster has agreed to collect tombstones (`collected.ts`), or once it has regional
- * tables (`stored-region.ts`). Other files keep their layout.
- */
-export const collectedLayout = 9;
+/** The layout from the first purge that erases (`log/stamp-log.ts`, `log/ref-counts.ts`). Until then, release 0.6.0 can open the file. */
+export const erasingLayout = 11;
 
-/** The layout of a file once it has a named life (`named-since.ts`). */
-export const namedLayout = 10;
-
-/** Makes releases that do not know this layout refuse the file. Call in the transaction that first needs it. */
-export function raiseLayout(db: Db, least: number): void {
-  if ((db.pragma("user_version", { simple: true }) as number) < least)
-    db.pragma(`user_version = ${least}`);
-}
-
-const tablesOf3 = `CREATE TABLE patina_pack (
-  id INTEGER PRIMARY KEY,
-  last INTEGER NOT NULL,
-  head BLOB NOT NULL,
-  sum INTEGER NOT NULL,
-  content BLOB NOT NULL
-);
-CREATE TABLE patina_live (
-  block INTEGER PRIMARY KEY,
-  dead INTEGER NOT NULL,
-  counts BLOB NOT NULL
-);
-CREATE INDEX patina_live_dead ON patina_live (block) WHERE dead > 0;
-`;
-
-const tableOf5 = `CREATE TABLE patina_span (
-  n INTEGER,
-  first INTEGER,
-  last INTEGER NOT NULL,
-  c INTEGER NOT NULL,
-  step INTEGER NOT NULL,
-  PRIMARY KEY (n, first)
-) WITHOUT ROWID;
-`;
+/** The oldest that a release has written. Layouts 9 and 10 only add tables that are created when they are first needed. */
+export const oldestLayout = 8;
 
 /** Tables that earlier releases of the same layout lack, and ignore. */
-export const laterTables = `${arrivalLogTable}\n${leftOutTableSql}\n${stageTableSql}\n${localCommitsTable}`;
+export const laterTables = `${baselineTable}\n${formerActorsTable}\n${leftOutTableSql}\n${stageTableSql}\n${localCommitsTable}`;
 
 export const layout = `
 CREATE TABLE patina_state (
@@ -147,7 +111,20 @@ CREATE TABLE patina_log (
   payload BLOB,
   seal BLOB
 );
-${tablesOf3}CREATE TABLE patina_chunk (
+CREATE TABLE patina_pack (
+  id INTEGER PRIMARY KEY,
+  last INTEGER NOT NULL,
+  head BLOB NOT NULL,
+  sum INTEGER NOT NULL,
+  content BLOB NOT NULL
+);
+CREATE TABLE patina_live (
+  block INTEGER PRIMARY KEY,
+  dead INTEGER NOT NULL,
+  counts BLOB NOT NULL
+);
+CREATE INDEX patina_live_dead ON patina_live (block) WHERE dead > 0;
+CREATE TABLE patina_chunk (
   at INTEGER PRIMARY KEY,
   sum INTEGER NOT NULL,
   payload BLOB NOT NULL,
@@ -174,9 +151,16 @@ CREATE TABLE patina_part (
   PRIMARY KEY (actor, version, idx)
 );
 CREATE TABLE patina_credential (key BLOB PRIMARY KEY, credential BLOB NOT NULL) WITHOUT ROWID;
-${insertLogTable}
 ${laterTables}
-${tableOf5}CREATE TABLE patina_quarantine (id INTEGER PRIMARY KEY, why TEXT NOT NULL);
+CREATE TABLE patina_span (
+  n INTEGER,
+  first INTEGER,
+  last INTEGER NOT NULL,
+  c INTEGER NOT NULL,
+  step INTEGER NOT NULL,
+  PRIMARY KEY (n, first)
+) WITHOUT ROWID;
+CREATE TABLE patina_quarantine (id INTEGER PRIMARY KEY, why TEXT NOT NULL);
 CREATE TABLE patina_object (
   n INTEGER PRIMARY KEY,
   kind TEXT NOT NULL,
@@ -191,60 +175,3 @@ CREATE TABLE patina_object (
   keyed INTEGER NOT NULL DEFAULT 1
 );
 `;
-
-/** Upgrade steps: entry N takes a database from layout N to N + 1. */
-export const upgrades: Readonly<Record<number, (db: Db) => void>> = {
-  1: (db) => {
-    db.exec(`
-ALTER TABLE patina_log ADD COLUMN seal BLOB;
-ALTER TABLE patina_chunk ADD COLUMN seal BLOB;
-ALTER TABLE patina_part ADD COLUMN seal BLOB;
-CREATE TABLE patina_credential (key BLOB PRIMARY KEY, credential BLOB NOT NULL) WITHOUT ROWID;
-`);
-  },
-  2: (db) => {
-    db.exec(`
-DROP INDEX patina_log_dead;
-${tablesOf3}
-ALTER TABLE patina_state ADD COLUMN packed INTEGER NOT NULL DEFAULT 0;
-UPDATE patina_state SET packed = folded;
-`);
-    // Existing versions keep their own rows. Unfolded ones are counted when they are folded.
-    const live = new RefCounts(new StatementCache(db));
-    const counted = db.prepare(
-      "SELECT id, live FROM patina_log WHERE live IS NOT NULL AND id <= (SELECT folded FROM patina_state) AND id > ? ORDER BY id LIMIT 10000",
-    );
-    for (let after = 0; ; ) {
-      const rows = counted.raw().all(after) as [number, number][];
-      if (rows.length === 0) return;
-      for (const [id, count] of rows) live.begin(id, count);
-      live.fold();
-      after = (rows.at(-1) as [number, number])[0];
-    }
-  },
-  // Chunk checksums now cover the chunk's head too. Older checksums remain readable.
-  3: (db) => {
-    db.exec("ALTER TABLE patina_actor ADD COLUMN sum INTEGER;");
-  },
-  // Existing clocks are not moved.
-  4: (db) => {
-    db.exec(tableOf5);
-  },
-  // Existing clocks and packs remain readable, but an older release could not read the new, shorter forms. The triggers
-  // that refuse outside writes no longer call a function (`capture.ts`).
-  5: (db) => {
-    const guards = db.prepare(
-      "SELECT name, tbl_name FROM sqlite_schema WHERE type = 'trigger' AND name GLOB 'patina_guard_*'",
-    );
-    const old = guards.raw().all() as [name: string, table: string][];
-    for (const [name] of old) db.exec(`DROP TRIGGER ${quoteName(name)}`);
-    const tables = new Set(old.map(([, table]) => table));
-    for (const table of tables) for (const sql of guardsOf(table)) db.exec(sql);
-  },
-  // Existing tables keep their clocks by key, not by rowid.
-  6: (db) => {
-    db.exec("ALTER TABLE patina_object ADD COLUMN keyed INTEGER NOT NULL DEFAULT 1");
-  },
-  // Existing redo records remain readable, but an older release could not read the spans in new ones.
-  7: () => {},
-};

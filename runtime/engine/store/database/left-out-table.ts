@@ -114,6 +114,13 @@ export function allLeftOut(statements: StatementCache): StoredEntry[] {
   return statements.get(selectSql).all() as StoredEntry[];
 }
 
+/** The entries with the reason `counter`. Nothing may write until the last has been read. */
+export function leftOutIncrements(statements: StatementCache): Iterable<StoredEntry> {
+  return statements
+    .get(`${selectSql} WHERE l.reason = 'counter'`)
+    .iterate() as Iterable<StoredEntry>;
+}
+
 export function removeLeftOut(statements: StatementCache, id: number): void {
   statements.get(`DELETE FROM ${leftOutTable} WHERE id = ?`).run(id);
   statements.get("DELETE FROM patina_left_out_source WHERE entry = ?").run(id);

@@ -1,7 +1,6 @@
-/** Stores since when the file has named lives (`log/life-names.ts`). That raises its layout, so that 0.5.0 refuses it. */
+/** Stores since when the file has named lives (`log/life-names.ts`). */
 import type { Db } from "../../../base/sqlite/db.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
-import { namedLayout, raiseLayout } from "./layout.ts";
 
 /** Infinity if it has none. */
 export function readNamedSince(db: Db): number {
@@ -12,5 +11,4 @@ export function readNamedSince(db: Db): number {
 export function writeNamedSince(db: Db, since: number): void {
   db.exec("CREATE TABLE patina_named (since INTEGER NOT NULL)");
   db.prepare("INSERT INTO patina_named VALUES (?)").run(since);
-  raiseLayout(db, namedLayout);
 }

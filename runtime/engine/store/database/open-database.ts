@@ -6,14 +6,13 @@ import type { ActorId, NodeId } from "../../../../core/base/ids.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { storeError } from "../../../base/sqlite/store-error.ts";
 import { syncFile } from "../file/sync.ts";
-import { insertLogTable } from "../log/insert-log.ts";
 import {
   applicationId,
-  namedLayout,
+  erasingLayout,
   laterTables,
   layout,
   layoutVersion,
-  upgrades,
+  oldestLayout,
 } from "./layout.ts";
 import { closeKeepingLog } from "../file/kept-log.ts";
 import { createDatabaseFile, createWorkingFile } from "../file/private-files.ts";
@@ -153,6 +152,8 @@ function prepare(db: Db, options: DatabaseOptions): void {
     const pageSize = db.pragma("page_size", { simple: true }) as number;
     db.pragma(`max_page_count = ${Math.max(1, Math.floor(options.maxBytes / pageSize))}`);
   }
+  // Costs no I/O, and leaves fewer pages for a purge to write (`erase/free-space.ts`).
+  db.pragma("secure_delete = FAST");
   // Without this, delete triggers do not fire for rows that REPLACE deletes.
   db.pragma("recursive_triggers = ON");
   if (fresh) create(db, options);
@@ -160,24 +161,20 @@ function prepare(db: Db, options: DatabaseOptions): void {
   db.exec(laterTables);
 }
 
-/** Upgrades an older layout to the current one, atomically. */
+/** Raises an older layout, atomically. Files of release 0.1.0 also lack the column `normalised`, and the table by which `first-opening.ts` knows a released file. */
 function upgrade(db: Db, { beforeUpgrade }: DatabaseOptions): void {
   const columnsOf = (table: string): unknown[] =>
     db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);
-  const before = db.pragma("user_version", { simple: true }) as number;
-  // Release 0.1.0 wrote layout 8 without the column `normalised` and the table `patina_inserted`.
   const hasNormalised = columnsOf("patina_state").includes("normalised");
-  if (before >= layoutVersion && hasNormalised && columnsOf("patina_inserted").length > 0) return;
+  const isCurrent = (db.pragma("user_version", { simple: true }) as number) >= layoutVersion;
+  if (isCurrent && hasNormalised) return;
   beforeUpgrade?.(db);
   db.transaction(() => {
     if (!hasNormalised) {
       db.exec("ALTER TABLE patina_state ADD COLUMN normalised INTEGER NOT NULL DEFAULT 0");
     }
-    db.exec(insertLogTable);
-    for (let version = before; version < layoutVersion; version++) {
-      upgrades[version]?.(db);
-    }
-    db.pragma(`user_version = ${Math.max(before, layoutVersion)}`);
+    db.exec("CREATE TABLE IF NOT EXISTS patina_inserted (actor, last, first)");
+    db.pragma(`user_version = ${layoutVersion}`);
   })();
 }
 
@@ -194,9 +191,14 @@ export function checkLayout(db: Db, path: string): void {
     );
   }
   const version = db.pragma("user_version", { simple: true }) as number;
-  if (version > namedLayout) {
+  if (version > erasingLayout) {
     throw new StoreOpenError(
-      `${path} was written by a newer Patina (layout ${version}; this release supports up to ${namedLayout}); run the newer release, or restore an earlier backup`,
+      `${path} was written by a newer Patina (layout ${version}; this release supports up to ${erasingLayout}); run the newer release, or restore an earlier backup`,
+    );
+  }
+  if (version < oldestLayout) {
+    throw new StoreOpenError(
+      `${path} has layout ${version}, which no release of Patina has written; restore a backup, or move the file away so that the node copies a peer's data`,
     );
   }
 }

@@ -12,8 +12,6 @@ import { readValue, writeValue } from "../../../../core/wire/values.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
 import type { ClockCell } from "../clocks/clock-cell.ts";
 import type { ClockRange } from "../clocks/clock-ranges.ts";
-import { type LoggedArrival, readArrivals, writeArrivals } from "../log/arrival-log.ts";
-import { readFingerprints, writeFingerprints } from "../log/insert-log.ts";
 import type { RefChanges } from "../log/log-origin.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
@@ -38,10 +36,6 @@ export interface RedoRecord {
   readonly tables: readonly TableRedo[];
   /** Reference count changes of older versions; excludes the transaction's own. */
   readonly live: RefChanges;
-  /** For a locally committed version, fingerprints of the rows that it inserted; otherwise null. */
-  readonly inserted: readonly number[] | null;
-  /** For received versions: the entries for the arrival log (`arrival-log.ts`). */
-  readonly arrivals: readonly LoggedArrival[];
 }
 
 /** The clocks that a transaction changed, by table. */
@@ -68,8 +62,6 @@ export function encodeRedoRecord(
   plans: readonly TablePlan[],
   changed: ChangedClocks,
   live: RefChanges,
-  inserted: RedoRecord["inserted"],
-  arrivals: RedoRecord["arrivals"],
 ): Uint8Array {
   writer.reset();
   writer.varint(clock.ms);
@@ -89,8 +81,6 @@ export function encodeRedoRecord(
     writer.varint(live[i] as number);
     writeValue(writer, live[i + 1] as number);
   }
-  if (inserted !== null || arrivals.length > 0) writeFingerprints(writer, inserted ?? []);
-  writeArrivals(writer, arrivals);
   return writer.view();
 }
 
@@ -143,11 +133,8 @@ export function decodeRedoRecord(bytes: Uint8Array): RedoRecord {
   for (let count = r.varint(); count > 0; count--) tables.push(readTable(r));
   const live: number[] = [];
   for (let count = r.varint(); count > 0; count--) live.push(r.varint(), readValue(r) as number);
-  const inserted = r.remaining > 0 ? readFingerprints(r) : null;
-  const arrivals = readArrivals(r);
-  // If arrivals follow, an empty list is written as a placeholder.
-  const isOwn = arrivals.length === 0 || inserted?.length !== 0;
-  return { clock, farSeen, tables, live, inserted: isOwn ? inserted : null, arrivals };
+  // In records of releases up to 0.6.0, fingerprints of rows may follow.
+  return { clock, farSeen, tables, live };
 }
 
 function readTable(r: Reader): TableRedo {

@@ -10,7 +10,6 @@ import {
   regionalAuthor,
 } from "../../../../core/node/region.ts";
 import type { Db, StatementCache } from "../../../base/sqlite/db.ts";
-import { collectedLayout, raiseLayout } from "./layout.ts";
 
 export class StoredRegion {
   readonly #db: Db;
@@ -61,8 +60,6 @@ export class StoredRegion {
       "CREATE TABLE IF NOT EXISTS patina_region (one INTEGER PRIMARY KEY, name TEXT NOT NULL)",
     );
     this.#db.prepare("REPLACE INTO patina_region VALUES (1, ?)").run(name);
-    // A release that does not know regional tables must refuse the file.
-    raiseLayout(this.#db, collectedLayout);
     this.name = name;
     this.isKept = true;
   }

@@ -66,6 +66,11 @@ export function walPagesLeftOf(db: Db): number {
   return log - checkpointed;
 }
 
+/** The number of pages in the write-ahead log. */
+export function walPagesOf(db: Db): number {
+  return run(db, "NOOP").log;
+}
+
 function run(db: Db, mode: "NOOP" | "PASSIVE" | "TRUNCATE"): PragmaRow {
   return (db.pragma(`wal_checkpoint(${mode})`) as PragmaRow[])[0] as PragmaRow;
 }

@@ -1,4 +1,5 @@
 /** Tracks aside rows through key changes, using the captured changes. */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Capture } from "../capture/capture.ts";
 import { readKey } from "../capture/row-changes.ts";
@@ -36,14 +37,12 @@ export class AsideMoves {
     const { stream, args } = this.#capture.at(at);
     const { plan, kind } = stream;
     if (kind !== "aside" && kind !== "moved") return;
-    let rows = this.#byKey.get(plan);
-    if (rows === undefined) this.#byKey.set(plan, (rows = new Map()));
+    const rows = getOrAdd(this.#byKey, plan, () => new Map());
     const count = plan.keyNames.length;
     const raw = args as Raw;
     if (kind === "aside") {
       const own = textOf(plan, raw);
-      const row = rows.get(own) ?? { key: raw.slice(0, count) };
-      rows.set(own, row);
+      const row = getOrAdd(rows, own, () => ({ key: raw.slice(0, count) }));
       this.#rows.set(at, row);
       return;
     }

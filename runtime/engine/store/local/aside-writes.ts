@@ -6,6 +6,7 @@
  * An aside row that a statement changes must meet all constraints, except the UNIQUE constraint that it has already
  * lost and anything that it violated before.
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
@@ -24,7 +25,7 @@ import { IgnoredRows } from "./ignored-rows.ts";
 import { type Reference, References } from "./references.ts";
 import type { SqlValue } from "../../../base/sqlite/sql-value.ts";
 import { isAboutRow } from "../../../base/sqlite/store-error.ts";
-import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
+import { asideNameOf, type TablePlan, whereKey } from "../tables/table-plan.ts";
 
 type Raw = readonly SqlValue[];
 type OnConflict = AsideStatement["onConflict"];
@@ -67,11 +68,8 @@ export class AsideWrites {
   /** The prepared statement for the aside table; null if that is empty or cannot be affected. */
   statement(given: AsideStatement | null): Statement | null {
     if (given?.sql == null || this.#engine.rows(given.plan).asideCount === 0) return null;
-    let found = this.#prepared.get(given);
-    if (found === undefined) {
-      found = this.#prepare(given.sql) ?? "none";
-      this.#prepared.set(given, found);
-    }
+    const { sql } = given;
+    const found = getOrAdd(this.#prepared, given, () => this.#prepare(sql) ?? "none");
     return found === "none" ? null : found;
   }
 
@@ -209,8 +207,7 @@ class Following {
     if (kind === "aside") {
       const row = this.#moves.of(at);
       // Keep the row as it was before its first change.
-      const changed = this.#changed.get(row) ?? { plan, was: args as Raw, row };
-      this.#changed.set(row, changed);
+      const changed = getOrAdd(this.#changed, row, () => ({ plan, was: args as Raw, row }));
       this.#unchecked.add(changed);
     } else if ((kind === "insert" || kind === "rekey") && this.#hasAsides(plan)) {
       const width = plan.keyNames.length + plan.dataNames.length;
@@ -338,8 +335,7 @@ class Following {
   #wasChanged(plan: TablePlan, own: string): boolean {
     for (; this.#changedKeysReadTo < this.#capture.length; this.#changedKeysReadTo++) {
       const { stream, args } = this.#capture.at(this.#changedKeysReadTo);
-      const keys = this.#changedKeys.get(stream.plan) ?? new Set();
-      this.#changedKeys.set(stream.plan, keys);
+      const keys = getOrAdd(this.#changedKeys, stream.plan, () => new Set());
       const width = stream.plan.keyNames.length + stream.plan.dataNames.length;
       const places = stream.kind === "rekey" ? [0, width] : [stream.kind === "update" ? 1 : 0];
       for (const from of places) {
@@ -433,10 +429,6 @@ function isUnique(code: string | undefined): boolean {
 
 function asideOf({ schema }: TablePlan): string {
   return quoteName(asideNameOf(schema.name));
-}
-
-function whereKey({ keyNames }: TablePlan): string {
-  return keyNames.map((name) => `${name} = ?`).join(" AND ");
 }
 
 function isSame(a: SqlValue, b: SqlValue): boolean {

@@ -37,11 +37,9 @@ import { MainLifeRow } from "../clocks/main-life.ts";
 import { firstLife } from "../log/life-names.ts";
 import { endOf, lifeBornIn, nameOfLife } from "../../../../core/crdt/life.ts";
 import { actorsRemedy, actorsText, maxActorsForWrites } from "../../../../core/sync/actor-limit.ts";
-import { schemaTable } from "../../../../core/schema/schema-rows.ts";
 import { type ClocksAhead, readAhead, readClock, readClocks } from "../database/clock-table.ts";
 import type { Engine } from "../database/engine.ts";
 import type { ActorLog } from "../log/actor-table.ts";
-import { fingerprintOf } from "../../../../core/legacy/fingerprint.ts";
 import type { RefChanges, LogOrigin } from "../log/log-origin.ts";
 import { guardChecks } from "./check-guard.ts";
 import { guardMirror } from "./mirror-guard.ts";
@@ -214,8 +212,6 @@ class LocalCommit {
   dense = false;
   /** The origin of the new version; null until a row with a net effect is found. */
   #origin: LogOrigin | null = null;
-  /** Fingerprints of the rows that the transaction inserts into the common slot. */
-  readonly #inserted: number[] = [];
 
   constructor(
     engine: Engine,
@@ -259,7 +255,6 @@ class LocalCommit {
         }
         addWholeRow(plan.rules, key, life, values, origin, plan.sum);
         this.#encoder.addSet(plan.id, key, life, plan.columns, values);
-        if (life === firstLife) this.#inserted.push(fingerprintOf(plan.idHash, key, 1));
         engine.putClock(plan, key, row[0], cell, dense, true);
         if (engine.changes.isOn) engine.changes.add(plan, row[0], key);
       }
@@ -269,7 +264,7 @@ class LocalCommit {
 
   /** The transaction's version if it names the lives that it begins in this table; otherwise null. */
   #namedIn({ id }: TablePlan): VersionName | null {
-    return this.#engine.origins.names.isOn && id !== schemaTable ? this.#name : null;
+    return this.#engine.origins.names.nameIn(id, this.#name);
   }
 
   /** The life of a row that never existed. */
@@ -311,6 +306,7 @@ class LocalCommit {
   }
 
   row(plan: TablePlan, pending: RowChange, cell: ClockCell | null): void {
+    if (cell !== null) this.#engine.onReplacedClock?.(plan, pending.key, cell);
     if (pending.untouched) return;
     const { stoodAside, standsAside } = pending;
     if (stoodAside || standsAside || (this.stored !== null && this.stored.asideCount > 0)) {
@@ -383,14 +379,8 @@ class LocalCommit {
     const cell = this.#engine.origins.names.numberOf(life, origin);
     addWholeRow(plan.rules, key, life, values, origin, plan.sum);
     this.#encoder.addSet(plan.id, key, life, plan.columns, values);
-    if (life === firstLife) this.#noteInsert(plan, pending, 1);
     this.#putClock(plan, pending, cell, true);
     return true;
-  }
-
-  #noteInsert(plan: TablePlan, { key, rowKey }: RowChange, causalLength: number): void {
-    const keyText = typeof rowKey === "string" ? rowKey : undefined;
-    this.#inserted.push(fingerprintOf(plan.idHash, key, causalLength, keyText));
   }
 
   /** A fast path for updating one column of a row that one version wrote. */
@@ -492,9 +482,6 @@ class LocalCommit {
     }
     const origin = this.#version();
     for (const change of net.changes) {
-      const { inserter, causalLength } = change;
-      if (inserter === undefined && pending.born && causalLength % 2 === 1)
-        this.#noteInsert(plan, pending, causalLength);
       const won = mergeChange(row, change, origin, plan.sum);
       assert(won > 0, "a local write wins the merge");
     }
@@ -517,7 +504,7 @@ class LocalCommit {
       );
     }
     // Before the version has any clock, since the meaning of its log id changes.
-    if (engine.origins.names.isAllowed) engine.beginNames();
+    engine.beginNames();
     this.#origin = engine.origins.add(engine.nextId(), this.#log.actor, hlc, this.#name.version);
     return this.#origin;
   }
@@ -569,10 +556,9 @@ class LocalCommit {
       return { actor, version, index, count, hlc, payload, seal: engine.sealer.seal(chunk) };
     });
     const log = this.#log;
-    const { effects, live } = engine.settle(this.#inserted);
+    const { effects, live } = engine.settle();
     engine.log.append(origin, log, chunks, piecesOf(live, origin.id), effects);
     log.hold(version, version);
-    engine.inserts.add(log.n, version, this.#inserted);
     for (const { table, rows } of this.#encoder.runs) engine.writes.add(table, "local", rows);
     return chunks;
   }

@@ -1,9 +1,12 @@
 /** Reconstructs a row that a local transaction touched as it was before, with its merge metadata. */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
+import { assert } from "../../../../core/base/assert.ts";
 import type { Hlc } from "../../../../core/clock/hlc.ts";
 import { netChange } from "../../../../core/crdt/net-change.ts";
 import { Row } from "../../../../core/crdt/row.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
 import type { VersionName } from "../../../../core/wire/changes.ts";
+import { inTable } from "../clocks/clock-blob.ts";
 import { type ClockCell, takeValues, unpackCell } from "../clocks/clock-cell.ts";
 import type { Engine } from "../database/engine.ts";
 import { applyPolicies, checkCounts } from "./normalise-row.ts";
@@ -25,7 +28,7 @@ export function rowBefore(
     throw new InconsistencyError(`${what} does not match its clock`);
   }
   if (!row.alive) return row;
-  takeValues(row, pending.before);
+  takeValues(row, row.values.includes(inTable) ? allBefore(engine, plan, pending) : pending.before);
   if ((plan.rules.hasCounters || row.slots !== null) && pending.alive && !pending.born) {
     // Counters, and the values of several lives, come from the clock, even if the transaction did not capture them.
     pending.values = row.values.map((value, i) => {
@@ -34,6 +37,16 @@ export function rowBefore(
     });
   }
   return row;
+}
+
+/** A column that the transaction did not capture is unchanged in the table. */
+function allBefore(engine: Engine, plan: TablePlan, { key, before, alive }: RowChange): Value[] {
+  const now = alive ? engine.rows(plan).read([key])[0]?.values : undefined;
+  return plan.slots.map((_, i) => {
+    const value = before[i] === undefined ? now?.[i] : before[i];
+    assert(value !== undefined, "a deleted row's values are captured");
+    return value;
+  });
 }
 
 /**

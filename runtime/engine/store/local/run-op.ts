@@ -13,7 +13,7 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { Op } from "../../../../core/node/store.ts";
 import type { Engine } from "../database/engine.ts";
 import { type SqlValue, toSql } from "../../../base/sqlite/sql-value.ts";
-import type { TablePlan } from "../tables/table-plan.ts";
+import { type TablePlan, whereKey } from "../tables/table-plan.ts";
 
 type Columns = Readonly<Record<string, Value>>;
 
@@ -139,10 +139,6 @@ function rowExists(
     .get(`SELECT 1 FROM ${table} WHERE ${whereKey(plan)}`)
     .get(keyParameters(plan, key));
   return found !== undefined;
-}
-
-function whereKey(plan: TablePlan): string {
-  return plan.keyNames.map((name) => `${name} = ?`).join(" AND ");
 }
 
 function keyParameters(plan: TablePlan, key: readonly Value[]): SqlValue[] {

@@ -10,51 +10,23 @@ import { sumOfHeld } from "./payload.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { IntervalSet } from "../../../../core/base/interval-set.ts";
 import type { Hlc } from "../../../../core/clock/hlc.ts";
-import type { ActorHoldings, PartialHolding } from "../../../../core/node/store.ts";
 import { Reader } from "../../../../core/wire/reader.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
+import { HeldVersions, type PartialVersion } from "../../../../core/node/held-versions.ts";
 
-/** A version with chunks missing. The received ones are in `patina_part`. */
-export interface PartialVersion {
-  readonly version: number;
-  readonly count: number;
-  readonly hlc: Hlc;
-  readonly have: IntervalSet;
-}
-
-const noPartials: ReadonlyMap<number, PartialVersion> = new Map();
-const none = [] as const;
-
-export class ActorLog {
+/** The received chunks of its partial versions are in `patina_part`. */
+export class ActorLog extends HeldVersions {
   readonly n: number;
-  readonly actor: ActorId;
-  /** Versions held in full, as content or as a marker. */
-  readonly held: IntervalSet;
-  /** Null until there is one. An old cluster has thousands of authors, and even an empty map is large. */
-  #partials: Map<number, PartialVersion> | null = null;
   /** Whether `patina_actor` has a row for this author. */
   stored: boolean;
   /** Whether this author's `patina_actor` row is out of date. */
   changed: boolean;
 
   constructor(n: number, actor: ActorId, held: IntervalSet, stored: boolean) {
+    super(actor, held);
     this.n = n;
-    this.actor = actor;
-    this.held = held;
     this.stored = stored;
     this.changed = !stored;
-  }
-
-  get partials(): ReadonlyMap<number, PartialVersion> {
-    return this.#partials ?? noPartials;
-  }
-
-  /** The highest version of which anything is held; 0 for none. */
-  get head(): number {
-    let head = this.held.max ?? 0;
-    if (this.#partials === null) return head;
-    for (const version of this.#partials.keys()) head = Math.max(head, version);
-    return head;
   }
 
   /** All versions up to this one are held in full. */
@@ -72,7 +44,7 @@ export class ActorLog {
   /** Forgets all versions of this author. */
   forget(): void {
     this.held.clear();
-    this.#partials = null;
+    for (const version of this.partials.keys()) this.dropPartial(version);
     this.changed = true;
   }
 
@@ -81,31 +53,10 @@ export class ActorLog {
     let partial = this.partials.get(version);
     if (partial === undefined) {
       partial = { version, count, hlc, have: new IntervalSet() };
-      (this.#partials ??= new Map()).set(version, partial);
+      this.addPartial(partial);
     }
     partial.have.add(index);
     return partial;
-  }
-
-  dropPartial(version: number): void {
-    this.#partials?.delete(version);
-  }
-
-  holdings(): ActorHoldings {
-    if (this.#partials === null && this.held.count === this.head)
-      return { actor: this.actor, head: this.head, gaps: none, partial: none };
-    const partial: PartialHolding[] = [];
-    for (const { version, count, have } of this.partials.values()) {
-      partial.push({ version, count, have: have.ranges() });
-    }
-    partial.sort((a, b) => a.version - b.version);
-    const { head } = this;
-    let known = this.held;
-    if (partial.length > 0) {
-      known = this.held.clone();
-      for (const { version } of partial) known.add(version);
-    }
-    return { actor: this.actor, head, gaps: known.gapsBelow(head), partial };
   }
 }
 

@@ -5,7 +5,8 @@
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { isSameLife, lifeBornIn, ownEndIn } from "../../../../core/crdt/life.ts";
-import type { Life } from "../../../../core/wire/changes.ts";
+import { schemaTable } from "../../../../core/schema/schema-rows.ts";
+import type { Life, VersionName } from "../../../../core/wire/changes.ts";
 import type { ActorTable } from "./actor-table.ts";
 import type { LogOrigin } from "./log-origin.ts";
 
@@ -16,8 +17,6 @@ export const firstLife: Life = { causalLength: 1 };
 const firstTombstone: Life = { causalLength: 2 };
 
 export class LifeNames {
-  /** Whether the protocol allows the file's first named life. */
-  isAllowed = false;
   readonly #actors: ActorTable;
   /** From this log id on, a plain number names a life (`database/named-since.ts`). */
   since = Infinity;
@@ -30,9 +29,9 @@ export class LifeNames {
     return this.since !== Infinity;
   }
 
-  /** Whether local inserts begin named lives. */
-  get isOn(): boolean {
-    return this.isAllowed || this.hasAny;
+  /** What the lives that a local version begins in this table are named by. Rows of the cluster's schema have no name. */
+  nameIn(table: string, version: VersionName): VersionName | null {
+    return table === schemaTable ? null : version;
   }
 
   /** The life, or the tombstone, of a row whose clock is this number. @param origin its log row */

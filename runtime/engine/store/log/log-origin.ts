@@ -13,6 +13,7 @@ import type { ActorTable } from "./actor-table.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { VersionCache } from "./version-cache.ts";
 import type { PackedLog } from "./packed-log.ts";
+import type { StampLog } from "./stamp-log.ts";
 import type { Thresholds } from "../../../base/process/thresholds.ts";
 import { mark } from "../../../base/process/marks.ts";
 
@@ -76,6 +77,7 @@ export class Origins {
   readonly names: LifeNames;
   readonly #actors: ActorTable;
   readonly #packs: PackedLog;
+  readonly #stamps: StampLog;
   readonly #select: Statement;
   /** A cache indexed by the log id's low bits. A new entry evicts the old one, unless a row in use may refer to it. */
   readonly #cache: (LogOrigin | undefined)[];
@@ -88,11 +90,18 @@ export class Origins {
   /** A larger second-level cache of recently used origins. */
   readonly #known: VersionCache;
 
-  constructor(db: Db, actors: ActorTable, packs: PackedLog, thresholds: Thresholds) {
+  constructor(
+    db: Db,
+    actors: ActorTable,
+    packs: PackedLog,
+    stamps: StampLog,
+    thresholds: Thresholds,
+  ) {
     this.names = new LifeNames(actors);
     this.#actors = actors;
     this.#packs = packs;
-    // A stripped version has its number in `sum`. Clocks need it, since it may name a life.
+    this.#stamps = stamps;
+    // A version that an earlier release has stripped has its number in `sum`. Clocks need it, since it may name a life.
     this.#select = db
       .prepare(
         "SELECT actor, ms, counter, iif(version = 0, sum, version) FROM patina_log WHERE id = ?",
@@ -131,7 +140,7 @@ export class Origins {
       const hlc = { ms: this.#known.ms(at), counter: this.#known.counter(at) };
       return this.add(id, this.#actors.idOf(this.#known.actor(at)), hlc, this.#known.version(at));
     }
-    const packed = this.#packs.find(id);
+    const packed = this.#stamps.find(id) ?? this.#packs.find(id);
     if (packed !== null) {
       const { actor, ms, counter, version } = packed;
       return this.add(id, this.#actors.idOf(actor), { ms, counter }, version);

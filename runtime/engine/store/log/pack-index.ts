@@ -2,6 +2,7 @@
  * Caches pack heads in their encoded form: a few bytes per version, of which a lookup decodes a few dozen. As objects,
  * the same versions would take ten times the memory.
  */
+import { countBefore } from "../../../../core/base/bisect.ts";
 import { CorruptionError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import { HeadReader, markSize, type PackedVersion } from "./version-pack.ts";
@@ -104,6 +105,28 @@ export class PackIndex {
     this.#maxBytes = most;
   }
 
+  /**
+   * The head of the pack that spans log row `id`, or else of the pack before it.
+   * @param read reads that pack from the file
+   * @throws CorruptionError
+   */
+  findOrRead(
+    id: number,
+    read: () => readonly [first: number, last: number, head: Uint8Array] | null,
+    nameOf: (first: number) => string,
+  ): PackEntry | null {
+    const known = this.find(id);
+    if (known !== null) return known;
+    const row = read();
+    if (row === null) return null;
+    const [first, last, bytes] = row;
+    const kept = this.find(first);
+    if (kept !== null) return kept;
+    const head = new PackEntry(first, last, bytes, nameOf(first));
+    this.add(head);
+    return head;
+  }
+
   /** The head of the pack that spans log row `id`. */
   find(id: number): PackEntry | null {
     const head = this.#heads[this.#indexAfter(id) - 1];
@@ -150,12 +173,6 @@ export class PackIndex {
 
   /** The index of the first head whose pack begins after log row `id`. */
   #indexAfter(id: number): number {
-    let [low, high] = [0, this.#heads.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.#heads[middle] as PackEntry).first <= id) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return countBefore(this.#heads, ({ first }) => first <= id);
   }
 }

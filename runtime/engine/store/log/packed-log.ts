@@ -185,16 +185,7 @@ export class PackedLog {
 
   /** The head of the pack that spans log row `id`, or else of the pack before it. @throws CorruptionError */
   #headAt(id: number): PackEntry | null {
-    const known = this.#heads.find(id);
-    if (known !== null) return known;
-    const row = this.#rowAt(id);
-    if (row === null) return null;
-    const [first, last, bytes] = row;
-    const kept = this.#heads.find(first);
-    if (kept !== null) return kept;
-    const head = new PackEntry(first, last, bytes, nameOfPack(first));
-    this.#heads.add(head);
-    return head;
+    return this.#heads.findOrRead(id, () => this.#rowAt(id), nameOfPack);
   }
 
   #forgetHeads(): void {
@@ -263,7 +254,7 @@ export class PackedLog {
       const kept = versions.filter(({ id }) => !gone.has(id));
       if (kept.length === versions.length) continue;
       removed.push(...versions.filter(({ id }) => gone.has(id)));
-      this.#rewrite(pack, kept);
+      this.#rewrite(pack, kept, wasteOfPack);
     }
     return removed;
   }
@@ -284,58 +275,25 @@ export class PackedLog {
   }
 
   /**
-   * Merges neighbouring packs that have become small. Examines one batch of packs after log row `after`.
-   * @returns the log row to continue from; null if there are no more packs
+   * Takes versions out of the first pack after log row `after`. It is left with no byte of a version that it does not list.
+   * @returns null if there is no such pack
    */
-  join(after: number): number | null {
-    const rows = this.#statements
-      .get("SELECT id, last, head FROM patina_pack WHERE id > ? ORDER BY id LIMIT ?")
-      .raw()
-      .all(after, this.#thresholds.joinedPacks) as PackRow[];
-    let group: PackRow[] = [];
-    let [count, bytes] = [0, 0];
-    for (const row of rows) {
-      const reader = new HeadReader(row[2], nameOfPack(row[0]));
-      const more = reader.left;
-      let size = 0;
-      while (reader.next()) size += reader.size + reader.sealSize;
-      if (
-        count + more > this.#thresholds.packVersions ||
-        bytes + size > this.#thresholds.packBytes
-      ) {
-        this.#joinGroup(group);
-        group = [];
-        [count, bytes] = [0, 0];
-      }
-      group.push(row);
-      count += more;
-      bytes += size;
-    }
-    this.#joinGroup(group);
-    return rows.at(-1)?.[1] ?? null;
+  takeOut(
+    after: number,
+    isTaken: (version: PackedVersion) => boolean,
+  ): { readonly last: number; readonly count: number; readonly taken: PackedVersion[] } | null {
+    const next = this.#statements.pluck("SELECT min(id) FROM patina_pack WHERE id > ?");
+    const first = next.get(after) as number | null;
+    if (first === null) return null;
+    const pack = this.#headAt(first) as PackEntry;
+    const versions = pack.versions();
+    const [taken, kept] = [versions.filter(isTaken), versions.filter((one) => !isTaken(one))];
+    if (bytesOf(kept) < pack.contentSize) this.#rewrite(pack, kept, 0);
+    return { last: pack.last, count: versions.length, taken };
   }
 
-  #joinGroup(group: readonly PackRow[]): void {
-    const [first, last] = [group[0], group.at(-1)];
-    if (first === undefined || last === undefined || first === last) return;
-    const content = new Writer(this.#thresholds.packBytes);
-    mark("pack: joined");
-    const versions: PackedVersion[] = [];
-    for (const [id, , head] of group) {
-      const bytes = this.#contentOf(id);
-      for (const reader = new HeadReader(head, nameOfPack(id)); reader.next(); ) {
-        const { at, size, sealSize } = reader;
-        versions.push({ ...reader.entry(), at: content.length });
-        content.raw(bytes.subarray(at, at + size + sealSize));
-      }
-    }
-    this.#statements.get("DELETE FROM patina_pack WHERE id BETWEEN ? AND ?").run(first[0], last[0]);
-    this.#forgetHeads();
-    const whole = content.finish();
-    this.#insert(first[0], last[1], encodeHead(versions, whole.length), whole);
-  }
-
-  #rewrite(pack: PackEntry, kept: readonly PackedVersion[]): void {
+  /** @param maxWaste the fraction of the content that may belong to other versions than those kept */
+  #rewrite(pack: PackEntry, kept: readonly PackedVersion[], maxWaste: number): void {
     const { first, contentSize } = pack;
     this.#heads.forget(pack);
     const head = kept[0];
@@ -344,8 +302,8 @@ export class PackedLog {
       return;
     }
     const end = kept.at(-1) as PackedVersion;
-    const used = kept.reduce((sum, { size, sealSize }) => sum + size + sealSize, 0);
-    if (used >= contentSize * (1 - wasteOfPack)) {
+    const used = bytesOf(kept);
+    if (used >= contentSize * (1 - maxWaste)) {
       this.#statements
         .get("UPDATE patina_pack SET id = ?, last = ?, head = ? WHERE id = ?")
         .run(head.id, end.id, encodeHead(kept, contentSize), first);
@@ -363,6 +321,10 @@ export class PackedLog {
     const bytes = dense.finish();
     this.#insert(head.id, end.id, encodeHead(moved, bytes.length), bytes);
   }
+}
+
+function bytesOf(versions: readonly PackedVersion[]): number {
+  return versions.reduce((sum, { size, sealSize }) => sum + size + sealSize, 0);
 }
 
 /** The name of a pack in error messages. */

@@ -5,6 +5,8 @@
  */
 import { CorruptionError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";
+import { Reader } from "../../../../core/wire/reader.ts";
+import { Writer } from "../../../../core/wire/writer.ts";
 import type { StatementCache } from "../../../base/sqlite/db.ts";
 
 /** The number of reference counts in one block. Log row `id` is in block `floor(id / 256)`. */
@@ -19,8 +21,14 @@ const atHand = new Float64Array(idsPerBlock);
 /** The possible widths of a count in bytes; the first byte of a block selects one. */
 const widths = [1, 2, 4] as const;
 
+/** The first byte of a block that lists only its counted rows. Releases before layout 11 cannot read one. */
+const sparseMark = 0x80;
+
+const sparse = new Writer(1024);
+
 export class RefCounts {
   readonly #statements: StatementCache;
+  readonly #maySkip: () => boolean;
   /** Pending changes to existing counts: parallel arrays of log ids and deltas, in arrival order. */
   #changedIds: Float64Array = new Float64Array(maxKept);
   #changedPieces: Float64Array = new Float64Array(maxKept);
@@ -32,7 +40,9 @@ export class RefCounts {
   #bornIds: number[] = [];
   #bornPieces: number[] = [];
 
-  constructor(statements: StatementCache) {
+  /** @param maySkip whether the file's layout allows blocks that list only their counted rows */
+  constructor(statements: StatementCache, maySkip: () => boolean) {
+    this.#maySkip = maySkip;
     this.#statements = statements;
   }
 
@@ -116,19 +126,28 @@ export class RefCounts {
     return places;
   }
 
-  /** Log rows whose count is zero, ascending. */
-  dead(): number[] {
+  /** The log rows after this one whose count is zero, ascending. */
+  dead(after = 0): number[] {
     const blocks = this.#statements
-      .get("SELECT block FROM patina_live WHERE dead > 0 ORDER BY block")
+      .get("SELECT block FROM patina_live WHERE dead > 0 AND block >= ? ORDER BY block")
       .pluck()
-      .all() as number[];
+      .all(Math.floor(after / idsPerBlock)) as number[];
     const ids: number[] = [];
     for (const block of blocks) {
       this.#read(block).forEach((code, at) => {
         if (code === 1) ids.push(block * idsPerBlock + at);
       });
     }
-    return ids;
+    return ids.filter((id) => id > after);
+  }
+
+  /** Those of these log rows whose count is zero. @param ids ascending, with all changes folded */
+  deadAmong(ids: readonly number[]): number[] {
+    const blocks = Map.groupBy(ids, (id) => Math.floor(id / idsPerBlock));
+    return [...blocks].flatMap(([block, some]) => {
+      const codes = this.#read(block);
+      return some.filter((id) => codes[id % idsPerBlock] === 1);
+    });
   }
 
   /** Stops counting these log rows, which were deleted. */
@@ -191,9 +210,10 @@ export class RefCounts {
     }
     if (counted === 0) this.#statements.get("DELETE FROM patina_live WHERE block = ?").run(block);
     else {
+      const isSparse = counted < idsPerBlock / 2 && this.#maySkip();
       this.#statements
         .get("REPLACE INTO patina_live VALUES (?, ?, ?)")
-        .run(block, dead, encodeBlock(codes));
+        .run(block, dead, isSparse ? encodeSparse(codes) : encodeBlock(codes));
     }
   }
 }
@@ -222,6 +242,33 @@ function encodeBlock(codes: Float64Array): Uint8Array {
   return bytes;
 }
 
+/** After a long history few versions of a block are left. Each is listed with its place and its code. */
+function encodeSparse(codes: Float64Array): Uint8Array {
+  sparse.reset();
+  sparse.u8(sparseMark);
+  for (let i = 0; i < codes.length; i++) {
+    if (codes[i] === 0) continue;
+    sparse.u8(i);
+    sparse.varint(codes[i] as number);
+  }
+  return sparse.finish();
+}
+
+function decodeSparse(bytes: Uint8Array, codes: Float64Array): Float64Array {
+  codes.fill(0);
+  try {
+    for (const reader = new Reader(bytes.subarray(1)); reader.remaining > 0; )
+      codes[reader.u8()] = reader.varint();
+  } catch {
+    throw damaged();
+  }
+  return codes;
+}
+
+function damaged(): CorruptionError {
+  return new CorruptionError("a list of reference counts is damaged");
+}
+
 function encodeWide(codes: Float64Array, bytes: Uint8Array, size: number, width: number): void {
   for (let i = 0, at = 1; i < size; i++) {
     let rest = codes[i] as number;
@@ -236,11 +283,10 @@ function encodeWide(codes: Float64Array, bytes: Uint8Array, size: number, width:
 function decodeBlock(bytes: Uint8Array, codes = new Float64Array(idsPerBlock)): Float64Array {
   // In a damaged file the column may hold anything.
   const width = bytes instanceof Uint8Array ? (bytes[0] ?? 0) : 0;
+  if (width === sparseMark) return decodeSparse(bytes, codes);
   const size = (bytes.length - 1) / width;
   const known: readonly number[] = widths;
-  if (!known.includes(width) || !Number.isInteger(size) || size > idsPerBlock) {
-    throw new CorruptionError("a list of reference counts is damaged");
-  }
+  if (!known.includes(width) || !Number.isInteger(size) || size > idsPerBlock) throw damaged();
   if (width === 1) for (let i = 0; i < size; i++) codes[i] = bytes[1 + i] as number;
   else decodeWide(bytes, codes, width);
   return codes.fill(0, size);

@@ -15,6 +15,7 @@ import type { RefCounts } from "./ref-counts.ts";
 import type { LogOrigin } from "./log-origin.ts";
 import { type PackedLog } from "./packed-log.ts";
 import { type ChunkHead, loadPayload, storePayload, chunkStride } from "./payload.ts";
+import type { StampLog, StrippedVersion } from "./stamp-log.ts";
 import type { PackedVersion } from "./version-pack.ts";
 import { mark } from "../../../base/process/marks.ts";
 
@@ -34,9 +35,18 @@ interface Run {
   count: number;
 }
 
+interface StrippedRow extends StrippedVersion {
+  readonly count: number;
+  readonly isApplied: 0 | 1;
+}
+
+/** Deleting a chunk takes about as long as dropping this many clocks. */
+const chunkWork = 16;
+
 export class VersionLog {
   readonly #statements: StatementCache;
   readonly #packs: PackedLog;
+  readonly #stamps: StampLog;
   readonly #live: RefCounts;
   /** Runs that `patina_run` does not have yet, in order of ids. */
   #tail: Run[] = [];
@@ -49,9 +59,10 @@ export class VersionLog {
   #insertZeroCounter: Statement | null = null;
   #preparedAuthor = -1;
 
-  constructor(statements: StatementCache, packs: PackedLog, live: RefCounts) {
+  constructor(statements: StatementCache, packs: PackedLog, stamps: StampLog, live: RefCounts) {
     this.#statements = statements;
     this.#packs = packs;
+    this.#stamps = stamps;
     this.#live = live;
   }
 
@@ -147,15 +158,12 @@ export class VersionLog {
     }
   }
 
-  /** Writes a stamp-only row for state received by repair. `live`: how many pieces of state refer to it. */
+  /** Writes the row of a stripped version, or of a stamp that came by repair. `live`: how many pieces of state refer to it. */
   appendStamp(origin: LogOrigin, log: ActorLog, live: number): void {
-    assert(
-      origin.version === 0 && live > 0,
-      "a stamp-only log row has no version and is referenced",
-    );
+    assert(live > 0, "a stamp-only log row is referenced");
     this.#statements
-      .get("INSERT INTO patina_log VALUES (?, ?, 0, ?, ?, 0, ?, 0, NULL, NULL, NULL)")
-      .run(origin.id, log.n, origin.hlc.ms, origin.hlc.counter, live);
+      .get("INSERT INTO patina_log VALUES (?, ?, 0, ?, ?, 0, ?, ?, NULL, NULL, NULL)")
+      .run(origin.id, log.n, origin.hlc.ms, origin.hlc.counter, live, origin.version);
     this.#live.begin(origin.id, live);
   }
 
@@ -297,14 +305,16 @@ export class VersionLog {
     return withSeal({ actor, version, index, count, hlc, payload }, seal);
   }
 
-  /** Drops the content of versions that no state refers to any more, up to this log row. @returns how many. */
-  shrink(upTo = Infinity): number {
+  /** Drops the content of versions that no state refers to any more, in the log rows after `after` and up to `upTo`. @returns how many. */
+  shrink(upTo = Infinity, after = 0): number {
     assert(this.#tailSize === 0, "the log is folded before it shrinks");
-    const dead = this.#live.dead().filter((id) => id <= upTo);
+    const dead = this.#live.dead(after).filter((id) => id <= upTo);
     if (dead.length === 0) return 0;
-    const packed = this.#packs.remove(dead);
+    const stripped = this.#stamps.remove(dead);
+    const whole = dead.filter((id) => !stripped.has(id));
+    const packed = this.#packs.remove(whole);
     const inPacks = new Set(packed.map(({ id }) => id));
-    const rows = dead.filter((id) => !inPacks.has(id)).flatMap((id) => this.#removeRow(id) ?? []);
+    const rows = whole.filter((id) => !inPacks.has(id)).flatMap((id) => this.#removeRow(id) ?? []);
     this.#packs.forget(new Set(dead));
     this.#live.forget(dead);
     this.#forgetRuns([...packed, ...rows]);
@@ -312,31 +322,57 @@ export class VersionLog {
   }
 
   /**
-   * Drops the content of versions that no peer can request any more, though state still refers to them. Only each one's
-   * stamp is kept, and its number in place of the checksum. Covers unpacked rows after `after`, up to `last`.
-   * @param but authors whose versions are kept
-   * @returns the last log row stripped, or null if there are no more.
+   * Drops the content of the applied versions that pass the test, up to log row `last`, even if state still refers to
+   * them. Such a version is left in `patina_stripped`. Each batch runs in a transaction, with the log folded.
+   * @returns a generator of the work that each batch has done, in the clocks that a purge could drop in that time
    */
-  strip(after: number, last: number, maxRows: number, but: readonly number[]): number | null {
-    const rows = this.#statements
-      .get(
-        "SELECT id, actor, version, count FROM patina_log WHERE id > ? AND id <= ? AND version > 0 AND live IS NOT NULL " +
-          "AND actor NOT IN (SELECT value FROM json_each(?)) ORDER BY id LIMIT ?",
-      )
-      .raw()
-      .all(after, last, JSON.stringify(but), maxRows) as [number, number, number, number][];
-    const keep = this.#statements.get(
-      "UPDATE patina_log SET version = 0, count = 0, sum = version, effects = NULL, payload = NULL, seal = NULL WHERE id = ?",
-    );
-    for (const [id, , , count] of rows) {
-      if (count > 1) this.#removeChunks(id, count);
-      if (count > 1) mark("collection: chunks stripped");
-      keep.run(id);
+  *strip(
+    last: number,
+    isStripped: (actor: number, version: number) => boolean,
+  ): Generator<number, void> {
+    // Rows come first, since they move into packs between two batches.
+    for (let after = 0; ; ) {
+      const rows = this.#rowsToStrip(after, last);
+      if (rows.length === 0) break;
+      const taken = rows.filter((row) => row.isApplied === 1 && isStripped(row.actor, row.version));
+      for (const { id } of taken) this.#removeRow(id);
+      if (taken.some(({ count }) => count > 1)) mark("collection: chunks stripped");
+      // A row still waiting to be packed would otherwise be packed with its content.
+      this.#packs.forget(new Set(taken.map(({ id }) => id)));
+      this.#keepStamps(taken);
+      const first = after + 1;
+      after = (rows.at(-1) as StrippedRow).id;
+      // The redo record of a version that stays may hold keys and values that others wrote.
+      this.#statements
+        .get("UPDATE patina_log SET effects = NULL WHERE id BETWEEN ? AND ? AND effects NOT NULL")
+        .run(first, after);
+      yield taken.reduce((work, { count }) => work + count * chunkWork, rows.length);
     }
-    // A row still waiting to be packed would otherwise be packed with its content.
-    this.#packs.forget(new Set(rows.map(([id]) => id)));
-    this.#forgetRuns(rows.map(([, actor, version]) => ({ actor, version })));
-    return rows.at(-1)?.[0] ?? null;
+    for (let after = 0; after < last; ) {
+      const pack = this.#packs.takeOut(after, ({ actor, version }) => isStripped(actor, version));
+      if (pack === null) return;
+      this.#keepStamps(pack.taken);
+      after = pack.last;
+      yield pack.count;
+    }
+  }
+
+  /** Earlier releases left a stripped version in its row, with version 0, and its number in place of the checksum. */
+  #rowsToStrip(after: number, last: number): StrippedRow[] {
+    const select = this.#statements.get(
+      "SELECT id, actor, iif(version = 0, sum, version) AS version, ms, counter, count, live IS NOT NULL AS isApplied " +
+        "FROM patina_log WHERE id > ? AND id <= ? ORDER BY id LIMIT ?",
+    );
+    return select.all(after, last, this.#statements.thresholds.strippedVersions) as StrippedRow[];
+  }
+
+  /** Call once the contents of these versions are gone. One that nothing refers to needs no stamp. */
+  #keepStamps(versions: readonly StrippedVersion[]): void {
+    this.#live.fold();
+    const dead = new Set(this.#live.deadAmong(versions.map(({ id }) => id)));
+    this.#live.forget([...dead]);
+    this.#stamps.add(versions.filter(({ id }) => !dead.has(id)));
+    this.#forgetRuns(versions);
   }
 
   #removeChunks(id: number, count: number): void {

@@ -3,10 +3,8 @@ import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { KeptCensus } from "../database/censuses.ts";
 import { LogOrigin } from "../log/log-origin.ts";
-import { KeyRange } from "./key-range.ts";
+import { allRows } from "./key-range.ts";
 import { RowBatch } from "./row-batch.ts";
-
-const everything = new Uint8Array(0);
 
 /** Call outside a transaction. @returns whether there was a new census */
 export function applyCensuses(engine: Engine): boolean {
@@ -31,7 +29,7 @@ export function applyCensuses(engine: Engine): boolean {
 }
 
 function endLives(engine: Engine, plan: TablePlan, { id, census }: KeptCensus): void {
-  for (const rows of new KeyRange(engine, plan, everything, everything).batches(false)) {
+  for (const rows of allRows(engine, plan, false)) {
     const deletes = rows.flatMap((row) =>
       census.deletesIn(plan.rules, row, engine.collected.purged.stable),
     );

@@ -10,6 +10,7 @@ import type { Engine } from "../database/engine.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { RowBatch } from "./row-batch.ts";
+import { strippedChanges } from "./stripped-changes.ts";
 
 interface Logged {
   readonly id: number;
@@ -19,10 +20,12 @@ interface Logged {
 
 /**
  * Call inside a transaction, with everything folded.
+ * @param former the table under its losing definition, whose rows have what is left of stripped versions
  * @param columns replay only these columns, and only into existing rows; null: all
  */
 export function mergeFromLog(
   engine: Engine,
+  former: TablePlan,
   plan: TablePlan,
   columns: ReadonlySet<string> | null,
 ): void {
@@ -44,6 +47,15 @@ export function mergeFromLog(
     batch.flush();
     gathered = [];
   };
+  const rules = new Map([[plan.id, plan.rules]]);
+  for (const [origin, left] of engine.collected.any ? strippedChanges(engine, former) : []) {
+    const wanted = columns === null ? left : onlyCells(left, columns);
+    if (columns !== null && wanted.cells.length === 0) continue;
+    // As an update, it would be taken for one of a row that was deleted and purged.
+    const change = prepareChange(rules, { ...wanted, isInsert: true }, engine.gone);
+    if (change !== null && typeof change !== "string") gathered.push([change, origin]);
+    if (gathered.length >= engine.thresholds.mergeChanges) merge();
+  }
   // Read all versions first, because merging writes to the log being read.
   const versions = Array.from(versionsIn(engine));
   for (const version of versions) {

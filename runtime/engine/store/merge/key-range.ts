@@ -161,6 +161,12 @@ export class KeyRange {
   }
 }
 
+/** All rows of a table: see `KeyRange.batches`. */
+export function allRows(engine: Engine, plan: TablePlan, values: boolean): Generator<Row[]> {
+  const everything = new Uint8Array(0);
+  return new KeyRange(engine, plan, everything, everything).batches(values);
+}
+
 function beyond(names: readonly string[], isAfter: boolean): string {
   return `(${names.join(", ")}) ${isAfter ? ">" : ">="} (${names.map(() => "?").join(", ")})`;
 }

@@ -2,9 +2,10 @@
 import { assert } from "../../../../core/base/assert.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
 import type { Engine } from "../database/engine.ts";
-import type { ActorLog, PartialVersion } from "../log/actor-table.ts";
+import type { ActorLog } from "../log/actor-table.ts";
 import { loadPayload, storePayload } from "../log/payload.ts";
 import { headOf, withSeal } from "../log/version-log.ts";
+import type { PartialVersion } from "../../../../core/node/held-versions.ts";
 
 /** Parts are soon read again and deleted, so compression pays only where they would take many megabytes. */
 const maxPlainParts = 256;

@@ -13,7 +13,7 @@ import type {
 } from "../../../../core/node/store.ts";
 import { namesLives } from "../../../../core/wire/changes.ts";
 import { maxChunksPerVersion } from "../../../../core/wire/limits.ts";
-import type { ActorLog, PartialVersion } from "../log/actor-table.ts";
+import type { ActorLog } from "../log/actor-table.ts";
 import type { Engine } from "../database/engine.ts";
 import { livePieces, type LogOrigin } from "../log/log-origin.ts";
 import { type ChunkList, chunksOnDemand } from "../log/chunk-list.ts";
@@ -26,6 +26,7 @@ import {
   VersionMerge,
 } from "./merge-versions.ts";
 import { heldBackIn, holdBack, prepareInOrder } from "./quarantine.ts";
+import type { PartialVersion } from "../../../../core/node/held-versions.ts";
 
 /** A version that this call applied or quarantined. */
 interface Accepted {
@@ -235,8 +236,6 @@ class Receiving {
     if (namesLives(first.payload)) engine.beginNames();
     const origin = engine.origins.add(engine.nextId(), actor, hlc, version);
     log.hold(version, version);
-    // The version was rewritten or copied, so its new rows are recorded as arrivals.
-    if (engine.isOwn(log)) engine.inserts.add(log.n, version, []);
     if (engine.observe(this.#wallMs, hlc, engine.isOwn(log))) this.#farFuture++;
     this.#accepted.push({ log, origin, chunks, type: prepared.type });
     if (prepared.type === "quarantined") {
@@ -259,9 +258,7 @@ class Receiving {
   #mark({ actor, from, to }: VersionRange): void {
     if (from < 1 || to < from) return;
     const log = this.#engine.actors.findOrAdd(actor);
-    const gaps = log.held.gaps(from, to);
-    if (gaps.length > 0) {
-      for (const [first, last] of gaps) this.#engine.arrivals.addMarkers(log.n, first, last);
+    if (!log.held.hasAll(from, to)) {
       log.hold(from, to);
       this.#marked = true;
     }

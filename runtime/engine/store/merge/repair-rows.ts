@@ -11,6 +11,7 @@ import { decodeSlots, type Stamp, stampsOf } from "../../../../core/wire/row-sta
 import { WireError } from "../../../../core/wire/wire-error.ts";
 import type { Engine } from "../database/engine.ts";
 import { livePieces, type LogOrigin } from "../log/log-origin.ts";
+import type { StrippedVersion } from "../log/stamp-log.ts";
 import { RowBatch } from "./row-batch.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
@@ -109,17 +110,14 @@ class Stamps {
         return true;
       });
     }
-    const rows = engine.db
-      .prepare("SELECT id, actor, ms, counter FROM patina_log WHERE live IS NOT NULL")
-      .raw()
-      .iterate() as IterableIterator<[number, number, number, number]>;
-    for (const [id, actor, ms, counter] of rows) {
-      const name = nameOf({ actor: engine.actors.idOf(actor), hlc: { ms, counter } });
-      if (wanted.has(name)) this.#ids.set(name, id);
-    }
-    for (const { id, actor, ms, counter } of engine.packs.all()) {
-      const name = nameOf({ actor: engine.actors.idOf(actor), hlc: { ms, counter } });
-      if (wanted.has(name)) this.#ids.set(name, id);
+    const rows = engine.db.prepare<[], Omit<StrippedVersion, "version">>(
+      "SELECT id, actor, ms, counter FROM patina_log WHERE live IS NOT NULL",
+    );
+    for (const versions of [rows.all(), engine.packs.all(), engine.stamps.all()]) {
+      for (const { id, actor, ms, counter } of versions) {
+        const name = nameOf({ actor: engine.actors.idOf(actor), hlc: { ms, counter } });
+        if (wanted.has(name)) this.#ids.set(name, id);
+      }
     }
   }
 

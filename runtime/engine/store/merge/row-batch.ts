@@ -6,7 +6,7 @@
  */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../../core/base/assert.ts";
-import { fingerprintOf, notedLength } from "../../../../core/legacy/fingerprint.ts";
+import { beginsUnnamedLife } from "../../../../core/schema/baseline.ts";
 import { mergeChange, piecesOf, type PreparedChange } from "../../../../core/crdt/merge.ts";
 import { compareOrigins } from "../../../../core/crdt/origin.ts";
 import { Row } from "../../../../core/crdt/row.ts";
@@ -196,13 +196,13 @@ export class RowBatch {
   /** @returns how many pieces of the change won. */
   merge(change: PreparedChange, origin: LogOrigin): number {
     const held = this.#held(change.key, change.keyText);
-    const { collected } = this.#engine;
+    const { collected, baseline } = this.#engine;
     const isCommon = change.inserter === undefined;
     if (!isCommon) this.#engine.beginNames();
-    const before = held.clock === null ? 0 : 1;
+    if (held.clock === null && held.row === null && beginsUnnamedLife(change, 0))
+      baseline.add(origin);
     if (held.row === null && this.#mergeStored(held, change, origin)) {
       held.dirty = true;
-      if (isCommon) this.#noteArrival(change, origin, before, false);
       return piecesOf(change);
     }
     const wonInMain = isCommon ? null : this.#mergeIntoMainLife(held, change, origin);
@@ -214,7 +214,7 @@ export class RowBatch {
     const length = slotOf(row, change.inserter)?.causalLength ?? 0;
     const won = mergeChange(row, merged, origin, this.plan.sum);
     if (won > 0 || change.causalLength > length) held.dirty = true;
-    if (isCommon) this.#noteArrival(change, origin, length, won < piecesOf(change));
+    if (beginsUnnamedLife(change, length)) baseline.add(origin);
     return won;
   }
 
@@ -228,16 +228,6 @@ export class RowBatch {
     held.values = main.values;
     held.dirty ||= won > 0;
     return won;
-  }
-
-  /** Records which version brought a row of the common slot, whose name does not say so. */
-  #noteArrival(change: PreparedChange, origin: LogOrigin, before: number, hasLost: boolean): void {
-    const { actors, arrivals, roots } = this.#engine;
-    const noted = notedLength(before, change.causalLength, hasLost);
-    // A rebuilt store receives only the changes that rows still refer to, so an update would look like an insert.
-    if (noted === 0 || roots !== null) return;
-    const fingerprint = fingerprintOf(this.plan.idHash, change.key, noted, change.keyText);
-    arrivals.addRow(actors.findOrAdd(origin.actor).n, origin.version, fingerprint);
   }
 
   /**

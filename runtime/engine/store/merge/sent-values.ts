@@ -35,6 +35,9 @@ export class SentValues {
   /** The value that `origin` wrote to this cell; undefined if the log no longer has it. */
   of(origin: Origin, keyText: string, column: string): Value | undefined {
     if (!(origin instanceof LogOrigin) || origin.version === 0) return undefined;
+    // Nodes strip their versions at different times, so from the start of the era none reads them.
+    const { collected } = this.#engine;
+    if (collected.collection.erases === true && collected.isStable(origin)) return undefined;
     let page =
       this.#pages.get(origin.id) ?? this.#read(origin, this.#positions.get(origin.id) ?? 0);
     for (let left = page.count; left > 0; left--) {

@@ -1,6 +1,5 @@
 /** Selects the rows that a schema change must copy so that each keeps its values. Runs before the change takes effect. */
-import { nameOfLife } from "../../../../core/crdt/life.ts";
-import { firstLife } from "../log/life-names.ts";
+import { livesOf } from "../../../../core/crdt/slots.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import type { Successor } from "../../../../core/schema/schema-history.ts";
 import { isGenerated, takeApart } from "../../../../core/schema/schema-text.ts";
@@ -15,24 +14,49 @@ import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { statementOf } from "../schema/constraints.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
-import { changeOf, type CopyWriter, renamed, valuesOf, copiedCell } from "./copy-writer.ts";
+import {
+  changeOf,
+  type CopyWriter,
+  intoLives,
+  newLife,
+  renamed,
+  valuesOf,
+  copiedCell,
+} from "./copy-writer.ts";
 import type { MadeUp } from "./local-tables.ts";
 
 const everything = new Uint8Array(0);
 
-/** Fills a rebuilt table, or rebuilt columns. @param table its new definition */
-export function copyToSuccessor(
+/**
+ * Fills a recreated table, recreated columns, and the `filledColumns`. Each row is written once, since a second insert
+ * would be another life.
+ * @param table its new definition
+ * @param wanted `table` with the ids that its parts had before they were recreated
+ */
+export function copyRows(
   engine: Engine,
   writer: CopyWriter,
-  { from, to, columns }: Successor,
+  wanted: TableSchema,
   table: TableSchema,
+  successor: Successor | undefined,
 ): void {
-  const plan = engine.byId.get(from) as TablePlan;
-  const keys = plan.rules.keyColumns.map((column) => [idOf(column), idOf(column)] as const);
-  const ids = from === to ? [...keys, ...columns] : columns;
-  copyEach(engine, writer, plan, table, (row) =>
-    changeOf(table, renamed(valuesOf(plan.rules, row), ids), from === to ? row : firstLife),
-  );
+  const plan = engine.byId.get(idOf(wanted));
+  if (plan === undefined) return;
+  const schema = withConstants(wanted);
+  const filled = filledColumns(engine, plan, schema);
+  if (successor === undefined && filled.length === 0) return;
+  const idAt = ({ columns }: TableSchema, at: number): string => idOf(columns[at] as ColumnSchema);
+  const keys = table.keyColumns.map((at) => [idAt(schema, at), idAt(table, at)] as const);
+  const ids = [...keys, ...(successor?.columns ?? [])];
+  copyEach(engine, writer, plan, table, (row) => {
+    const values = new Map(renamed(valuesOf(plan.rules, row), ids));
+    for (const { column, valueOf } of filled) {
+      const value = valueOf(row);
+      if (value !== undefined) values.set(idAt(table, schema.columns.indexOf(column)), value);
+    }
+    const copy = changeOf(table, values, newLife);
+    return plan.id === idOf(table) ? intoLives(copy, livesOf(row)) : (copy ?? []);
+  });
 }
 
 /** A new stored column that gets a value for each row. */
@@ -107,33 +131,9 @@ export function fillRestored(
       madeUp.count++;
       return valueOf === null ? [] : [copiedCell(column, valueOf())];
     });
-    return cells.length === 0 ? null : { table: plan.id, key, ...nameOfLife(row), cells };
+    return intoLives({ table: plan.id, key, cells }, livesOf(row));
   });
   return columns.flatMap(({ madeUp }) => (madeUp.count > 0 ? [madeUp] : []));
-}
-
-/** Writes the `filledColumns`. @param wanted `table` with the ids that its parts had before they were rebuilt */
-export function fillColumns(
-  engine: Engine,
-  writer: CopyWriter,
-  wanted: TableSchema,
-  table: TableSchema,
-): void {
-  const plan = engine.byId.get(idOf(wanted));
-  const schema = withConstants(wanted);
-  const filled = plan === undefined ? [] : filledColumns(engine, plan, schema);
-  if (plan === undefined || filled.length === 0) return;
-  const idAt = ({ columns }: TableSchema, at: number): string => idOf(columns[at] as ColumnSchema);
-  const keys = table.keyColumns.map((at) => [idAt(schema, at), idAt(table, at)] as const);
-  copyEach(engine, writer, plan, table, (row) => {
-    const values = new Map(renamed(valuesOf(plan.rules, row), keys));
-    for (const { column, valueOf } of filled) {
-      const value = valueOf(row);
-      if (value !== undefined) values.set(idAt(table, schema.columns.indexOf(column)), value);
-    }
-    if (values.size === keys.length) return null;
-    return changeOf(table, values, plan.id === idOf(table) ? row : firstLife);
-  });
 }
 
 /** The names of a table's generated columns, by id. */
@@ -163,13 +163,13 @@ function copyEach(
   writer: Pick<CopyWriter, "copy">,
   from: TablePlan,
   to: TableSchema,
-  change: (row: Row) => RowChange | null,
+  change: (row: Row) => RowChange | RowChange[],
 ): void {
   engine.foldNow();
   for (const rows of new KeyRange(engine, from, everything, everything).batches(true)) {
     writer.copy(
       to,
-      rows.flatMap((row) => (row.alive ? change(row) : null) ?? []),
+      rows.flatMap((row) => (row.alive ? change(row) : [])),
     );
   }
 }

@@ -9,9 +9,12 @@ import { compareHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { normalise } from "../../../../core/crdt/affinity.ts";
 import { copyStamp, yieldingStamp } from "../../../../core/crdt/copy-stamp.ts";
 import { encodeKeyText, normaliseKey } from "../../../../core/crdt/key.ts";
-import { nameOfLife } from "../../../../core/crdt/life.ts";
+import { lifeBornIn, nameOfLife } from "../../../../core/crdt/life.ts";
+import { isOlder, oldestWriteOf } from "../../../../core/crdt/main-life.ts";
+import { VersionSet } from "../../../../core/sync/version-set.ts";
 import { countOf } from "../../../../core/crdt/policies.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
+import { livesOf } from "../../../../core/crdt/slots.ts";
 import { schemaTable } from "../../../../core/schema/schema-rows.ts";
 import { changeOfOp } from "../../../../core/schema/schema-to-rows.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
@@ -34,9 +37,14 @@ import { bracket } from "../../../../core/order/brackets.ts";
 /** Some values of a row, including its key, by column id (the name that versions use). */
 export type Values = ReadonlyMap<string, Value>;
 
+/** Stands for the life that a copy begins, until the writer names it after the copy's version (CR36). */
+export const newLife: Life = { causalLength: 1, isInsert: true };
+
 export class CopyWriter {
   /** The chunks of all versions so far, in order. They take effect once the store receives them, in one call. */
   readonly chunks: Chunk[] = [];
+  /** The versions that begin lives. */
+  readonly inserts = new VersionSet();
   readonly #engine: Engine;
   readonly #wallMs: number;
   readonly #heads = new Map<ActorId, number>();
@@ -62,10 +70,19 @@ export class CopyWriter {
     this.#push(bracket(actor, this.#nextVersion(actor), this.#wallMs));
   }
 
-  /** Adds one version. The table need not exist yet: the version waits for it. */
+  /**
+   * Adds one version, and one more for each further life that `intoLives` has written. The table need not exist yet: the
+   * version waits for it.
+   */
   copy(table: TableSchema, changes: readonly RowChange[]): void {
-    if (changes.length === 0) return;
-    this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.#tick(null)), changes);
+    const versions: RowChange[][] = [];
+    let at = 0;
+    for (const [i, change] of changes.entries()) {
+      at = change.cells.length > 0 && change.key === changes[i - 1]?.key ? at + 1 : 0;
+      (versions[at] ??= []).push(change);
+    }
+    for (const version of versions)
+      this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.#tick(null)), version);
   }
 
   /** Adds one version with the current stamp. Unlike a copy it replaces what clients have written. */
@@ -77,7 +94,12 @@ export class CopyWriter {
 
   /** Adds one version that replaces values of this stamp, and no later ones. */
   replace(table: TableSchema, changes: readonly RowChange[], replaced: Hlc): void {
-    this.#add(this.#engine.authorOf({ schema: table }), yieldingStamp(replaced), changes);
+    this.writeAt(table, changes, yieldingStamp(replaced));
+  }
+
+  /** Adds one version with this stamp. */
+  writeAt(table: TableSchema, changes: readonly RowChange[], stamp: Hlc): void {
+    this.#add(this.#engine.authorOf({ schema: table }), stamp, changes);
   }
 
   /**
@@ -124,7 +146,11 @@ export class CopyWriter {
       this.#brackets = "open";
     }
     const version = this.#nextVersion(actor);
-    const payloads = encodeChunks(changes, targetChunkBytes, { actor, version });
+    const born = lifeBornIn({ actor, version });
+    const named = changes.map((change) => (change.isInsert ? { ...change, ...born } : change));
+    if (changes.some(({ isInsert }) => isInsert))
+      this.inserts.add({ actor, from: version, to: version });
+    const payloads = encodeChunks(named, targetChunkBytes, { actor, version });
     for (const [index, payload] of payloads.entries())
       this.#push({ actor, version, index, count: payloads.length, hlc, payload });
   }
@@ -143,7 +169,7 @@ export class CopyWriter {
 
 /**
  * A change that writes the values for which the table has columns. Null if they hold no valid key.
- * @param life a copied row goes into the common slot, so that the copies of two nodes are one life (CR36)
+ * @param life `newLife`, a life that the row has, or the end of one
  */
 export function changeOf(table: TableSchema, values: Values, life: Life): RowChange | null {
   const key = keyOf(table, values);
@@ -153,7 +179,30 @@ export function changeOf(table: TableSchema, values: Values, life: Life): RowCha
     const value = values.get(idOf(column));
     return value === undefined ? [] : [copiedCell(column, value)];
   });
-  return { table: idOf(table), key, ...nameOfLife(life), cells };
+  return { table: idOf(table), key, ...(life === newLife ? life : nameOfLife(life)), cells };
+}
+
+/**
+ * Writes the change's cells into each of a row's lives, since a delete may end some of them and not the others. The
+ * oldest comes first, and `CopyWriter.copy` gives each a later stamp. So the main life stays the same (CR38), and the
+ * base of a counter counts once (CR37).
+ */
+export function intoLives(
+  change: Pick<RowChange, "table" | "key" | "cells"> | null,
+  lives: readonly Row[],
+): RowChange[] {
+  if (change === null || change.cells.length === 0) return [];
+  const { table, key, cells } = change;
+  const byAge = lives.toSorted((one, other) => {
+    const [a, b] = [oldestWriteOf(one), oldestWriteOf(other)];
+    return Number(isOlder(b, a)) - Number(isOlder(a, b));
+  });
+  return byAge.map((life) => ({ table, key, ...nameOfLife(life), cells }));
+}
+
+/** Inserts a copy, unless the row exists: a new life might then replace one that a client of this node has begun. */
+export function insertInto(row: Row, insert: RowChange): RowChange[] {
+  return row.alive ? intoLives(insert, livesOf(row)) : [insert];
 }
 
 /** The label of a custom policy has no version, since every receiver passes the value through its own join. */

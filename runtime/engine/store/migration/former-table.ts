@@ -25,17 +25,28 @@ import { isSameLife, nameOfLife } from "../../../../core/crdt/life.ts";
 import { livesOf, slotOf, slotsOf } from "../../../../core/crdt/slots.ts";
 import { includesInsert, type Versions } from "../../../../core/schema/schema-undo.ts";
 import { decodeSlots, type SlotState } from "../../../../core/wire/row-state.ts";
+import type { Life } from "../../../../core/wire/changes.ts";
 import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { renamed, valuesOf } from "./copy-writer.ts";
 import type { LateChange, Target } from "./late-writer.ts";
+import { hasHad } from "./late-lives.ts";
 import { strandedChanges } from "./stranded-rows.ts";
 
-/** The table of rows that are still to be sent to the node that made a schema change. */
+/**
+ * The table of rows that are still to be sent to the node that made a schema change. `life` is the causal length,
+ * negated for `LateState.hadUnnamed`.
+ */
 export const lateTable =
   "CREATE TABLE IF NOT EXISTS patina_late (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, key BLOB NOT NULL, life INTEGER NOT NULL, cells BLOB NOT NULL)";
+
+/** A late row as it is sent. */
+export interface LateState extends RowState {
+  /** Whether the sender knows that the maker has had the row's life without a name. */
+  readonly hadUnnamed: boolean;
+}
 
 export interface MergedRow extends LateChange {
   /** Saves the merged row, so that it no longer counts as late. Call inside a transaction, once it is copied. */
@@ -67,22 +78,25 @@ export class FormerTable {
   /** Saves rows of the old table, in the transaction that removes them. */
   static keep(engine: Engine, { id }: SchemaStep, plan: TablePlan, rows: readonly Row[]): void {
     const { db } = engine;
-    // The table `done` lists steps that must happen only once: sending rows to a concurrent change, and carrying over
-    // new names.
-    db.exec(
-      "CREATE TABLE IF NOT EXISTS patina_former (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, sql TEXT NOT NULL, done TEXT NOT NULL DEFAULT '[]', UNIQUE (change, id))",
-    );
-    db.prepare(
-      "INSERT OR IGNORE INTO patina_former (change, id, sql) SELECT ?, ?, sql FROM patina_object WHERE n = ?",
-    ).run(id, plan.id, plan.n);
-    const n = numberOf(db, id, plan.id) as number;
-    db.exec(
-      `CREATE TABLE IF NOT EXISTS patina_former_${n} (key BLOB PRIMARY KEY, life INTEGER NOT NULL, cells BLOB NOT NULL, versions TEXT) WITHOUT ROWID`,
-    );
+    const sql = db.prepare("SELECT sql FROM patina_object WHERE n = ?").pluck().get(plan.n);
+    const n = create(db, { change: id, id: plan.id, sql: sql as string, done: "[]" });
     const insert = db.prepare(`INSERT OR IGNORE INTO patina_former_${n} VALUES (?, ?, ?, ?)`);
     for (const row of rows) {
       const { key, causalLength, cells } = exportRow(plan.rules, row);
       insert.run(key, causalLength, cells, JSON.stringify(versionsOf(plan.rules, row, null)));
+    }
+  }
+
+  /** Copies the former tables of the database that this node had before it was rebuilt. */
+  static carry({ db: from }: Engine, { db }: Engine): void {
+    if (!isTable(from, "patina_former")) return;
+    const all = from.prepare<[], Entry & { readonly n: number }>("SELECT * FROM patina_former");
+    for (const { n, ...entry } of all.all()) {
+      const insert = db.prepare(
+        `INSERT INTO patina_former_${create(db, entry)} VALUES (?, ?, ?, ?)`,
+      );
+      for (const row of from.prepare(`SELECT * FROM patina_former_${n}`).raw().iterate())
+        insert.run(row);
     }
   }
 
@@ -127,12 +141,12 @@ export class FormerTable {
     const { id, schema } = this.#rules;
     const names = new Map(schema.columns.map((column) => [idOf(column), idOf(column)]));
     const from = steps.findIndex((step) => step.id === this.#change);
-    const successors = from < 0 ? [] : steps.slice(from).flatMap(({ anew }) => anew);
+    const later = from < 0 ? [] : steps.slice(from).flatMap(({ anew }) => anew);
     let now = id;
-    let times = 0;
-    for (const successor of successors) {
+    const successors: string[] = [];
+    for (const successor of later) {
       if (successor.from !== now) continue;
-      if (successor.to !== now) times++;
+      if (successor.to !== now) successors.push(successor.to);
       now = successor.to;
       follow(names, successor);
     }
@@ -143,7 +157,7 @@ export class FormerTable {
     // If only columns were rebuilt, the table's other columns replicate as usual.
     const columns = new Map(
       [...names].filter(
-        ([was, is]) => present.has(is) && (times > 0 || keys.includes(was) || was !== is),
+        ([was, is]) => present.has(is) && (now !== id || keys.includes(was) || was !== is),
       ),
     );
     const formerKey = keys.flatMap((key) => columns.get(key) ?? []);
@@ -151,29 +165,32 @@ export class FormerTable {
     const isShared = this.#rivalsIn(steps).some(({ anew }) =>
       anew.some(({ to }) => to === own?.to),
     );
-    return { plan, columns, formerKey, times, isShared };
+    return { plan, columns, formerKey, successors, isShared };
   }
 
   /** Merges late rows into the saved ones, in memory. @param states rows as another node wrote them. */
   merged(
-    states: readonly RowState[],
+    states: readonly LateState[],
     { columns }: Target,
     steps: readonly SchemaStep[],
   ): MergedRow[] {
     const rivals = this.#rivalsIn(steps);
     const valuesIn = (row: Row) =>
       row.alive ? renamed(valuesOf(this.#rules, row), columns) : null;
-    const held = steps.find(({ id }) => id === this.#change)?.held ?? {};
+    const { held = {}, ahead = {} } = steps.find(({ id }) => id === this.#change) ?? {};
+    const heads = { ...held, ...ahead };
     return states.map((state) => {
-      const { row, versions } = this.#read(state.key);
+      const { row, isMerged } = this.#read(state.key);
       const [before, lives] = [valuesIn(row), livesOf(row).map(nameOfLife)];
-      const isNews = this.#merge(row, state, (one, slot) => !isPurged(one, slot, held));
+      const isNews = this.#merge(row, state, (one, slot) => !isPurged(one, slot, held, state));
       const isReborn = !livesOf(row).some((life) => lives.some((one) => isSameLife(one, life)));
+      // If a full disk delayed the change here, the table has lives that began after its rows were copied.
+      const isOld = (life: Life) => life.inserter === undefined || includesInsert(heads, life);
       return {
         before,
         after: valuesIn(row),
         isReborn,
-        wasCopied: Object.entries(versions).every(([author, to]) => to <= (held[author] ?? 0)),
+        wasCopied: isMerged || lives.some(isOld),
         keep: () => this.#write(row, isNews ? rivals : []),
       };
     });
@@ -181,13 +198,18 @@ export class FormerTable {
 
   /**
    * The changes that late rows make, computed without the saved rows.
-   * @param sender the author who wrote the late rows
+   * @param sender includes the authors under which the sender wrote the late rows
    */
-  strandedIn(states: readonly RowState[], target: Target, sender: string): MergedRow[] {
+  strandedIn(
+    states: readonly LateState[],
+    target: Target,
+    sender: readonly string[],
+    held: Versions,
+  ): MergedRow[] {
     const rows = states.map((state) => {
       const row = this.#blank(state.key);
       this.#merge(row, state);
-      return row;
+      return { row, wasHad: livesOf(row).every((life) => wasHad(life, held, state)) };
     });
     const changes = strandedChanges(this.#engine, target, this.#rules, rows, sender);
     return changes.map((change) => ({ ...change, keep: () => {} }));
@@ -275,18 +297,18 @@ export class FormerTable {
     return new Row(this.#rules, keyText(key), decodeKey(key, this.#rules.keyAffinities) ?? []);
   }
 
-  /** @returns also the versions that wrote the row; none if it has been copied as a late row since */
-  #read(key: Uint8Array): { readonly row: Row; readonly versions: Versions } {
+  /** @returns also whether it has been copied as a late row since */
+  #read(key: Uint8Array): { readonly row: Row; readonly isMerged: boolean } {
     const found = this.#engine.db
       .prepare<[Uint8Array], SavedRow>(
         `SELECT life, cells, versions FROM patina_former_${this.#n} WHERE key = ?`,
       )
       .get(key);
     const row = this.#blank(key);
-    if (found === undefined) return { row, versions: {} };
+    if (found === undefined) return { row, isMerged: false };
     const { life: causalLength, cells } = found;
     this.#merge(row, { table: this.#rules.id, key, causalLength, cells });
-    return { row, versions: JSON.parse(found.versions ?? "{}") as Versions };
+    return { row, isMerged: found.versions === null };
   }
 
   #merge(row: Row, state: RowState, admits?: (row: Row, slot: SlotState) => boolean): boolean {
@@ -307,16 +329,16 @@ export class FormerTable {
     this.#engine.db
       .prepare(`INSERT OR REPLACE INTO patina_former_${this.#n} VALUES (?, ?, ?, NULL)`)
       .run(key, causalLength, cells);
-    for (const { id } of rivals) queueLate(this.#engine, id, this.#rules, row);
+    for (const rival of rivals) queueLate(this.#engine, rival, this.#rules, row);
   }
 }
 
-/** The rows that `author` wrote and the step's author lacked. Null if the step recreates nothing of this table. */
+/** The rows that the `authors` wrote and the step's author lacked. Null if the step recreates nothing of this table. */
 export function lateRowsFor(
   { anew, held }: SchemaStep,
   rules: TableRules,
   rows: readonly Row[],
-  author: string,
+  authors: readonly string[],
 ): Row[] | null {
   const successor = anew.find(({ from }) => from === rules.id);
   if (successor === undefined) return null;
@@ -324,26 +346,59 @@ export function lateRowsFor(
   const only = successor.to === rules.id ? new Set(ids) : null;
   // Those columns were already rebuilt earlier.
   if (only !== null && ids.every((id) => rules.position(id) === undefined)) return null;
-  return rows.filter((row) => (versionsOf(rules, row, only)[author] ?? 0) > (held[author] ?? 0));
+  return rows.filter((row) => {
+    const versions = versionsOf(rules, row, only);
+    return authors.some((author) => (versions[author] ?? 0) > (held[author] ?? 0));
+  });
 }
 
 /** Queues the row to be sent to the node that made that change. */
 export function queueLate(
-  { statements }: Engine,
-  change: string,
+  engine: Engine,
+  { id: change, held }: SchemaStep,
   rules: TableRules,
   row: Row,
 ): void {
   const { table, key, causalLength, cells } = exportRow(rules, row);
-  statements
+  const unnamed = slotOf(row, undefined);
+  const hadUnnamed = unnamed?.alive === true && hasHad(engine, held, unnamed);
+  engine.statements
     .get("INSERT INTO patina_late (change, id, key, life, cells) VALUES (?, ?, ?, ?, ?)")
-    .run(change, table, key, causalLength, cells);
+    .run(change, table, key, hadUnnamed ? -causalLength : causalLength, cells);
 }
 
-/** Whether the saved row lacks a life although the maker had its insert. Its tombstone had then been purged (CT23). */
-function isPurged(saved: Row, slot: SlotState, held: Versions): boolean {
+/** Whether the saved row lacks a life that the maker has had. Its tombstone had then been purged (CT23). */
+function isPurged(saved: Row, slot: SlotState, held: Versions, state: LateState): boolean {
   const length = slotOf(saved, slot.inserter)?.causalLength ?? 0;
-  return slot.causalLength % 2 === 1 && length < slot.causalLength && includesInsert(held, slot);
+  return slot.causalLength % 2 === 1 && length < slot.causalLength && wasHad(slot, held, state);
+}
+
+function wasHad(life: Life, held: Versions, { hadUnnamed }: LateState): boolean {
+  return life.inserter === undefined ? hadUnnamed : includesInsert(held, life);
+}
+
+/** A row of `patina_former`. */
+interface Entry {
+  readonly change: string;
+  readonly id: string;
+  readonly sql: string;
+  /** JSON: steps that must happen only once, which are sending rows to a concurrent change, and carrying over new names. */
+  readonly done: string;
+}
+
+/** Creates a former table, unless it exists. @returns its number */
+function create(db: Db, entry: Entry): number {
+  db.exec(
+    "CREATE TABLE IF NOT EXISTS patina_former (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, sql TEXT NOT NULL, done TEXT NOT NULL DEFAULT '[]', UNIQUE (change, id))",
+  );
+  db.prepare("INSERT OR IGNORE INTO patina_former VALUES (NULL, :change, :id, :sql, :done)").run(
+    entry,
+  );
+  const n = numberOf(db, entry.change, entry.id) as number;
+  db.exec(
+    `CREATE TABLE IF NOT EXISTS patina_former_${n} (key BLOB PRIMARY KEY, life INTEGER NOT NULL, cells BLOB NOT NULL, versions TEXT) WITHOUT ROWID`,
+  );
+  return n;
 }
 
 function numberOf(db: Db, change: string, id: string): number | null {

@@ -7,37 +7,82 @@ import type { Row } from "../../../../core/crdt/row.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
 import { livesOf } from "../../../../core/crdt/slots.ts";
 import { type LeftOut, schemaChanged } from "../../../../core/node/left-out.ts";
-import type { Chunk } from "../../../../core/node/store.ts";
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
 import type { SchemaRow } from "../../../../core/schema/schema-rows.ts";
-import { restoredBy } from "../../../../core/schema/schema-undo.ts";
 import type { Engine } from "../database/engine.ts";
 import { KeyRange } from "../merge/key-range.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { CopyWriter } from "./copy-writer.ts";
 import { FormerTable, lateRowsFor, lateTable, queueLate } from "./former-table.ts";
-import { copiesOf, lateRowsIn } from "./late-undone.ts";
-import type { RestoredWrites } from "./restored-writes.ts";
-import { undoKeptMs } from "./schema-undo.ts";
+import { hasHad, lateAuthors } from "./late-lives.ts";
+import { lateRowsIn, savedLateRows } from "./late-undone.ts";
+import { undoKeptMs, UndoRecords } from "./schema-undo.ts";
 import { formerDefinition } from "./stranded-rows.ts";
 
 const everything = new Uint8Array(0);
 
-export class RebuiltLateRows {
+/**
+ * @param engine a snapshot into which the versions of the `former` database have just been carried
+ * @param former null if its rows must not be used
+ * @returns what remains of the entries
+ */
+export function carryLateRows(
+  engine: Engine,
+  former: Engine | null,
+  wallMs: number,
+  schema: readonly SchemaRow[],
+  entries: readonly LeftOut[],
+): readonly LeftOut[] {
+  let left = entries;
+  former?.foldNow();
+  engine.inTransaction(() => {
+    forgetThoseOfSource(engine);
+    if (former === null) return;
+    FormerTable.carry(former, engine);
+    const late = new RebuiltLateRows(engine, former, wallMs, schema);
+    late.saveDropped();
+    left = late.queue(entries);
+  });
+  return left;
+}
+
+/** The snapshot's source goes on copying its late rows and those that are sent to it. Two nodes would each miss some. */
+function forgetThoseOfSource(engine: Engine): void {
+  FormerTable.forgetBut(engine, new Set());
+  const saved = new UndoRecords(engine).lateParts().map(({ savedIn }) => savedIn);
+  for (const table of ["patina_late", ...saved]) engine.db.exec(`DROP TABLE IF EXISTS ${table}`);
+}
+
+class RebuiltLateRows {
   readonly #engine: Engine;
   readonly #former: Engine;
   readonly #wallMs: number;
   readonly #schema: readonly SchemaRow[];
   readonly #steps: readonly SchemaStep[];
 
-  /** @param engine a snapshot into which the versions of the `former` database have just been carried */
   constructor(engine: Engine, former: Engine, wallMs: number, schema: readonly SchemaRow[]) {
     this.#engine = engine;
     this.#former = former;
     this.#wallMs = wallMs;
     this.#schema = schema;
     this.#steps = stepsIn(schema);
-    former.foldNow();
+  }
+
+  /** Saves the writes to dropped tables and columns for an undo, as `UndoRecords.rowKeeper` does. */
+  saveDropped(): void {
+    const former = this.#former;
+    const undo = new UndoRecords(this.#engine);
+    for (const part of new UndoRecords(former).lateParts())
+      undo.adoptLate(part.change, part, savedLateRows(former, part.savedIn));
+    for (const step of this.#steps) {
+      for (const { table, columns } of step.drops) {
+        const plan = this.#writtenSince(step, table);
+        if (plan === undefined) continue;
+        const late = this.#rowsOf(plan).map((rows) =>
+          lateRowsIn(former, plan, rows, columns, step.held),
+        );
+        undo.adoptLate(step.id, { table, columns, regional: plan.schema.regional === true }, late);
+      }
+    }
   }
 
   /**
@@ -46,11 +91,8 @@ export class RebuiltLateRows {
    */
   queue(entries: readonly LeftOut[]): readonly LeftOut[] {
     let left = entries;
-    for (const step of this.#steps) {
-      // By then the node that made the change has freed the former table.
-      if (this.#wallMs - step.atMs > undoKeptMs) continue;
+    for (const step of this.#steps)
       for (const { from } of step.anew) left = this.#queue(step, from, left);
-    }
     return left;
   }
 
@@ -60,69 +102,52 @@ export class RebuiltLateRows {
     const sql = formerDefinition(this.#schema, table);
     if (plan === undefined || sql === null) return entries;
     const target = FormerTable.standIn(engine, step.id, sql).targetIn(this.#steps);
-    // After a second change of the key, a row that was purged cannot be told from one that was never copied.
-    if (target === null || target.times > 1) return entries;
-    const queued = new Set<string>();
+    if (target === null) return entries;
+    engine.db.exec(lateTable);
+    const authors = lateAuthors(this.#former, step.held);
+    // By then the maker has freed the former table, and a node that adopts a row does not count its increments.
+    const isTooLate = this.#wallMs - step.atMs > undoKeptMs;
+    /** For each queued row, whether its increments will count. */
+    const queued = new Map<string, boolean>();
     for (const rows of this.#rowsOf(plan)) {
-      const late = lateRowsFor(step, plan.rules, rows, this.#former.identity.actor) ?? [];
-      engine.inTransaction(() => {
-        engine.db.exec(lateTable);
-        for (const row of late.filter(hasOnlyNamedLives)) {
-          queueLate(engine, step.id, plan.rules, row);
-          queued.add(row.keyText);
-        }
-      });
+      for (const row of lateRowsFor(step, plan.rules, rows, authors) ?? []) {
+        if (!this.#maySend(row, step)) continue;
+        queueLate(engine, step, plan.rules, row);
+        queued.set(
+          row.keyText,
+          !isTooLate || !livesOf(row).some((one) => hasHad(this.#former, step.held, one)),
+        );
+      }
     }
     const names = [plan.schema.name, engine.byId.get(table)?.schema.name];
     const carried = plan.schema.columns.filter((column) => target.columns.has(idOf(column)));
     return entries.flatMap((entry) => {
-      const isQueued =
-        entry.reason === schemaChanged &&
-        names.includes(entry.table) &&
-        queued.has(encodeKeyText([...entry.key.values()]));
-      if (!isQueued) return entry;
+      if (entry.reason !== schemaChanged || !names.includes(entry.table)) return entry;
+      const counts = queued.get(encodeKeyText([...entry.key.values()]));
+      if (counts === undefined || (entry.action === "add" && !counts)) return entry;
       const values = new Map(entry.values);
       for (const { name } of carried) values.delete(name);
       return values.size === 0 ? [] : { ...entry, values };
     });
   }
 
-  /** The versions that copy rows back into tables and columns that an undo has restored. Store each before the next. */
-  *restore(copied: RestoredWrites): Generator<readonly Chunk[]> {
-    const engine = this.#engine;
-    for (const step of this.#steps) {
-      for (const dropped of step.drops) {
-        const { table, columns } = dropped;
-        const plan = this.#writtenSince(step, table);
-        const back = restoredBy(this.#steps, dropped);
-        const restored = engine.byId.get(back?.table ?? "");
-        if (plan === undefined || back === null || restored === undefined) continue;
-        // Each region has an undo of its own, which may not have been made yet.
-        if (plan.schema.regional === true) continue;
-        for (const rows of this.#rowsOf(plan)) {
-          const late = lateRowsIn(this.#former, plan, rows, columns, step.held);
-          const writer = new CopyWriter(engine, this.#wallMs);
-          const copies = copiesOf(engine, late, restored, back, columns === null, back.step.upTo);
-          copied.noteCopies(restored, copies, this.#wallMs);
-          writer.copy(restored.schema, copies);
-          if (writer.chunks.length > 0) yield writer.chunks;
-        }
-      }
-    }
+  /**
+   * A life without a name might be one that the maker has deleted and purged. So the maker must be told that it has had
+   * the life, which a node of 0.6.0 does not understand. No member runs that release in an era that erases.
+   */
+  #maySend(row: Row, { held }: SchemaStep): boolean {
+    const understands = this.#engine.collected.collection.erases === true;
+    return livesOf(row).every(
+      (life) => life.inserter !== undefined || (understands && hasHad(this.#former, held, life)),
+    );
   }
 
   /** The former database's table, if this node has written anything that the step's author lacked. */
   #writtenSince({ held }: SchemaStep, table: string): TablePlan | undefined {
-    const { byId, identity, own } = this.#former;
-    return own.head > (held[identity.actor] ?? 0) ? byId.get(table) : undefined;
+    return lateAuthors(this.#former, held).length > 0 ? this.#former.byId.get(table) : undefined;
   }
 
-  #rowsOf(plan: TablePlan): Iterable<Row[]> {
-    return new KeyRange(this.#former, plan, everything, everything).batches(true);
+  #rowsOf(plan: TablePlan): IteratorObject<Row[]> {
+    return Iterator.from(new KeyRange(this.#former, plan, everything, everything).batches(true));
   }
-}
-
-/** A life without a name might be one that the cluster has deleted and purged, and would come back. */
-function hasOnlyNamedLives(row: Row): boolean {
-  return livesOf(row).every(({ inserter }) => inserter !== undefined);
 }

@@ -15,7 +15,15 @@ import { WireError } from "../../../../core/wire/wire-error.ts";
 import { typedSchemaTable } from "../schema/cluster-sources.ts";
 import type { Engine } from "../database/engine.ts";
 import { CopyWriter } from "./copy-writer.ts";
-import { FormerTable, lateRowsFor, lateTable, type MergedRow, queueLate } from "./former-table.ts";
+import { lateAuthors } from "./late-lives.ts";
+import {
+  FormerTable,
+  lateRowsFor,
+  type LateState,
+  lateTable,
+  type MergedRow,
+  queueLate,
+} from "./former-table.ts";
 import { type LateChange, LateWriter, type Target } from "./late-writer.ts";
 import { formerDefinition } from "./stranded-rows.ts";
 import { quarantinedVersions } from "../merge/quarantine.ts";
@@ -36,8 +44,13 @@ export interface LateStore {
   copy(wallMs: number, chunks: readonly Chunk[]): CommitOutcome;
 }
 
-/** Each row's key, causal length and cells, with bytes in base64, as stored in the schema table. */
-const packedForm = v.array(v.tuple([v.string(), v.pipe(v.number(), v.integer()), v.string()]));
+/**
+ * Each row's key, causal length and cells, with bytes in base64, as stored in the schema table. Nodes of 0.6.0 neither
+ * write nor read the last item, which is `LateState.hadUnnamed`.
+ */
+const packedForm = v.array(
+  v.tuple([v.string(), v.pipe(v.number(), v.integer()), v.string(), v.optional(v.boolean())]),
+);
 type Packed = v.InferOutput<typeof packedForm>;
 
 /** For each author, the version up to which this node has applied everything. */
@@ -82,11 +95,11 @@ export class LateRows {
     const { db, identity } = this.#engine;
     for (const step of steps) {
       // The node that made the change has late rows too, if a full disk kept it from applying the change at once.
-      const late = lateRowsFor(step, plan.rules, rows, identity.actor);
+      const late = lateRowsFor(step, plan.rules, rows, lateAuthors(this.#engine, step.held));
       if (late === null) continue;
       db.exec(lateTable);
       if (step.id.startsWith(identity.actor)) FormerTable.keep(this.#engine, step, plan, rows);
-      for (const row of late) queueLate(this.#engine, step.id, plan.rules, row);
+      for (const row of late) queueLate(this.#engine, step, plan.rules, row);
     }
   }
 
@@ -98,13 +111,10 @@ export class LateRows {
     if (!this.#mayCarry) return;
     this.#mayCarry = false;
     const isMaker = isTable(this.#engine.db, "patina_former");
+    const handOver = this.#handOver(wallMs, rows);
     const jobs = isMaker
-      ? [
-          this.#followOthers(wallMs, rows()),
-          this.#handOver(wallMs),
-          this.#takeOver(wallMs, stepsIn(rows())),
-        ]
-      : [this.#handOver(wallMs)];
+      ? [this.#followOthers(wallMs, rows()), handOver, this.#takeOver(wallMs, stepsIn(rows()))]
+      : [handOver];
     for (const job of jobs) {
       for (const outcome of job) {
         if (outcome.type === "failed") {
@@ -131,7 +141,7 @@ export class LateRows {
     }
   }
 
-  *#handOver(wallMs: number): Generator<CommitOutcome> {
+  *#handOver(wallMs: number, rows: () => readonly SchemaRow[]): Generator<CommitOutcome> {
     const { db, identity } = this.#engine;
     if (!isTable(db, "patina_late")) return;
     const next = db.prepare(
@@ -153,14 +163,15 @@ export class LateRows {
       });
       const packed: Packed = taken.map(({ key, life, cells }) => [
         toText(key),
-        life,
+        Math.abs(life),
         toText(cells),
+        life < 0,
       ]);
-      const key = {
-        kind: lateKind,
-        owner: first.change,
-        id: `${identity.actor}/${this.#engine.own.head + 1}`,
-      };
+      // A node that adopts the rows must know under which other authors this node has written them.
+      const held = stepsIn(rows()).find(({ id }) => id === first.change)?.held ?? {};
+      const earlier = lateAuthors(this.#engine, held).filter((actor) => actor !== identity.actor);
+      const id = [identity.actor, this.#engine.own.head + 1, ...earlier].join("/");
+      const key = { kind: lateKind, owner: first.change, id };
       const told = { name: first.id, sql: JSON.stringify(packed), place: realValue(taken.length) };
       const remove = db.prepare("DELETE FROM patina_late WHERE n = ?");
       yield this.#store.commit(wallMs, [["insert", schemaTable, { ...key, ...told }]], () => {
@@ -173,10 +184,15 @@ export class LateRows {
   }
 
   *#takeOver(wallMs: number, steps: readonly SchemaStep[]): Generator<CommitOutcome> {
-    for (const batch of waitingRows(this.#engine)) {
+    const waiting = waitingRows(this.#engine);
+    const own = waiting.filter(({ id }) => id.startsWith(this.#engine.identity.actor));
+    for (const batch of waiting) {
       const former = FormerTable.find(this.#engine, batch.owner, batch.name);
       if (former === null) continue;
-      yield* this.#copyBatch(wallMs, batch, former.targetIn(steps), (states, target) =>
+      const successor = former.targetIn(steps);
+      // Another node has recreated the table again, and has yet to copy rows from here. They would seem to be deleted.
+      if (own.some(({ name }) => successor?.successors.slice(0, -1).includes(name))) continue;
+      yield* this.#copyBatch(wallMs, batch, successor, (states, target) =>
         former.merged(states, target, steps),
       );
     }
@@ -193,13 +209,14 @@ export class LateRows {
     for (const batch of waitingRows(engine)) {
       const { owner, id, name } = batch;
       const sql = formerDefinition(rows, name);
+      const step = steps.find((one) => one.id === owner);
       // Skip the rows if the change has not arrived yet, or if this node made it and so merges them itself.
-      if (sql === null || !steps.some((step) => step.id === owner)) continue;
+      if (sql === null || step === undefined) continue;
       if (FormerTable.find(engine, owner, name) !== null) continue;
       const former = FormerTable.standIn(engine, owner, sql);
       engine.foldNow();
       yield* this.#copyBatch(wallMs, batch, former.targetIn(steps), (states, target) =>
-        former.strandedIn(states, target, id.split("/")[0] as string),
+        former.strandedIn(states, target, id.split("/"), step.held),
       );
     }
   }
@@ -209,7 +226,7 @@ export class LateRows {
     wallMs: number,
     { owner, id, name, sql }: WaitingRow,
     target: Target | null,
-    merge: (states: readonly RowState[], target: Target) => readonly MergedRow[],
+    merge: (states: readonly LateState[], target: Target) => readonly MergedRow[],
   ): Generator<CommitOutcome> {
     const done: Op = ["update", schemaTable, { kind: lateKind, owner, id }, { sql: "", gone: 1 }];
     if (target === null) {
@@ -218,11 +235,15 @@ export class LateRows {
     }
     let merged: readonly MergedRow[];
     try {
-      const states = v
-        .parse(packedForm, JSON.parse(sql))
-        .map(([key, causalLength, cells]): RowState => {
-          return { table: name, key: fromText(key), causalLength, cells: fromText(cells) };
-        });
+      const states = v.parse(packedForm, JSON.parse(sql)).map(
+        ([key, causalLength, cells, hadUnnamed = false]): LateState => ({
+          table: name,
+          key: fromText(key),
+          causalLength,
+          cells: fromText(cells),
+          hadUnnamed,
+        }),
+      );
       merged = merge(states, target);
     } catch (error) {
       if (!(error instanceof SyntaxError || error instanceof WireError || v.isValiError(error)))
@@ -238,7 +259,7 @@ export class LateRows {
     const left = new Set(late.writeAll(merged));
     const copies = new CopyWriter(this.#engine, wallMs);
     copies.copy(target.plan.schema, late.changes);
-    // A crash between these two steps only repeats the same copy.
+    // A crash between these two steps only writes the same values again.
     yield this.#store.copy(wallMs, copies.chunks);
     yield this.#store.commit(wallMs, [done], () => {
       for (const row of merged) if (!left.has(row)) row.keep();

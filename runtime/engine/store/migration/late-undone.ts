@@ -2,16 +2,19 @@
  * One node may drop a table or column before it has received another node's writes to it. The writing node saves those
  * writes with its undo data. If the node that undoes the change lacks them too, the writing node copies them back.
  */
-import { type Row, siblingsOf } from "../../../../core/crdt/row.ts";
-import { nameOfLife } from "../../../../core/crdt/life.ts";
-import { firstLife } from "../log/life-names.ts";
-import { livesOf, slotOf, slotsOf } from "../../../../core/crdt/slots.ts";
+import { originsOf, type Row, siblingsOf } from "../../../../core/crdt/row.ts";
+import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { birthOf, endOf, isSameLife, nameOfLife } from "../../../../core/crdt/life.ts";
+import { livesOf, slotsOf } from "../../../../core/crdt/slots.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
+import type { SchemaStep } from "../../../../core/schema/schema-history.ts";
 import {
   includesInsert,
+  isRestored,
   type Restored,
   type Versions,
 } from "../../../../core/schema/schema-undo.ts";
+import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { decodeChanges, encodeChunks, type RowChange } from "../../../../core/wire/changes.ts";
 import { targetChunkBytes } from "../../../../core/wire/limits.ts";
@@ -19,11 +22,15 @@ import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { Engine } from "../database/engine.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { changeOf, readRows } from "./copy-writer.ts";
+import { changeOf, insertInto, intoLives, newLife, readRows } from "./copy-writer.ts";
+import { hasHad, lateAuthors } from "./late-lives.ts";
 
-interface LateRow {
+/** In place of `LateRow.life`: the row's life has no name, and the change's author had it. */
+const hadUnnamed = -1;
+
+export interface LateRow {
   readonly author: string;
-  /** The author's version that inserted or deleted the row, or 0. */
+  /** The author's version that inserted or deleted the row, 0, or `hadUnnamed`. */
   readonly life: number;
   /** JSON: for each cell of the row, the author's version that wrote it, or 0. */
   readonly cells: string;
@@ -67,9 +74,20 @@ export function lateRowsIn(
   columns: readonly string[] | null,
   held: Versions,
 ): LateRow[] {
-  const author = engine.authorOf(plan);
+  return lateAuthors(engine, held).flatMap((author) =>
+    rowsBy(engine, author, plan, rows, columns, held),
+  );
+}
+
+function rowsBy(
+  engine: Engine,
+  author: string,
+  plan: TablePlan,
+  rows: readonly Row[],
+  columns: readonly string[] | null,
+  held: Versions,
+): LateRow[] {
   const since = held[author] ?? 0;
-  if ((engine.actors.find(author)?.head ?? 0) <= since) return [];
   const lateIn = (origin: Origin | null | undefined): number =>
     origin?.actor === author && origin.version > since ? origin.version : 0;
   const saved = [...plan.rules.dataColumns.map(idOf).entries()].filter(
@@ -89,50 +107,88 @@ export function lateRowsIn(
       ? saved.map(([at, column]) => ({ column, value: values[at] as Value }))
       : [];
     // A life that the others have not seen keeps the row, whatever they have deleted.
-    const unseen = columns === null ? livesOf(row).find((one) => !includesInsert(held, one)) : null;
-    const [bytes] = encodeChunks(
-      [{ table: plan.id, key, ...nameOfLife(unseen ?? row), cells }],
-      targetChunkBytes,
-    );
-    return { author, life, cells: JSON.stringify(versions), row: bytes as Uint8Array };
+    const lives = livesOf(row);
+    const unseen = columns === null ? lives.find((one) => !hasHad(engine, held, one)) : undefined;
+    const written = lives.findLast((one) => saved.some(([at]) => lateIn(one.origins[at]) > 0));
+    const name = nameOfLife(unseen ?? written ?? row);
+    const [bytes] = encodeChunks([{ table: plan.id, key, ...name, cells }], targetChunkBytes);
+    const isKnown = alive && unseen === undefined && name.inserter === undefined;
+    return {
+      author,
+      life: isKnown ? hadUnnamed : life,
+      cells: JSON.stringify(versions),
+      row: bytes as Uint8Array,
+    };
   });
 }
 
-/**
- * The copies that bring late rows back.
- * @param plan the restored table
- * @param isWhole the table was dropped, not only columns of it
- * @param upTo what the node that undid the change had
- */
+/** Where an undo has put what was dropped. `step` is the undo for this node's rows. */
+export interface UndoTarget extends Restored {
+  readonly plan: TablePlan;
+  /** Whether the table was dropped, not only columns of it. */
+  readonly isWhole: boolean;
+  readonly steps: readonly SchemaStep[];
+  readonly wallMs: number;
+}
+
+/** The copies that bring late rows back. */
 export function copiesOf(
   engine: Engine,
   rows: readonly LateRow[],
-  plan: TablePlan,
-  { columnOf }: Restored,
-  isWhole: boolean,
-  upTo: Versions,
+  target: UndoTarget,
 ): RowChange[] {
-  const copyOf = (late: LateRow): RowChange | null => {
+  const { plan, columnOf, isWhole, step } = target;
+  const copyOf = (late: LateRow): RowChange[] => {
     const [saved] = decodeChanges(late.row) as [RowChange];
     const { key, causalLength, cells } = saved;
-    const isNews = (version = 0): boolean => version > (upTo[late.author] ?? 0);
+    const isNews = (version = 0): boolean => version > (step.upTo[late.author] ?? 0);
     const versions = JSON.parse(late.cells) as number[];
-    if (!isNews(late.life) && !versions.some(isNews)) return null;
+    if (!isNews(late.life) && !versions.some(isNews)) return [];
     const [there] = readRows(engine, plan, [key]) as [Row];
-    const length = slotOf(there, isWhole ? undefined : saved.inserter)?.causalLength ?? 0;
-    // Restored rows start at causal length 1. A higher one means that a client has deleted the row since.
-    if (isWhole ? length > 1 : length !== causalLength) return null;
+    const lives = livesOf(there).filter((life) =>
+      isWhole ? isCopy(life, target) : isSameLife(life, saved),
+    );
     if (causalLength % 2 === 0)
-      return isWhole && length === 1 ? { table: plan.id, key, causalLength: 2, cells: [] } : null;
-    // The undoing node had the insert, so the row was deleted: before the drop, or since, and then purged.
-    if (isWhole && length === 0 && includesInsert(upTo, saved)) return null;
+      return lives.map((life) => ({ table: plan.id, key, ...endOf(life), cells: [] }));
     const values = new Map(plan.rules.keyColumns.map((one, i) => [idOf(one), key[i] as Value]));
     for (const [i, cell] of cells.entries()) {
-      if ("value" in cell && (!there.alive || isNews(late.life) || isNews(versions[i])))
+      if ("value" in cell && (lives.length === 0 || isNews(late.life) || isNews(versions[i])))
         values.set(columnOf(cell.column), cell.value);
     }
-    return changeOf(plan.schema, values, isWhole ? firstLife : saved);
+    const copy = changeOf(plan.schema, values, newLife);
+    if (copy === null || lives.length > 0 || !isWhole) return intoLives(copy, lives);
+    // The undoing node had the life, so the row was deleted: before the drop, or since.
+    if (late.life === hadUnnamed || includesInsert(step.upTo, saved)) return [];
+    const isOwn = saved.inserter === late.author;
+    return !isOwn && wasCopiedByInserter(engine, saved, there, step) ? [] : insertInto(there, copy);
   };
   engine.foldNow();
-  return rows.flatMap((late) => copyOf(late) ?? []);
+  return rows.flatMap(copyOf);
+}
+
+/** Whether the undo began the life, or a node that has copied its late rows back. Otherwise a client did. */
+function isCopy(life: Row, { steps, wallMs }: UndoTarget): boolean {
+  if (life.inserter === undefined || isRestored(steps, life)) return true;
+  return originsOf(life).some(({ hlc }) => isCopyStamp(hlc, wallMs));
+}
+
+/**
+ * Whether another absent node inserted the row and has already copied it back, so that a client has deleted it since.
+ * That node has done so before it agreed to a purge that covers its insert and the undo.
+ */
+function wasCopiedByInserter(
+  engine: Engine,
+  saved: RowChange,
+  there: Row,
+  undo: SchemaStep,
+): boolean {
+  const birth = birthOf(saved);
+  if (slotsOf(there).some(({ alive }) => !alive)) return true;
+  const [actor, version] = undo.id.split("/");
+  const { stable } = engine.collected.purged;
+  return (
+    birth !== null &&
+    stable.has(birth.actor, birth.version) &&
+    stable.has(actor as ActorId, Number(version))
+  );
 }

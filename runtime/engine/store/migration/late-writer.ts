@@ -3,11 +3,21 @@ import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import { type ColumnSchema, idOf } from "../../../../core/crdt/schema.ts";
 import { valuesEqual } from "../../../../core/crdt/value.ts";
 import { endOf } from "../../../../core/crdt/life.ts";
-import { livesOf, slotOf } from "../../../../core/crdt/slots.ts";
+import type { Row } from "../../../../core/crdt/row.ts";
+import { livesOf } from "../../../../core/crdt/slots.ts";
 import type { Life, RowChange } from "../../../../core/wire/changes.ts";
 import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { changeOf, keyOf, readRows, storedIn, type Values, valuesOf } from "./copy-writer.ts";
+import {
+  changeOf,
+  intoLives,
+  keyOf,
+  newLife,
+  readRows,
+  storedIn,
+  type Values,
+  valuesOf,
+} from "./copy-writer.ts";
 
 /** The table that now holds the rows of a former table. */
 export interface Target {
@@ -18,8 +28,8 @@ export interface Target {
   readonly columns: ReadonlyMap<string, string>;
   /** The current ids of the former key columns. */
   readonly formerKey: readonly string[];
-  /** How often the whole table has been rebuilt since. */
-  readonly times: number;
+  /** The ids of the tables that have taken its place since, in order. */
+  readonly successors: readonly string[];
   /** Whether another node made the same change concurrently and copied its own rows there. */
   readonly isShared: boolean;
 }
@@ -30,20 +40,18 @@ export interface LateChange {
   readonly after: Values | null;
   /** Whether the row was deleted and inserted again. */
   readonly isReborn: boolean;
-  /** Whether `before` is known to have been copied into the table's first successor. */
-  readonly wasCopied?: boolean;
+  /** Whether `before` has been copied, so that the target lacks it only if it was deleted. */
+  readonly wasCopied: boolean;
 }
 
 /** The state of one key in the target table. */
 interface TargetKey {
-  /** The living lives; the last takes the values. */
-  lives: readonly Life[];
+  /** The lives that take the values. If there are none, the values begin a new one. */
+  lives: readonly Row[];
   /** The tombstones to write. */
-  ended: Life[];
-  /** The causal length in the common slot, where a copied row begins. */
-  commonLength: number;
-  /** Whether the key has a life or a tombstone. */
-  isUsed: boolean;
+  readonly ended: Life[];
+  /** Whether the key had a life or a tombstone. */
+  readonly isUsed: boolean;
   /** Null if no live row has this key. */
   values: Values | null;
   /** The values to write under this key; null if there are none. */
@@ -68,17 +76,19 @@ export class LateWriter {
   }
 
   get changes(): RowChange[] {
-    return [...this.#keys.values()].flatMap(({ written, ended, lives }) => {
+    const { schema } = this.#target.plan;
+    return [...this.#keys.values()].flatMap(({ written, values, ended, lives }) => {
       if (written === null) return [];
-      const all = [...ended, ...lives.slice(-1)];
-      return all.flatMap((life) => changeOf(this.#target.plan.schema, written, life) ?? []);
+      const ends = ended.flatMap((life) => changeOf(schema, written, life) ?? []);
+      const copy = values === null ? null : changeOf(schema, written, newLife);
+      return ends.concat(lives.length > 0 ? intoLives(copy, lives) : (copy ?? []));
     });
   }
 
-  #write({ before, after, isReborn, wasCopied = false }: LateChange): boolean {
-    const { times, isShared } = this.#target;
+  #write({ before, after, isReborn, wasCopied }: LateChange): boolean {
+    const { successors, isShared } = this.#target;
     const to = after === null ? null : this.#keyOf(after);
-    if (times === 0) {
+    if (successors.length === 0) {
       // Only columns were rebuilt: inserts and deletes of the row replicate as usual.
       if (after !== null && to?.values != null) this.#set(to, after);
       return true;
@@ -89,10 +99,8 @@ export class LateWriter {
       if (from !== null) this.#delete(from);
       return true;
     }
-    // The row was deleted since, and its tombstone may have been purged. But if another node has rebuilt the table
-    // again, a key without a tombstone may be that of a row which that node never had.
-    const hasBeenThere = had !== null && (had.isUsed || (wasCopied && times === 1));
-    if (hasBeenThere && from === null && !isReborn) return true;
+    // The row was deleted since. Its tombstone may have been purged, so nothing depends on that.
+    if (had !== null && wasCopied && from === null && !isReborn) return true;
     if (to === null || (to.values !== null && !this.#holds(to, after))) return false;
     const values = new Map(after);
     if (from !== null && (from !== to || (isReborn && !isShared))) {
@@ -109,17 +117,11 @@ export class LateWriter {
 
   /** Sets the values to write. A copy loses to any later client write, so it is safe to write all of them. */
   #set(key: TargetKey, values: Values): void {
-    if (key.values === null) {
-      key.lives = [{ causalLength: ++key.commonLength }];
-      key.ended = key.ended.filter(({ inserter }) => inserter !== undefined);
-      key.isUsed = true;
-    }
     key.values = key.written = values;
   }
 
   #delete(key: TargetKey): void {
     key.ended.push(...key.lives.map((life) => endOf(life)));
-    key.commonLength += key.commonLength % 2;
     key.lives = [];
     key.written = key.values;
     key.values = null;
@@ -147,7 +149,6 @@ export class LateWriter {
         this.#keys.set(text, {
           lives: livesOf(row),
           ended: [],
-          commonLength: slotOf(row, undefined)?.causalLength ?? 0,
           isUsed: row.causalLength > 0,
           values: now,
           written: null,

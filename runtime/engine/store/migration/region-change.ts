@@ -83,7 +83,6 @@ function forgetVersions(engine: Engine): void {
   for (const author of actors.logs) {
     if (!region.has(author.actor)) continue;
     db.prepare("DELETE FROM patina_part WHERE actor = ?").run(author.n);
-    engine.inserts.forget(author.n, author.head);
     author.forget();
   }
   engine.fold();

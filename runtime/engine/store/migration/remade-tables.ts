@@ -131,7 +131,7 @@ export class RemadeTables {
       for (const sql of indexes) db.exec(sql);
       if (to === null || this.#emptied !== null) continue;
       const columns = isOtherKey ? null : columnsWithNewPolicy(from.rules, to.rules);
-      if (columns === null || columns.size > 0) mergeFromLog(engine, to, columns);
+      if (columns === null || columns.size > 0) mergeFromLog(engine, from, to, columns);
     }
     engine.settle();
     engine.fold();

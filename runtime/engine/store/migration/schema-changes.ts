@@ -36,11 +36,11 @@ import { SchemaRefusedError } from "../schema/schema-refusal.ts";
 import type { ClusterSchema, SchemaWrites } from "../schema/cluster-schema.ts";
 import { MissingAsideTableError } from "../tables/row-store.ts";
 import { type Backfill, backfill, backfillFor } from "./backfill.ts";
-import { copyToSuccessor, fillColumns } from "./copy-rows.ts";
+import { copyRows } from "./copy-rows.ts";
 import { CopyWriter } from "./copy-writer.ts";
 import { heldWhole, LateRows } from "./late-rows.ts";
 import { rebuiltBy, refuseRebuild, replicatedIn, successorsOf, tagsOf } from "../schema/rebuilt.ts";
-import { RebuiltLateRows } from "./late-rebuilt.ts";
+import { carryLateRows } from "./late-rebuilt.ts";
 import { droppedTotals, withoutCounted } from "./conversion/dropped-totals.ts";
 import { countLeftOut } from "../database/left-out-table.ts";
 import { RestoredWrites } from "./restored-writes.ts";
@@ -51,7 +51,7 @@ import type { MadeUp } from "./local-tables.ts";
 import { tryLocalTables, UndoCopies, type UndoTrial } from "./undo-trial.ts";
 import { UndoSources } from "./undo-sources.ts";
 import {
-  droppedIn,
+  type LatePart,
   type Lost,
   regionalTables,
   undoKeptMs,
@@ -102,6 +102,8 @@ export class SchemaChanges {
   followed = 0;
   /** Whether an undo may have arrived that lacks rows written by this node. */
   #mayRestore = true;
+  /** For each undo whose regional rows have not arrived, the versions that insert them. */
+  #awaited: (readonly VersionRange[])[] = [];
   #isUnfinished = false;
   /** Copies that the last `apply` has applied with their tables. */
   #filled: readonly VersionOutcome[] = [];
@@ -120,7 +122,7 @@ export class SchemaChanges {
     });
     this.lateWrites = new LateWrites(
       engine,
-      (...write) => this.#receiveOwnWith(...write),
+      (...write) => this.receiveOwnWith(...write),
       () => stepsIn(this.#cluster.rows()),
     );
   }
@@ -216,8 +218,7 @@ export class SchemaChanges {
         if (unfilled !== null) backfill(this.#engine, writer, unfilled);
         if (undone !== undefined) continue;
         const successor = anew.find(({ to }) => to === idOf(table));
-        if (successor !== undefined) copyToSuccessor(this.#engine, writer, successor, table);
-        fillColumns(this.#engine, writer, wanted.get(table.name) as TableSchema, table);
+        copyRows(this.#engine, writer, wanted.get(table.name) as TableSchema, table, successor);
       }
     });
   }
@@ -292,7 +293,9 @@ export class SchemaChanges {
       copy(writer);
     });
     const hasCopies = writer.chunks.length > 0;
-    const all = [...ops, opOfStep({ ...step, copies: step.copies || hasCopies })];
+    const inserts = step.undoes === null ? [] : writer.inserts.ranges();
+    const copied = { copies: step.copies || hasCopies, ...(inserts.length > 0 ? { inserts } : {}) };
+    const all = [...ops, opOfStep({ ...step, ...copied })];
     if (!hasCopies && !isCutOff) return this.#write(wallMs, all);
     writer.writeSchema(all, isCutOff);
     writer.endWhole();
@@ -311,7 +314,8 @@ export class SchemaChanges {
     }
   }
 
-  #receiveOwnWith(wallMs: number, chunks: readonly Chunk[], also: () => void): CommitOutcome {
+  /** Stores versions of this node that no statement has made, and runs `also`, in one transaction. */
+  receiveOwnWith(wallMs: number, chunks: readonly Chunk[], also: () => void): CommitOutcome {
     const end = this.enclose();
     try {
       const outcome = this.#receiveOwn(wallMs, chunks);
@@ -557,7 +561,7 @@ export class SchemaChanges {
   #keepForUndo(next: readonly SchemaSource[]): void {
     const rows = this.#cluster.rows();
     const steps = stepsIn(rows);
-    this.#undo.beforeDrop(goneIn(rows).tables);
+    this.#undo.beforeDrop(goneIn(rows).tables, steps);
     const seen = this.#undo.seen();
     const news = steps.filter(({ id }) => !seen.has(id));
     if (news.length === 0) return;
@@ -675,7 +679,7 @@ export class SchemaChanges {
 
   /** Call when the node moves to another region. */
   forgetRegion(): void {
-    if (this.#undo.withLostRows().length === 0) return;
+    if (this.#undo.withLostRows().length + this.#undo.lateParts().length === 0) return;
     this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.forgetRegion()));
   }
 
@@ -684,43 +688,35 @@ export class SchemaChanges {
     const corrected = this.lateWrites.settle(wallMs);
     if (corrected?.type === "failed") return;
     if (corrected !== null) yield corrected;
+    // If a new key was undone, its maker copies the same rows. It merges them by their stamps, so its copy must be the later.
+    if (this.#isRestoreDue) yield* this.#restoreLateRows(wallMs);
     yield* this.late.carry(wallMs, () => this.#cluster.rows());
-    if (this.#mayRestore) yield* this.#restoreLateRows(wallMs);
   }
 
   /** False if `carry` certainly has nothing to do. */
   get mayCarry(): boolean {
-    return this.lateWrites.mayHaveNews || this.late.mayCarry || this.#mayRestore;
+    return this.lateWrites.mayHaveNews || this.late.mayCarry || this.#isRestoreDue;
+  }
+
+  get #isRestoreDue(): boolean {
+    return this.#mayRestore || this.#awaited.some((versions) => this.#holds(versions));
+  }
+
+  #holds(versions: readonly VersionRange[]): boolean {
+    const { actors } = this.#engine;
+    return versions.every(({ actor, to }) => (actors.find(actor)?.complete ?? 0) >= to);
   }
 
   /** Copies back this node's writes to dropped tables and columns, if the node that undid the drop lacked them. */
   *#restoreLateRows(wallMs: number): Generator<CommitOutcome> {
     const engine = this.#engine;
-    const records = this.#undo.withLostRows();
     const hasEntries = countLeftOut(engine.statements) > 0;
-    const steps = records.length > 0 || hasEntries ? stepsIn(this.#cluster.rows()) : [];
+    const parts = this.#undo.lateParts();
+    const steps = parts.length > 0 || hasEntries ? stepsIn(this.#cluster.rows()) : [];
     const restored = new RestoredWrites(engine, steps);
-    const used: string[] = [];
-    for (const record of records) {
-      for (const [lost, table] of this.#undo.lateRows(record)) {
-        const back = restoredBy(steps, droppedIn(record, lost));
-        const plan = engine.byId.get(back?.table ?? "");
-        if (back === null || plan === undefined) continue;
-        const undo = lost.regional ? this.#choice.undoHere(steps, back.step.undoes) : back.step;
-        if (undo === undefined) continue;
-        for (const rows of savedLateRows(engine, table)) {
-          const writer = new CopyWriter(engine, wallMs);
-          const copies = copiesOf(engine, rows, plan, back, lost.whole, undo.upTo);
-          restored.noteCopies(plan, copies, wallMs);
-          writer.copy(plan.schema, copies);
-          const outcome = this.#receiveOwn(wallMs, writer.chunks);
-          // The disk may be full; retries after the next command.
-          if (outcome.type === "failed") return;
-          yield outcome;
-        }
-        used.push(table);
-      }
-    }
+    const used = yield* this.#copyLateRows(wallMs, parts, steps, restored);
+    // The disk may be full; retries after the next command.
+    if (used === null) return;
     // Until this commits, a restart repeats the copies.
     const finish = (): void => {
       restored.reduceList();
@@ -731,24 +727,69 @@ export class SchemaChanges {
     this.#mayRestore = false;
   }
 
+  /** @returns the tables of the parts that are restored; null if a copy could not be stored */
+  *#copyLateRows(
+    wallMs: number,
+    parts: readonly LatePart[],
+    steps: readonly SchemaStep[],
+    restored: RestoredWrites,
+  ): Generator<CommitOutcome, string[] | null> {
+    const engine = this.#engine;
+    const used: string[] = [];
+    this.#awaited = [];
+    for (const part of parts) {
+      const back = restoredBy(steps, part);
+      const plan = engine.byId.get(back?.table ?? "");
+      if (back === null || plan === undefined) continue;
+      const undo = part.regional ? this.#choice.undoHere(steps, back.step.undoes) : back.step;
+      if (undo === undefined) continue;
+      // A region's versions travel apart from the change. Until they are here, its rows would seem to be deleted.
+      const inserts = (undo.inserts ?? []).filter(({ actor }) => engine.region.has(actor));
+      if (part.regional && !this.#holds(inserts)) {
+        this.#awaited.push(inserts);
+        continue;
+      }
+      const target = { ...back, step: undo, plan, steps, isWhole: part.columns === null, wallMs };
+      for (const rows of savedLateRows(engine, part.savedIn)) {
+        const writer = new CopyWriter(engine, wallMs);
+        const copies = copiesOf(engine, rows, target);
+        restored.noteCopies(plan, copies, wallMs);
+        writer.copy(plan.schema, copies);
+        const outcome = this.#receiveOwn(wallMs, writer.chunks);
+        if (outcome.type === "failed") return null;
+        yield outcome;
+      }
+      used.push(part.savedIn);
+    }
+    return used;
+  }
+
   /**
    * Call on a snapshot into which the versions of the `former` database have just been carried.
+   * @param former null if its rows must not be used
    * @returns those of the entries that are still left out
    * @throws StoreError
    */
-  carryRebuilt(wallMs: number, former: Engine, entries: readonly LeftOut[]): readonly LeftOut[] {
-    const late = new RebuiltLateRows(this.#engine, former, wallMs, this.#cluster.rows());
-    const restored = new RestoredWrites(this.#engine, stepsIn(this.#cluster.rows()));
-    for (const chunks of late.restore(restored))
-      this.#store.merge(() => receiveVersions(this.#engine, wallMs, chunks, []));
+  carryRebuilt(
+    wallMs: number,
+    former: Engine | null,
+    entries: readonly LeftOut[],
+  ): readonly LeftOut[] {
+    const engine = this.#engine;
+    const schema = this.#cluster.rows();
+    const steps = stepsIn(schema);
+    const left = this.#store.guard(() => carryLateRows(engine, former, wallMs, schema, entries));
+    // The first `carry` would do this too, but the rebuild reports how many writes are left out.
+    const restored = new RestoredWrites(engine, steps);
+    const copying = this.#copyLateRows(wallMs, this.#undo.lateParts(), steps, restored);
+    let last = copying.next();
+    while (last.done !== true) last = copying.next();
+    for (const table of last.value ?? []) engine.db.exec(`DROP TABLE ${table}`);
     return this.#store.guard(() =>
-      this.withoutCounted(late.queue(entries)).flatMap((entry) => restored.remaining(entry) ?? []),
+      withoutCounted(engine, steps, left).flatMap(
+        (entry) => (last.value === null ? entry : restored.remaining(entry)) ?? [],
+      ),
     );
-  }
-
-  /** Reduces a rebuilt node's increments of dropped counters to what the cluster lacked. */
-  withoutCounted(entries: readonly LeftOut[]): readonly LeftOut[] {
-    return withoutCounted(this.#engine, stepsIn(this.#cluster.rows()), entries);
   }
 
   /** Takes over the late rows of nodes that rebuilt a table and are gone. */

@@ -9,7 +9,7 @@ import type { VersionRange } from "../../../../core/node/store.ts";
 import type { LocalUndo } from "../schema/apply-schema.ts";
 import { type SchemaSource, splitSchema } from "../../../../core/schema/schema-source.ts";
 import { keepConverted, restoreConverted } from "./converted-values.ts";
-import { keepLateRows, lateRowsIn } from "./late-undone.ts";
+import { keepLateRows, type LateRow, lateRowsIn } from "./late-undone.ts";
 import {
   declaredColumns,
   copyLocalTable,
@@ -24,7 +24,7 @@ import type { Declared } from "../../../../core/schema/schema-rows.ts";
 import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowChange } from "../../../../core/wire/changes.ts";
-import { nameOfLife } from "../../../../core/crdt/life.ts";
+import { livesOf } from "../../../../core/crdt/slots.ts";
 import type { Versions } from "../../../../core/schema/schema-undo.ts";
 import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
@@ -32,12 +32,19 @@ import { replicatedIn } from "../schema/rebuilt.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
-import { changeOf, type CopyWriter, readRows } from "./copy-writer.ts";
+import {
+  changeOf,
+  type CopyWriter,
+  insertInto,
+  intoLives,
+  newLife,
+  readRows,
+} from "./copy-writer.ts";
 import {
   forgetDeleted,
   headsOf,
   lifeColumn,
-  lifeThatHad,
+  livesThatHad,
   saveCausalLengths,
   resetCausalLengths,
   type Saved,
@@ -80,6 +87,19 @@ export interface UndoRecord {
   readonly isShared?: boolean;
   /** See `Saved.heads`. */
   readonly heads?: Versions;
+  /** What the change dropped of this node's writes, if the node has been rebuilt since (`late-rebuilt.ts`). */
+  readonly carried?: readonly DroppedPart[];
+}
+
+interface DroppedPart extends Omit<Dropped, "digest"> {
+  readonly regional: boolean;
+}
+
+/** This node's writes to a dropped table, or to dropped columns, that the change's author lacked (`late-undone.ts`). */
+export interface LatePart extends DroppedPart {
+  readonly change: string;
+  /** The table that keeps them. */
+  readonly savedIn: string;
 }
 
 /** Describes a part of a record by table and column ids. */
@@ -100,6 +120,7 @@ type KeepRows = (plan: TablePlan, rows: readonly Row[]) => void;
 const selections = {
   pending: "json_type(record, '$.after') = 'null'",
   lost: "json_array_length(record, '$.lost') > 0",
+  carried: "json_array_length(record, '$.carried') > 0",
   local: "json_array_length(record, '$.local') > 0",
 };
 
@@ -203,13 +224,26 @@ export class UndoRecords {
     });
   }
 
-  /** Lists local tables as saved by a change, unless it has a record. The caller fills their copies. */
+  /** Lists local tables as saved by a change, unless it has saved tables already. The caller fills their copies. */
   adoptLocal(id: string, tables: readonly Declared[]): void {
-    if (this.find(id) !== undefined) return;
+    const found = this.find(id);
+    if (found !== undefined && found.before.length > 0) return;
     this.note(id);
     const before = tables.map(({ kind, name, local, sql }) => ({ kind, name, local, sql }));
     const local = tables.map(({ name }) => name);
-    this.#write({ id, before, after: [], lost: [], local, isShared: true });
+    this.#write({ ...found, id, before, after: [], lost: [], local, isShared: true });
+  }
+
+  /** Saves late rows from the database that this node had before it was rebuilt. */
+  adoptLate(id: string, part: DroppedPart, batches: Iterable<readonly LateRow[]>): void {
+    this.note(id);
+    const record = this.find(id) ?? { id, before: [], after: [], lost: [], isShared: true };
+    const { carried = [] } = record;
+    const into = this.#copyOf(id, `late_${record.lost.length + carried.length}`);
+    for (const rows of batches) keepLateRows(this.#engine, into, rows);
+    if (!isTable(this.#db, into)) return;
+    const { table, columns, regional } = part;
+    this.#write({ ...record, carried: [...carried, { table, columns, regional }] });
   }
 
   /** For `ApplyOptions.leaving`: saves what this node wrote and the change's author lacked, and values that are converted. */
@@ -248,10 +282,32 @@ export class UndoRecords {
     restoreConverted(this.#engine, writer, this.#copyOf(id, "converted"), tables);
   }
 
-  /** The table of late rows for each part of the record that has any. */
-  lateRows({ id, lost }: UndoRecord): (readonly [Lost, string])[] {
-    const all = lost.map((one, i) => [one, this.#copyOf(id, `late_${i}`)] as const);
-    return all.filter(([, table]) => isTable(this.#db, table));
+  /** The name of the table that has the rows of a part of the record. */
+  lostRows({ id, lost }: UndoRecord, part: Lost): string {
+    return this.#copyOf(id, lost.indexOf(part));
+  }
+
+  /** The name of the table that has the record's converted values, if there are any. */
+  convertedRows({ id }: UndoRecord): string {
+    return this.#copyOf(id, "converted");
+  }
+
+  /** The parts that have late rows. @param records default: all */
+  lateParts(records = this.#withLateRows()): LatePart[] {
+    return records.flatMap((record) => {
+      const { id: change, lost, carried = [] } = record;
+      return [...lost, ...carried].flatMap(({ regional }, i) => {
+        const savedIn = this.#copyOf(change, `late_${i}`);
+        if (!isTable(this.#db, savedIn)) return [];
+        const dropped = carried[i - lost.length] ?? droppedIn(record, lost[i] as Lost);
+        return { ...dropped, regional, change, savedIn };
+      });
+    });
+  }
+
+  #withLateRows(): readonly UndoRecord[] {
+    const carried = this.#where(selections.carried).filter(({ lost }) => lost.length === 0);
+    return [...this.withLostRows(), ...carried];
   }
 
   localUndo(steps: readonly SchemaStep[]): LocalUndo {
@@ -356,19 +412,20 @@ export class UndoRecords {
     if (record === undefined) return;
     const local = (record.local ?? []).map((_, i) => `local_${i}`);
     for (const part of local) forgetLocalRows(this.#db, this.#copyOf(id, part));
-    const parts = ["converted", ...record.lost.flatMap((_, i) => [i, `late_${i}`]), ...local];
+    const parts = ["converted", ...record.lost.keys(), ...local];
+    for (const { savedIn } of this.lateParts([record])) this.#db.exec(`DROP TABLE ${savedIn}`);
     for (const part of parts) this.#db.exec(`DROP TABLE IF EXISTS ${this.#copyOf(id, part)}`);
     this.#db.prepare("UPDATE patina_undo SET record = NULL WHERE change = ?").run(id);
   }
 
   /** Empties the copies of regional tables, which mean nothing in the node's new region. */
   forgetRegion(): void {
+    for (const { regional, savedIn } of this.lateParts())
+      if (regional) this.#db.exec(`DROP TABLE ${savedIn}`);
     for (const record of this.withLostRows()) {
       if (regionalTables(record).length === 0) continue;
       record.lost.forEach(({ regional }, i) => {
-        if (!regional) return;
-        this.#db.exec(`DELETE FROM ${this.#copyOf(record.id, i)}`);
-        this.#db.exec(`DROP TABLE IF EXISTS ${this.#copyOf(record.id, `late_${i}`)}`);
+        if (regional) this.#db.exec(`DELETE FROM ${this.#copyOf(record.id, i)}`);
       });
       const emptied = { regional: false, isEmptied: true } as const;
       const lost = record.lost.map((one) => (one.regional ? { ...one, ...emptied } : one));
@@ -378,14 +435,14 @@ export class UndoRecords {
 
   /** Frees the saved values of rows that were deleted since. Call before their tombstones may be collected. */
   forgetDeleted(): void {
-    for (const saved of this.#savedColumns()) forgetDeleted(this.#engine, saved);
+    for (const saved of this.savedColumns()) forgetDeleted(this.#engine, saved);
   }
 
   /** Call before these tables are dropped; opens its own transaction. @param tables their ids */
-  beforeDrop(tables: ReadonlySet<string>): void {
-    for (const saved of this.#savedColumns()) {
+  beforeDrop(tables: ReadonlySet<string>, steps: readonly SchemaStep[]): void {
+    for (const saved of this.savedColumns()) {
       if (!tables.has(saved.plan.id)) continue;
-      this.#engine.inTransaction(() => resetCausalLengths(this.#engine, saved));
+      this.#engine.inTransaction(() => resetCausalLengths(this.#engine, saved, steps));
     }
   }
 
@@ -408,7 +465,7 @@ export class UndoRecords {
       this.#engine.inTransaction(() => this.#write({ ...record, lost }));
   }
 
-  #savedColumns(): Saved[] {
+  savedColumns(): Saved[] {
     return this.withLostRows().flatMap(({ id, lost, heads = {} }) =>
       lost.flatMap(({ keys, rowsIn }, i) => {
         const plan = this.#engine.byId.get(rowsIn ?? "");
@@ -454,11 +511,17 @@ export class UndoRecords {
       for (const rows of savedRows(this.#db, this.#copyOf(id, i), names)) {
         const changes = rows.flatMap(({ values: row }) => {
           const values = new Map(columns.map((column, at) => [column.id, row[at] as Value]));
-          return changeOf(table, values, { causalLength: hasLives ? Number(row.at(-1)) : 1 }) ?? [];
+          const life = hasLives ? { causalLength: Number(row.at(-1)) } : newLife;
+          return changeOf(table, values, life) ?? [];
         });
-        const live = one.whole
-          ? changes
-          : forLiveRows(this.#engine, table, changes, hasLives ? (record.heads ?? {}) : null);
+        const live = placed(this.#engine, table, changes, (row, change) => {
+          if (one.whole) return row === null ? change : insertInto(row, change);
+          // Dropped columns are restored only in rows that still exist. An older record cannot tell rows that were
+          // deleted and inserted again.
+          if (row === null) return [];
+          const had = livesThatHad(row, change.causalLength, record.heads ?? {}, steps);
+          return intoLives(change, hasLives ? had : livesOf(row));
+        });
         writer.copy(table, live);
         if (!one.whole) for (const { key } of live) restored.add(encodeKeyText(key));
       }
@@ -491,30 +554,17 @@ export class UndoRecords {
   }
 }
 
-/**
- * Dropped columns are restored only in rows that still exist.
- * @param heads see `Saved`; null for an older record, which cannot tell rows that were deleted and reinserted
- */
-function forLiveRows(
+/** @param place gets the row of each change; null if the table does not exist yet */
+function placed(
   engine: Engine,
   table: TableSchema,
   changes: readonly RowChange[],
-  heads: Versions | null,
+  place: (row: Row | null, change: RowChange) => RowChange | RowChange[],
 ): RowChange[] {
   const plan = engine.byId.get(idOf(table));
-  if (plan === undefined) return [];
-  const rows = readRows(
-    engine,
-    plan,
-    changes.map(({ key }) => key),
-  );
-  return rows.flatMap((row, i) => {
-    const change = changes[i] as RowChange;
-    const life = heads === null ? row : lifeThatHad(row, change.causalLength, heads);
-    return life?.alive === true && change.cells.length > 0
-      ? { ...change, ...nameOfLife(life) }
-      : [];
-  });
+  const keys = changes.map(({ key }) => key);
+  const rows = plan === undefined ? [] : readRows(engine, plan, keys);
+  return changes.flatMap((change, i) => place(rows[i] ?? null, change));
 }
 
 function lostBy(before: readonly Declared[], next: readonly Declared[]): Lost[] {

@@ -30,29 +30,38 @@ export function formerDefinition(rows: readonly SchemaRow[], id: string): string
   return schemaFromRows(own).objects[0]?.sql ?? null;
 }
 
-/** @param rules the former table's merge rules @param rows the rows that `sender` had */
+/** A late row as its sender had it. */
+export interface StrandedRow {
+  readonly row: Row;
+  /** Whether the node that made the change had all of its lives. */
+  readonly wasHad: boolean;
+}
+
+/** @param rules the former table's merge rules */
 export function strandedChanges(
   engine: Engine,
   target: Target,
   rules: TableRules,
-  rows: readonly Row[],
-  sender: string,
+  rows: readonly StrandedRow[],
+  sender: readonly string[],
 ): LateChange[] {
   const { plan, columns, formerKey } = target;
-  const sent = rows.map((row) => renamed(valuesOf(rules, row), columns));
-  const byFormerKey = target.times > 0 && formerKey.length === rules.keyColumns.length;
+  const sent = rows.map(({ row }) => renamed(valuesOf(rules, row), columns));
+  const byFormerKey = target.successors.length > 0 && formerKey.length === rules.keyColumns.length;
   const keys = byFormerKey ? keysByFormerKey(engine, target, sent) : [];
-  return rows.map((row, i): LateChange => {
+  return rows.map(({ row, wasHad }, i): LateChange => {
     const values = sent[i] as Values;
     const key = keys[i] ?? keyOf(plan.schema, values);
     const [there] = key === null ? [] : readRows(engine, plan, [key]);
     if (there?.alive !== true || keys[i] === null) {
-      // With `before`, a row that was deleted under its new key stays deleted.
-      const before = row.alive && there?.alive === false ? values : null;
-      return { before, after: row.alive ? values : null, isReborn: false };
+      const after = row.alive ? values : null;
+      // A node of 0.6.0 does not say whether the other had a life without a name, but sends one only if it missed no purge.
+      const isDeleted =
+        row.inserter === undefined && there?.alive === false && there.causalLength > 0;
+      return { before: after, after, isReborn: false, wasCopied: wasHad || isDeleted };
     }
     const before = valuesOf(plan.rules, there);
-    if (!row.alive) return { before, after: null, isReborn: false };
+    if (!row.alive) return { before, after: null, isReborn: false, wasCopied: true };
     const naming = [...plan.rules.keyColumns.map(idOf), ...formerKey];
     const after = new Map(naming.map((id) => [id, before.get(id) ?? null]));
     for (const [at, column] of rules.dataColumns.entries()) {
@@ -61,11 +70,12 @@ export function strandedChanges(
       const position = plan.rules.position(id);
       const isUnwritten = position !== undefined && there.origins[position] === null;
       // The sender's sum of a counter may lack what others added.
-      const isSenders = row.origins[at]?.actor === sender && column.policy !== "counter";
+      const isSenders =
+        sender.includes(row.origins[at]?.actor ?? "") && column.policy !== "counter";
       if (isUnwritten || isSenders || column.customPolicy !== undefined)
         after.set(id, row.values[at] as Value);
     }
-    return { before: onlyIn(before, after), after, isReborn: false };
+    return { before: onlyIn(before, after), after, isReborn: false, wasCopied: true };
   });
 }
 

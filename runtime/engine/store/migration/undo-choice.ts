@@ -138,7 +138,7 @@ export class UndoChoice {
   /** Whether everything in the record has been restored. */
   isUsedUp(steps: readonly SchemaStep[], record: UndoRecord): boolean {
     if (record.isShared === true || !isUndone(steps, record.id)) return false;
-    const waiting = [...this.#missingInRegion(steps, record), ...this.#undo.lateRows(record)];
+    const waiting = [...this.#missingInRegion(steps, record), ...this.#undo.lateParts([record])];
     return waiting.length === 0;
   }
 }

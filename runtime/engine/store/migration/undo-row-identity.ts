@@ -1,13 +1,14 @@
 /**
  * Ties the saved values of a dropped column (`schema-undo.ts`) to the rows they came from. The key is not enough, since
  * the row may be deleted and another inserted with it. A named life had the value if this node held its insert when
- * it saved the values. For the common slot, each saved row also stores the causal length.
+ * it saved the values, or if an undo has restored the row's table since. For the common slot, each saved row also stores
+ * the causal length.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
-import { birthOf } from "../../../../core/crdt/life.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import { livesOf, slotOf } from "../../../../core/crdt/slots.ts";
-import type { Versions } from "../../../../core/schema/schema-undo.ts";
+import type { SchemaStep } from "../../../../core/schema/schema-history.ts";
+import { includesInsert, isRestored, type Versions } from "../../../../core/schema/schema-undo.ts";
 import { type ClockCell, wasReinserted } from "../clocks/clock-cell.ts";
 import { hasClock } from "../schema/column-contents.ts";
 import type { Engine } from "../database/engine.ts";
@@ -38,14 +39,18 @@ export function headsOf({ actors, origins }: Engine): Versions {
   return Object.fromEntries(logs.map(({ actor, head }) => [actor, head]));
 }
 
-/** The living life that had a saved value, if any. @param length the saved row's `lifeColumn` */
-export function lifeThatHad(row: Row, length: number, heads: Versions): Row | undefined {
-  return livesOf(row).findLast((life) => {
-    const birth = birthOf(life);
-    return birth === null
+/** The living lives that had a saved value. @param length the saved row's `lifeColumn` */
+export function livesThatHad(
+  row: Row,
+  length: number,
+  heads: Versions,
+  steps: readonly SchemaStep[],
+): Row[] {
+  return livesOf(row).filter((life) =>
+    life.inserter === undefined
       ? life.causalLength === length
-      : birth.version <= (heads[birth.actor] ?? 0);
-  });
+      : includesInsert(heads, life) || isRestored(steps, life),
+  );
 }
 
 interface SavedRow {
@@ -82,13 +87,20 @@ export function saveCausalLengths(engine: Engine, saved: Saved): void {
   const isLater = (cell: ClockCell): boolean => wasReinserted(plan, cell);
   if (![plan, plan.rowids].some((one) => one !== null && hasClock(engine.db, one, isLater))) return;
   const set = engine.db.prepare(`UPDATE ${saved.copy} SET ${lifeColumn} = ? WHERE _rowid_ = ?`);
-  for (const { rowid, life } of changedRows(engine, saved)) set.run(life, rowid);
+  for (const { rowid, life } of changedRows(engine, saved, [])) set.run(life, rowid);
 }
 
-/** Call before the table is dropped. If an undo brings its rows back, each starts at causal length 1 again. */
-export function resetCausalLengths(engine: Engine, saved: Saved): void {
+/**
+ * Call before the table is dropped, since an undo gives all its rows new lives. A node of 0.6.0 gives them the causal
+ * length 1 in the common slot.
+ */
+export function resetCausalLengths(
+  engine: Engine,
+  saved: Saved,
+  steps: readonly SchemaStep[],
+): void {
   const remove = engine.db.prepare(`DELETE FROM ${saved.copy} WHERE _rowid_ = ?`);
-  for (const { rowid } of changedRows(engine, saved)) remove.run(rowid);
+  for (const { rowid } of changedRows(engine, saved, steps)) remove.run(rowid);
   engine.db.exec(`UPDATE ${saved.copy} SET ${lifeColumn} = 1 WHERE ${lifeColumn} <> 1`);
 }
 
@@ -108,6 +120,7 @@ export function forgetDeleted({ db }: Engine, { copy, keys, plan }: Saved): void
 function* changedRows(
   engine: Engine,
   { copy, keys, plan, heads }: Saved,
+  steps: readonly SchemaStep[],
 ): Generator<{ readonly rowid: bigint; readonly life: number }> {
   engine.fold();
   for (const batch of savedRows(engine.db, copy, [lifeColumn, ...keys])) {
@@ -118,7 +131,7 @@ function* changedRows(
     );
     for (const [i, row] of rows.entries()) {
       const { rowid, values } = batch[i] as SavedRow;
-      if (lifeThatHad(row, Number(values[0]), heads) !== undefined) continue;
+      if (livesThatHad(row, Number(values[0]), heads, steps).length > 0) continue;
       yield { rowid, life: slotOf(row, undefined)?.causalLength ?? 0 };
     }
   }

@@ -221,7 +221,7 @@ export class ClusterSchema {
     isOld: boolean,
   ): SchemaWrites {
     const rows = this.rows();
-    // A table that older nodes lack stays private until an object refers to it: their next change would ask to drop it.
+    // The cluster's stored schema leaves out a table that yields its name, until an object refers to it.
     const isShared = ({ name, sql }: SchemaObject): boolean =>
       !yieldsName({ sql }) ||
       before.some((other) => foldCase(other.name) === name && !yieldsName(other)) ||

@@ -5,6 +5,7 @@
  * Setting a sequence back must be undone by a rollback, though. So that begins a new *era* with a position of its own, and
  * the transaction only records which era is current.
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { StatementCache } from "../../../base/sqlite/db.ts";
 
 export const positionTableSql =
@@ -61,9 +62,7 @@ export class Positions {
   }
 
   of(id: string, era: number, saved = 0): Position {
-    const position = this.#known.get(`${era} ${id}`) ?? { id, era, next: saved, saved };
-    this.#known.set(`${era} ${id}`, position);
-    return position;
+    return getOrAdd(this.#known, `${era} ${id}`, () => ({ id, era, next: saved, saved }));
   }
 
   newEra(): number {

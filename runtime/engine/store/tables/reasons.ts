@@ -5,7 +5,7 @@
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import type { SqlValue } from "../../../base/sqlite/sql-value.ts";
 import type { StatementCache } from "../../../base/sqlite/db.ts";
-import type { TablePlan } from "./table-plan.ts";
+import { type TablePlan, whereKey } from "./table-plan.ts";
 
 export const reasonTableSql =
   'CREATE TABLE IF NOT EXISTS patina_reason ("table" TEXT, "key" TEXT, why TEXT NOT NULL, PRIMARY KEY ("table", "key")) WITHOUT ROWID';
@@ -28,7 +28,7 @@ export function keepReason(
 ): void {
   const sql = plan.sql("keep reason", () => {
     const name = rowNameSql(plan.keyNames);
-    return `REPLACE INTO patina_reason SELECT ${quoteText(plan.schema.name)}, ${name}, ? FROM ${aside} WHERE ${isRow(plan)}`;
+    return `REPLACE INTO patina_reason SELECT ${quoteText(plan.schema.name)}, ${name}, ? FROM ${aside} WHERE ${whereKey(plan)}`;
   });
   statements.get(sql).run([why, ...key]);
 }
@@ -41,7 +41,7 @@ export function dropReason(
   key: readonly SqlValue[],
 ): void {
   const sql = plan.sql("drop reason", () => {
-    const name = `(SELECT ${rowNameSql(plan.keyNames)} FROM ${aside} WHERE ${isRow(plan)})`;
+    const name = `(SELECT ${rowNameSql(plan.keyNames)} FROM ${aside} WHERE ${whereKey(plan)})`;
     return `DELETE FROM patina_reason WHERE "table" = ${quoteText(plan.schema.name)} AND "key" = ${name}`;
   });
   statements.get(sql).run([...key]);
@@ -60,14 +60,10 @@ export function isRefused(
   key: readonly SqlValue[],
 ): boolean {
   const sql = plan.sql("is refused", () => {
-    return `SELECT 1 FROM ${aside} AS o WHERE ${isRow(plan)} AND ${isRefusedSql(
+    return `SELECT 1 FROM ${aside} AS o WHERE ${whereKey(plan)} AND ${isRefusedSql(
       plan,
       plan.keyNames.map((name) => `o.${name}`),
     )}`;
   });
   return statements.get(sql).get([...key]) !== undefined;
-}
-
-function isRow({ keyNames }: TablePlan): string {
-  return keyNames.map((name) => `${name} = ?`).join(" AND ");
 }

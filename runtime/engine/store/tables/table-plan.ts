@@ -1,5 +1,5 @@
 /** What the store needs to know about one replicated table, computed once from its schema. */
-import { hashText } from "../../../../core/base/hash.ts";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { type ClockTable } from "../clocks/clock-ranges.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -24,6 +24,7 @@ import {
 import type { UniqueIndex } from "./unique-index.ts";
 import type { IndexTrigger } from "../../../base/sqlite/text/virtual-triggers.ts";
 import type { Thresholds } from "../../../base/process/thresholds.ts";
+import type { TombstoneKeys } from "./tombstone-keys.ts";
 
 /**
  * When a column was added: its position among the table's columns in order of creation, and the last log id before it.
@@ -64,7 +65,6 @@ export class TablePlan implements ClockShape, ClockTable {
   readonly dataAffinities: readonly Affinity[];
   /** The names that versions use for the table and its data columns. */
   readonly id: string;
-  readonly idHash: number;
   readonly columns: readonly string[];
   /** An "unknown" placeholder for each data column: the starting values of a row that is only partly known. */
   readonly unknown: Value[];
@@ -106,6 +106,8 @@ export class TablePlan implements ClockShape, ClockTable {
    * to purge, and starts from 0 when the file is opened.
    */
   buried = 0;
+  /** Null while the rows with tombstones are not listed. */
+  tombstones: TombstoneKeys | null = null;
   /** Clocks that are newer than the clock table's and not yet folded into it. */
   readonly overlay = new ClockIndex();
 
@@ -145,7 +147,6 @@ export class TablePlan implements ClockShape, ClockTable {
     this.dataNames = dataColumns.map(({ name }) => quoteName(name));
     this.dataAffinities = affinitiesOf(dataColumns);
     this.id = this.rules.id;
-    this.idHash = hashText(this.id).lo;
     this.columns = dataColumns.map(idOf);
     this.unknown = dataColumns.map(() => undefined as unknown as Value);
     const unique = new Set(uniques.flatMap(({ columns }) => columns));
@@ -164,12 +165,7 @@ export class TablePlan implements ClockShape, ClockTable {
 
   /** The text of a statement on this table, built once and cached. */
   sql(name: string, make: () => string): string {
-    let text = this.#sql.get(name);
-    if (text === undefined) {
-      text = make();
-      this.#sql.set(name, text);
-    }
-    return text;
+    return getOrAdd(this.#sql, name, make);
   }
 
   /** Remembers the digest, for `digestChanged`. */
@@ -233,4 +229,9 @@ export function birthsAfter(before: ColumnBirths, schema: TableSchema, now: numb
     if (!births.has(id)) births.set(id, { slot: slot++, since: now });
   }
   return births;
+}
+
+/** The condition that selects a row, with a parameter for each column of the key. */
+export function whereKey({ keyNames }: TablePlan): string {
+  return keyNames.map((name) => `${name} = ?`).join(" AND ");
 }

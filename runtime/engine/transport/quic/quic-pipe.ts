@@ -10,8 +10,7 @@ import { maxChainLength, parseCertificate } from "../../security/certificate-inf
 import { formatHostPort, unmapped, withoutZone } from "../address.ts";
 import type { Contention } from "../contention.ts";
 import { idleMs, lateRttMs, writeBytes } from "../limits.ts";
-import { laneCount } from "../pipe.ts";
-import type { CloseCode, Pipe, PipeEvents } from "../pipe.ts";
+import { type CloseCode, laneCount, type Pipe, type PipeEvents } from "../pipe.ts";
 import { AckDelay } from "./ack-delay.ts";
 import { dueMs } from "./deadlines.ts";
 import { datagramOverheadBytes } from "./packets.ts";

@@ -1,6 +1,5 @@
 /** The UDP socket of a carrier. */
-import { createSocket } from "node:dgram";
-import type { Socket } from "node:dgram";
+import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 
 /** Kernel buffer size, enough for a burst of large packets. The system may grant less. */

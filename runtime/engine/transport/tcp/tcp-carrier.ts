@@ -1,4 +1,5 @@
 /** Connections over TCP: with mutual TLS 1.3, or in plaintext for development on one machine. */
+import { once } from "node:events";
 import { createServer as createPlainServer, connect as connectPlain } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -14,8 +15,7 @@ import { formatHostPort, unmapped } from "../address.ts";
 import { HandshakeLimits } from "../handshake-limits.ts";
 import { dialTimeoutMs, helloTimeoutMs, maxConnections, maxHandshakes } from "../limits.ts";
 import type { RotatingCarrier } from "../node-transport.ts";
-import { closeCodes } from "../pipe.ts";
-import type { CarrierOwner, PipeEvents } from "../pipe.ts";
+import { type CarrierOwner, closeCodes, type PipeEvents } from "../pipe.ts";
 import { Reading } from "./reading.ts";
 import { causeOf, certificateFault, reasonOf, refusedHere, wentAway } from "./tcp-errors.ts";
 import { TcpPipe } from "./tcp-pipe.ts";
@@ -76,13 +76,7 @@ export class TcpCarrier implements RotatingCarrier {
     credentials: Credentials | null,
   ): Promise<TcpCarrier> {
     const carrier = new TcpCarrier(owner, credentials);
-    await new Promise<void>((resolve, reject) => {
-      carrier.#server.once("error", reject);
-      carrier.#server.listen({ host, port, backlog }, () => {
-        carrier.#server.off("error", reject);
-        resolve();
-      });
-    });
+    await once(carrier.#server.listen({ host, port, backlog }), "listening");
     // Later errors, such as too many open files, affect only one connection.
     carrier.#server.on("error", (error) => owner.rejected(`${host}:${port}`, error.message));
     return carrier;

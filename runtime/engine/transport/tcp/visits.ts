@@ -66,7 +66,7 @@ export async function visit(
         "its certificate has expired or is not valid yet; check the clocks of both hosts",
         { cause: error },
       );
-    const other = "not the gossip port of a node with TLS, or a node of an older release";
+    const other = "not the gossip port of a node with TLS";
     throw new Error(code.startsWith("ERR_SSL") ? other : reasonOf(error as Error), {
       cause: error,
     });

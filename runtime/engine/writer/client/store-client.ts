@@ -106,8 +106,6 @@ export class StoreClient {
   /** The merge during which the last process ended. */
   #interrupted = "";
   #dirty = false;
-  /** The protocol's last word on naming lives. A store keeps it only in memory, so each new process is told again. */
-  #naming: StoreCommand | null = null;
 
   private constructor(options: StoreClientOptions) {
     this.#options = options;
@@ -172,7 +170,6 @@ export class StoreClient {
   }
 
   protocol(request: StoreRequest, done: (response: StoreResponse) => void): void {
-    if (request.type === "nameLives") this.#naming = { type: "protocol", request };
     this.#add("remote", { type: "protocol", request }, (answer) => {
       if (answer.type === "protocol") done(answer.response);
       else done({ type: "failed", why: answer.type === "failed" ? answer.why : answer.type });
@@ -261,26 +258,19 @@ export class StoreClient {
   }
 
   #answer(answer: StoreAnswer): void {
-    if (answer.type === "committed") {
-      this.#dirty = true;
-      for (const { chunks, summary } of answer.versions) this.#options.committed(chunks, summary);
-      return;
-    }
-    if (answer.type === "followed") {
-      this.#options.followed(answer);
-      return;
-    }
-    if (answer.type === "claims") {
-      this.#options.claims?.(answer.claims);
-      return;
-    }
-    if (answer.type === "history") {
-      this.#options.history?.(answer.history);
-      return;
-    }
-    if (answer.type === "wantsRanges") {
-      this.#options.wantsRanges?.();
-      return;
+    switch (answer.type) {
+      case "committed":
+        this.#dirty = true;
+        for (const { chunks, summary } of answer.versions) this.#options.committed(chunks, summary);
+        return;
+      case "followed":
+        return this.#options.followed(answer);
+      case "claims":
+        return this.#options.claims?.(answer.claims);
+      case "history":
+        return this.#options.history?.(answer.history);
+      case "wantsRanges":
+        return this.#options.wantsRanges?.();
     }
     const starting = this.#starting;
     if (starting !== null) {
@@ -445,7 +435,6 @@ export class StoreClient {
       left: [],
     });
     if (!(await this.#catchUp())) return;
-    if (this.#naming !== null) await this.#sendDuringStart(this.#naming);
     const { clientSocket } = this.#options;
     if (this.#isOpenToClients && clientSocket !== null)
       await this.#sendDuringStart({ type: "admit", clientSocket });

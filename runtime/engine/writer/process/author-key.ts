@@ -1,13 +1,19 @@
 /** Binds a database's actor to the node's certificate, and installs the key that signs its versions. */
 import type { X509Certificate } from "node:crypto";
 import type { ActorId } from "../../../../core/base/ids.ts";
+import type { SealOf } from "../../../../core/rejoin/unseen.ts";
 import { randomHexId } from "../../../base/process/random.ts";
 import {
   describeCertificate,
   intermediatesIn,
   parseCertificate,
 } from "../../security/certificate-info.ts";
-import { type Ownership, ownershipOf } from "../../security/credential-owner.ts";
+import {
+  type Owner,
+  type Ownership,
+  ownerOf,
+  ownershipOf,
+} from "../../security/credential-owner.ts";
 import { type Credential, privateKeyFor } from "../../security/credentials.ts";
 import { Signer } from "../../security/signing.ts";
 import { credentialsWith } from "../../store/database/credentials.ts";
@@ -35,13 +41,13 @@ export function bindActor(
 ): Binding {
   const certificate = parseCertificate(signing.cert);
   if (store.actor === fresh.actor) {
-    useKey(store, signing, certificate, fresh.credential, true);
+    store.setSealer(signerOf(store, signing, certificate, fresh.credential, true));
     return { type: "bound" };
   }
-  const own = ownership(store, signing, certificate);
+  const own = ownership(store, store.actor, signing, certificate);
   switch (own.type) {
     case "owned":
-      useKey(store, signing, certificate, own.credential, own.fresh);
+      store.setSealer(signerOf(store, signing, certificate, own.credential, own.fresh));
       return { type: "bound" };
     case "renamed":
       return {
@@ -59,11 +65,12 @@ export function bindActor(
 /** Usually the credentials that contain the node's name settle it, and those of all other hosts need not be read. */
 function ownership(
   store: SqliteStore,
+  actor: ActorId,
   signing: SigningKey,
   certificate: X509Certificate,
 ): Ownership {
   const among = (stored: readonly Uint8Array[]): Ownership =>
-    ownershipOf(signing.clusterId, store.actor, certificate, stored, intermediatesIn(signing.cert));
+    ownershipOf(signing.clusterId, actor, certificate, stored, intermediatesIn(signing.cert));
   const likely = among(credentialsWith(store.engine, describeCertificate(certificate).name));
   return likely.type === "owned" ? likely : among(store.credentials());
 }
@@ -81,7 +88,7 @@ export function takeFreshActor(store: SqliteStore, signing: SigningKey | null): 
     (fresh) => fresh.actor,
   );
   store.renew(actor);
-  useKey(store, signing, parseCertificate(signing.cert), credential, true);
+  store.setSealer(signerOf(store, signing, parseCertificate(signing.cert), credential, true));
   return credential.bytes;
 }
 
@@ -109,25 +116,48 @@ function nothingUnsigned(store: SqliteStore): boolean {
  */
 export function rekey(store: SqliteStore, signing: SigningKey): Uint8Array {
   const certificate = parseCertificate(signing.cert);
-  const own = ownership(store, signing, certificate);
+  const own = ownership(store, store.actor, signing, certificate);
   if (own.type !== "owned") {
     throw new StoreOpenError(
       "the new certificate has a different node name than the one in use; a new name takes effect at the next start",
     );
   }
-  useKey(store, signing, certificate, own.credential, own.fresh);
+  store.setSealer(signerOf(store, signing, certificate, own.credential, own.fresh));
   return own.credential.bytes;
 }
 
-function useKey(
+/** What signs under the store's actor, and under each former actor of the node. A rebuild abridges their versions (CT24). */
+export function sealsOf(store: SqliteStore, signing: SigningKey): SealOf {
+  const certificate = parseCertificate(signing.cert);
+  const { name } = describeCertificate(certificate);
+  const owners = credentialsWith(store.engine, name).flatMap(
+    (bytes) => ownerOf(signing.clusterId, bytes) ?? [],
+  );
+  const signers = new Map<ActorId, Signer>();
+  return (author) => {
+    if (store.engine.isOwn({ actor: author })) return (chunk) => store.sealed(chunk);
+    const isAuthor = ({ actor }: Owner): boolean =>
+      actor === author || store.engine.region.authorOf(actor) === author;
+    const actor = owners.find((one) => one.name === name && isAuthor(one))?.actor;
+    if (actor === undefined) return null;
+    if (!signers.has(actor)) {
+      const own = ownership(store, actor, signing, certificate);
+      if (own.type !== "owned") return null;
+      signers.set(actor, signerOf(store, signing, certificate, own.credential, own.fresh));
+    }
+    return (chunk) => ({ ...chunk, seal: (signers.get(actor) as Signer).seal(chunk) });
+  };
+}
+
+function signerOf(
   store: SqliteStore,
   signing: SigningKey,
   certificate: X509Certificate,
   credential: Credential,
   save: boolean,
-): void {
+): Signer {
   const privateKey = privateKeyFor(certificate, signing.key);
   if (save) store.saveCredential(Buffer.from(credential.keyId, "hex"), credential.bytes);
   const keys = { privateKey, publicKey: credential.publicKey };
-  store.setSealer(new Signer(signing.clusterId, keys, credential.actor));
+  return new Signer(signing.clusterId, keys, credential.actor);
 }

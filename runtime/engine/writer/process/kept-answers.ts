@@ -20,6 +20,8 @@ const ageNumbers = 2 ** 12;
 const lastPlace = places - 64;
 const keyBytes = 3;
 const printBytes = 4;
+/** A stored answer comes after those bytes of its key and of its fingerprint. */
+export const answerAt = keyBytes + printBytes;
 
 const layout = `
 CREATE TABLE IF NOT EXISTS patina_kept_answer (id INTEGER PRIMARY KEY, answer BLOB NOT NULL);
@@ -81,8 +83,8 @@ export class KeptAnswers {
   find({ key, print }: Keyed): Uint8Array | "other" | null {
     const row = this.#find(key);
     if (row === null) return null;
-    const kept = row.answer.subarray(keyBytes, keyBytes + printBytes);
-    return startsWith(print, kept) ? row.answer.subarray(keyBytes + printBytes) : "other";
+    const kept = row.answer.subarray(keyBytes, answerAt);
+    return startsWith(print, kept) ? row.answer.subarray(answerAt) : "other";
   }
 
   put({ key, print }: Keyed, answer: Uint8Array): void {
@@ -96,7 +98,7 @@ export class KeptAnswers {
   change(key: string, answer: Uint8Array): void {
     const row = this.#find(key);
     if (row === null) return;
-    const head = row.answer.subarray(0, keyBytes + printBytes);
+    const head = row.answer.subarray(0, answerAt);
     this.#change.run(Buffer.concat([head, answer]), row.id);
   }
 
@@ -173,7 +175,7 @@ export function inheritAnswers(
   const put = db.prepare("INSERT INTO patina_kept_answer VALUES (?, ?)");
   const rows = former.prepare("SELECT id, answer FROM patina_kept_answer");
   for (const { id, answer } of rows.iterate() as Iterable<Row>) {
-    const head = answer.subarray(0, keyBytes + printBytes);
+    const head = answer.subarray(0, answerAt);
     put.run(id, Buffer.concat([head, convert(answer.subarray(head.length))]));
   }
 }

@@ -9,6 +9,7 @@ import { slotsOf } from "../../../../core/crdt/slots.ts";
 import { integerValue, type Value, valuesEqual } from "../../../../core/crdt/value.ts";
 import {
   idIn,
+  type Increments,
   type LeftOutSource,
   type NamedValues,
   notConverted,
@@ -128,7 +129,7 @@ export class LeftOutEntry {
   }
 
   /** The row in the table that was written to, whether it lives, stands aside or is deleted. */
-  #ownRow(): Row | undefined {
+  ownRow(): Row | undefined {
     const { engine } = this.#store;
     if (this.#own === undefined) return undefined;
     const values = [...this.#key].map(([name, v]) => [this.#idNow(name), v] as const);
@@ -138,9 +139,19 @@ export class LeftOutEntry {
     return readRows(engine, this.#own, [key])[0];
   }
 
+  /** Whether the entry has increments that a rebuild has listed, of counters that still exist (CT40). */
+  get isAddedByNode(): boolean {
+    const { reason, source } = this.#stored;
+    const isCounter = ({ column }: Increments): boolean =>
+      this.#own?.rules.policies[this.#own.rules.position(column) ?? -1] === "counter";
+    return (
+      reason === "counter" && source !== null && this.listed.source.increments.every(isCounter)
+    );
+  }
+
   /** The increments that the row has from their authors. */
   counted(): Counted {
-    const row = this.listed.action === "add" ? this.#ownRow() : undefined;
+    const row = this.listed.action === "add" ? this.ownRow() : undefined;
     return (column, actor) => {
       // The running totals of a restored counter begin anew.
       if (this.#restored.has(column)) return undefined;
@@ -195,7 +206,7 @@ export class LeftOutEntry {
       if (amount !== undefined) values.set(name, integerValue(amount));
       else if (remaining.columns.includes(idIn(source, name))) values.set(name, value);
     }
-    const row = this.#ownRow();
+    const row = this.ownRow();
     const shown = row === undefined ? this.#shownRow(values) : null;
     const exists = row?.alive ?? shown !== null;
     if (action === "delete" && !exists) return null;

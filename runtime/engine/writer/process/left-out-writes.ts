@@ -16,13 +16,18 @@ import {
   allLeftOut,
   countLeftOut,
   findLeftOut,
+  leftOutIncrements,
   removeLeftOut,
 } from "../../store/database/left-out-table.ts";
 import { typedSchemaTable } from "../../store/schema/cluster-sources.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
-import type { CommittedVersion } from "../messages.ts";
+import type { CommittedVersion, ListedIncrements } from "../messages.ts";
 import { versionsOf } from "./group-runner.ts";
 import { EntryRefusedError, LeftOutEntry } from "./left-out-entry.ts";
+import { addIncrements, areReceiptsStable } from "./listed-increments.ts";
+
+/** Other writes to their tables wait meanwhile. */
+const incrementsAtOnce = 200;
 
 export class LeftOutWrites {
   readonly #store: SqliteStore;
@@ -30,6 +35,8 @@ export class LeftOutWrites {
   readonly #stamps = new Map<number, string>();
   /** The numbers of records and of entries when they were last compared. */
   #compared = "";
+  /** Only a rebuild lists them, and the writer starts anew after it. */
+  #mayHaveIncrements = true;
 
   constructor(store: SqliteStore) {
     this.#store = store;
@@ -70,6 +77,7 @@ export class LeftOutWrites {
     // Another node may have applied it in the meantime.
     if (stored === undefined) return null;
     const entry = new LeftOutEntry(this.#store, stored);
+    if (entry.isAddedByNode) return this.#add(id, entry, applied);
     const counted = schemaChanges.trial(() => entry.counted());
     const remaining = applied.remaining(entry.listed, counted);
     if (remaining === null)
@@ -80,9 +88,7 @@ export class LeftOutWrites {
     const outcome = this.#store.transact(Date.now(), (transaction) => {
       engine.guardsMirror = true;
       if (written !== null) transaction.run(...written);
-      removeLeftOut(engine.statements, id);
-      const insert = engine.statements.get("INSERT INTO patina_left_out_applied VALUES (NULL, ?)");
-      note = Number(insert.run(JSON.stringify(remaining.record)).lastInsertRowid);
+      note = this.#replaceByNote(id, remaining.record);
     });
     if (outcome.type === "failed") return outcome;
     const [chunk] = outcome.chunks;
@@ -90,6 +96,36 @@ export class LeftOutWrites {
     if (as !== undefined) this.#stamps.set(note, as);
     applied.add({ ...remaining.record, as });
     return outcome;
+  }
+
+  #add(id: number, entry: LeftOutEntry, applied: AppliedWrites): CommitOutcome {
+    const { engine, schemaChanges } = this.#store;
+    const { chunks, record } = schemaChanges.trial(() => addIncrements(engine, entry, applied));
+    const note = (): void => void this.#replaceByNote(id, record);
+    const outcome = schemaChanges.receiveOwnWith(Date.now(), chunks, note);
+    if (outcome.type === "committed") applied.add(record);
+    return outcome;
+  }
+
+  /** @returns the note's number */
+  #replaceByNote(id: number, record: Applied): number {
+    const { statements } = this.#store.engine;
+    removeLeftOut(statements, id);
+    const insert = statements.get("INSERT INTO patina_left_out_applied VALUES (NULL, ?)");
+    return Number(insert.run(JSON.stringify(record)).lastInsertRowid);
+  }
+
+  /** The next entries that the node applies by itself (CT40), and whether a purge must come first. */
+  get increments(): ListedIncrements | null {
+    if (!this.#mayHaveIncrements) return null;
+    const { engine } = this.#store;
+    const ids: number[] = [];
+    for (const stored of leftOutIncrements(engine.statements)) {
+      if (new LeftOutEntry(this.#store, stored).isAddedByNode) ids.push(stored.id);
+      if (ids.length === incrementsAtOnce) break;
+    }
+    this.#mayHaveIncrements = ids.length > 0;
+    return ids.length === 0 ? null : { ids, awaitsPurge: !areReceiptsStable(engine) };
   }
 
   /** Call at the start, and when rows of the cluster's schema have arrived. Removes the entries that other nodes have applied. */

@@ -5,6 +5,8 @@ import { Scrub } from "../../store/check/scrub.ts";
 import { Statistics } from "../../store/database/statistics.ts";
 import { storeError } from "../../../base/sqlite/store-error.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { FileErasure } from "../erase/erase-files.ts";
+import { Erasure, type ErasureStatus } from "../erase/erasure.ts";
 import type { OutcomeTable } from "./outcome-table.ts";
 import { WalUpkeep } from "./wal-upkeep.ts";
 import { thresholds } from "../../../base/process/thresholds.ts";
@@ -21,6 +23,13 @@ const finishEveryMs = 10_000;
 /** A round of collection needs tombstones for at least this fraction of all rows. */
 const deadShare = 1 / 20;
 
+/** So does growth of the file by this fraction since the last purge. */
+const growthShare = 1 / 2;
+
+/** A purge gets a step of a few milliseconds for each such time that it has waited, up to a limit. */
+const purgeStepEveryMs = 25;
+const maxPurgeSteps = 40;
+
 export type Forgettable = "shared" | "regional";
 
 /** The log is scrubbed in slices of this length, at most one a second. */
@@ -34,9 +43,11 @@ export interface ScrubTimes {
 }
 
 export class Maintenance {
+  readonly files: FileErasure;
   readonly #expiry = new ExpiryGuard();
   readonly #store: SqliteStore;
   readonly #wal: WalUpkeep;
+  readonly #erasure: Erasure;
   readonly #path: string;
   readonly #outcomes: OutcomeTable;
   readonly #statistics: Statistics;
@@ -47,8 +58,12 @@ export class Maintenance {
   readonly #pageBytes: number;
   /** The last measurement of the file. */
   #measured: LogMark = { atMs: -Infinity, versions: 0, bytes: 0 };
+  /** The least that the file has held in an era. */
+  #smallest: { readonly era: number; readonly bytes: number };
   #unsaved = false;
   #savedMs = machineMs();
+  /** When the last slice of a purge ended; null if it left nothing to do. */
+  #purgedMs: number | null = null;
   #forgotMs = 0;
   #releasedMs = 0;
   #finishedMs = -Infinity;
@@ -60,7 +75,10 @@ export class Maintenance {
   constructor(store: SqliteStore, path: string, outcomes: OutcomeTable, scrub: ScrubTimes | null) {
     this.#store = store;
     this.#pageBytes = this.#read("PRAGMA page_size");
+    this.#smallest = { era: store.collection.era, bytes: this.#usedBytes() };
     this.#wal = new WalUpkeep(store.file);
+    this.files = new FileErasure(store, outcomes);
+    this.#erasure = new Erasure(store, (era) => this.files.step(era));
     this.#path = path;
     this.#outcomes = outcomes;
     this.#scrub = new Scrub(store.engine);
@@ -76,10 +94,31 @@ export class Maintenance {
     return { scrubbedMs: this.#scrubbedMs, scrubDamage: this.#scrubDamage };
   }
 
+  get erasure(): ErasureStatus {
+    return { ...this.#erasure.status, kept: this.files.kept };
+  }
+
   /** Which tables have enough tombstones to be worth a round of collection; null if none. */
   get forgettable(): Forgettable | null {
     if (this.#hasManyDead(false)) return "shared";
     return this.#hasManyDead(true) ? "regional" : null;
+  }
+
+  /**
+   * Whether a purge would free much of the file. A write is stored in its rows and in its version, so the contents of
+   * versions make up about half of the growth since the last purge, and all of it if rows are only overwritten.
+   */
+  hasGrown(): boolean {
+    const [{ era }, bytes] = [this.#store.collection, this.#usedBytes()];
+    if (era !== this.#smallest.era || bytes < this.#smallest.bytes) this.#smallest = { era, bytes };
+    const least = Math.max(thresholds.collectAtGrowthBytes, this.#smallest.bytes * growthShare);
+    return bytes - this.#smallest.bytes >= least;
+  }
+
+  #usedBytes(): number {
+    return (
+      (this.#read("PRAGMA page_count") - this.#read("PRAGMA freelist_count")) * this.#pageBytes
+    );
   }
 
   #hasManyDead(isRegional: boolean): boolean {
@@ -120,13 +159,18 @@ export class Maintenance {
       return "now";
     }
     if (this.#store.engine.log.tailSize >= thresholds.idleFoldAtVersions) this.#store.fold();
-    if (this.#store.forgetDead(thresholds.collectClocks)) {
+    const isPurging = this.#purge(nowMs);
+    // Erasing a large file takes minutes, so the other work goes on beside it.
+    const isErasing = this.#erasure.step();
+    if (isPurging) {
       this.#unsaved = true;
       return "now";
     }
     const wasWritten = dirty || this.#wal.isDue;
-    this.#wal.run(dirty);
-    if (this.#wal.isDue) return "now";
+    if (!this.#store.file.freeSpace.isClearing) {
+      this.#wal.run(dirty);
+      if (this.#wal.isDue) return "now";
+    }
     if (this.#store.engine.held.size > 0 && nowMs - this.#releasedMs >= releaseEveryMs) {
       this.#releasedMs = nowMs;
       if (this.#store.schemaChanges.releaseDue(wallMs) !== null) return "now";
@@ -138,25 +182,41 @@ export class Maintenance {
     }
     if (nowMs - this.#forgotMs >= forgetEveryMs) {
       if (this.#outcomes.forgetSome(wallMs, mayExpire)) return "now";
-      // By the time 0 nothing is old, so only what is of no more use is freed.
-      this.#store.schemaChanges.forgetOldUndo(mayExpire ? wallMs : 0);
+      this.review(mayExpire ? wallMs : 0);
       this.#forgotMs = nowMs;
     }
-    if (wasWritten && this.#updateStatistics()) return "now";
+    if ((wasWritten && this.#updateStatistics()) || isErasing) return "now";
     const free = this.#read("PRAGMA freelist_count");
     if (free >= thresholds.vacuumAtPages && this.#store.file.vacuumSome(thresholds.vacuumPages) > 0)
       return "now";
     if (this.#scrubIfDue(wallMs, nowMs)) return "later";
     // Idempotency keys expire in the round that even an idle node gets every minute.
-    const waits = this.#store.engine.held.size > 0;
+    const waits = this.#store.engine.held.size > 0 || this.#erasure.isDue;
     return this.#unsaved || waits || schemaChanges.isUnfinished ? "later" : "no";
+  }
+
+  /**
+   * Looks which copies of old rows are left, and has the traces of the others erased.
+   * @param wallMs by the time 0 nothing is old, so only what is of no more use is freed
+   */
+  review(wallMs = 0): void {
+    this.#store.schemaChanges.forgetOldUndo(wallMs);
+    if (this.files.review(wallMs)) this.#erasure.repeat();
+  }
+
+  /** A busy writer runs few slices, so each takes more steps. @returns whether there is more to do */
+  #purge(nowMs: number): boolean {
+    const waitedMs = nowMs - (this.#purgedMs ?? nowMs);
+    const steps = Math.min(maxPurgeSteps, Math.max(1, Math.floor(waitedMs / purgeStepEveryMs)));
+    const hasMore = this.#store.forgetDead(steps * thresholds.collectClocks);
+    this.#purgedMs = hasMore ? machineMs() : null;
+    return hasMore;
   }
 
   #retain(atMs: number, isCutOff: boolean): void {
     const versions = this.#store.engine.lastId;
     if (this.#measured.versions !== versions || atMs - this.#measured.atMs >= saveEveryMs) {
-      const pages = this.#read("PRAGMA page_count") - this.#read("PRAGMA freelist_count");
-      this.#measured = { atMs, versions, bytes: pages * this.#pageBytes };
+      this.#measured = { atMs, versions, bytes: this.#usedBytes() };
     }
     const { bytes } = this.#measured;
     const { after } = this.#retention;

@@ -44,6 +44,7 @@ import type {
   StoreAnswer,
   StoredSchema,
   StoreInfo,
+  ListedIncrements,
 } from "../messages.ts";
 import { LeftOutWrites } from "./left-out-writes.ts";
 import { OutcomeTable } from "./outcome-table.ts";
@@ -55,8 +56,8 @@ import {
   planId,
   planSchema,
   refuseChange,
+  rekeyedTables,
   restrictedRegionalTables,
-  schemaState,
   tablesToFence,
   tryOnEmptyCopy,
 } from "./schema-plan.ts";
@@ -73,7 +74,7 @@ import { nameOfStep } from "../../../../core/schema/schema-history.ts";
 import type { ApplyOptions } from "../../store/schema/apply-schema.ts";
 import { memoizeWeakly } from "../../../../core/base/memoize.ts";
 import { changeHistory } from "../../store/migration/conversion/change-history.ts";
-import { checkStoredPolicies } from "./stored-policies.ts";
+import { checkStoredPolicies } from "./start/stored-policies.ts";
 
 /** The result of a command: the new schema, and the versions that carry the change to other nodes. */
 type Operated = Omit<Extract<StoreAnswer, { type: "schemaChanged" }>, "type">;
@@ -137,7 +138,6 @@ export class NodeStore {
       freeBytes: freePagesOf(this.sqlite.engine.db) * pageSize,
       conflicts: this.sqlite.engine.constrained ? this.sqlite.conflictCount() : aside,
       leftOut: countLeftOut(this.sqlite.engine.statements),
-      hasNamedLives: this.sqlite.hasNamedLives,
       tombstones,
       writes: [...plans].map(([table, { id }]) => ({ table, ...writes.of(id) })),
       waiting: this.sqlite.gate.waiting(),
@@ -177,7 +177,14 @@ export class NodeStore {
       : [];
   }
 
-  /** Moves writes into rebuilt tables, if they were made before this node knew of the rebuild, and updates the list of left-out writes. */
+  get mayCarry(): boolean {
+    return this.sqlite.schemaChanges.mayCarry || this.maintenance.files.hiddenCells.isDue;
+  }
+
+  /**
+   * Moves writes into rebuilt tables, if they were made before this node knew of the rebuild, and updates the list of
+   * left-out writes. Also writes the versions that a purge waits for.
+   */
   carry(): readonly CommittedVersion[] {
     const versions: CommittedVersion[] = [];
     try {
@@ -185,6 +192,9 @@ export class NodeStore {
         if (outcome.type === "committed")
           for (const version of versionsOf(outcome)) versions.push(version);
       }
+      const { hiddenCells } = this.maintenance.files;
+      const erased = hiddenCells.isDue ? hiddenCells.write(Date.now()) : null;
+      if (erased?.type === "committed") versions.push(...versionsOf(erased));
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error;
       this.sqlite.engine.lateError = error;
@@ -220,11 +230,12 @@ export class NodeStore {
   /** @throws SchemaRefusedError */
   tablesOf(command: OperatorCommand): CommandTables {
     const { schemaChanges } = this.sqlite;
-    const none = { fenced: [], converted: [], uncounted: [] };
+    const none = { fenced: [], converted: [], copied: [], uncounted: [] };
     const changedBy = (schema: readonly SchemaSource[], isOld: boolean): CommandTables =>
       schemaChanges.trial(() => ({
         fenced: tablesToFence(this.sqlite, schema, isOld),
         converted: convertedTables(this.sqlite, schema, isOld),
+        copied: isOld ? [] : rekeyedTables(this.sqlite, schema),
         uncounted: isOld ? [] : restrictedRegionalTables(this.sqlite, schema),
       }));
     if (command.type === "changeSchema") return changedBy(command.schema, false);
@@ -233,7 +244,15 @@ export class NodeStore {
     if (command.type !== "undoSchema") return none;
     const { change, incomplete } = command.options;
     const found = schemaChanges.undoable(Date.now(), change, incomplete);
-    return "why" in found || found.schema === null ? none : changedBy(found.schema, true);
+    if ("why" in found) return none;
+    // An undo of regional rows goes on to those of earlier changes.
+    if (found.schema === null) return { ...none, copied: found.lost.map(({ table }) => table) };
+    const copied = found.lost.flatMap(({ table, whole }) => (whole ? table : []));
+    return { ...changedBy(found.schema, true), copied };
+  }
+
+  get listedIncrements(): ListedIncrements | null {
+    return this.#leftOut.increments;
   }
 
   /** @throws SchemaRefusedError, CommandRefusedError */
@@ -261,8 +280,7 @@ export class NodeStore {
     backfills?: "return" | "done",
     isCutOff = false,
   ): Operated {
-    // In a plan from an earlier release, the id covers only the schema, not the files.
-    if (state !== null && state !== schemaState(this.sqlite)) {
+    if (state !== null) {
       const now = planId(this.sqlite, schema);
       if (state !== now) throw stalePlan(state, now);
     }
@@ -406,7 +424,7 @@ export class NodeStore {
     if (!(error instanceof SchemaRefusedError)) throw error;
     let rewritten: readonly string[];
     try {
-      rewritten = tryOnEmptyCopy(this.sqlite, schema).anew;
+      rewritten = tryOnEmptyCopy(this.sqlite, schema).rewrites;
     } catch {
       throw error;
     }

@@ -22,7 +22,7 @@ import { keptSeconds } from "./packed-result.ts";
 import { MigrationUses } from "./migration-uses.ts";
 import { transactionPragma } from "../../../base/sqlite/text/refused-statements.ts";
 import { storedSchema } from "../../store/file/stored-statements.ts";
-import { recentCells } from "../../store/migration/conversion/recent-cells.ts";
+import { RecentCells } from "../../store/migration/conversion/recent-cells.ts";
 import { tablesOf } from "../../store/migration/conversion/conversions.ts";
 
 export class OpenMigration implements KeptRehearsal {
@@ -35,7 +35,7 @@ export class OpenMigration implements KeptRehearsal {
   /** See `HeldTurn`. */
   isCutOff = false;
   hasAbsentees = false;
-  readonly #formerHead: number;
+  readonly #recent: RecentCells;
   readonly #uses: MigrationUses;
   /** Whether DDL has turned triggers off, to rewrite a table. */
   #isRewriting = false;
@@ -49,7 +49,7 @@ export class OpenMigration implements KeptRehearsal {
   constructor(store: SqliteStore, shown: readonly string[]) {
     this.#store = store;
     this.end = store.schemaChanges.enclose();
-    this.#formerHead = store.engine.own.head;
+    this.#recent = new RecentCells(store.engine);
     this.#uses = new MigrationUses(store.engine, shown);
   }
 
@@ -120,13 +120,14 @@ export class OpenMigration implements KeptRehearsal {
     this.#rows = null;
     this.#isRewriting = false;
     const first = this.chunks.length;
-    this.#take(this.#store.keepRehearsal(Date.now()));
+    const keep = () => this.#store.keepRehearsal(Date.now());
+    this.#take(this.hasAbsentees ? this.#recent.watch(keep) : keep());
     const steps = this.#uses.takeSteps();
     if (steps.length === 0 && !needsRecord) return;
-    const { engine, schemaChanges } = this.#store;
+    const { schemaChanges } = this.#store;
     const result = this.chunks[first];
     const isNeeded = this.hasAbsentees && result !== undefined;
-    const recent = isNeeded ? recentCells(engine, tablesOf(steps), this.#formerHead) : {};
+    const recent = isNeeded ? this.#recent.of(tablesOf(steps)) : {};
     this.#take(schemaChanges.writeConversion(Date.now(), steps, result, recent));
   }
 
@@ -138,7 +139,7 @@ export class OpenMigration implements KeptRehearsal {
     const before = storedSchema(store.engine.db);
     try {
       refuseChange(store, sources);
-      // Nodes of 0.4.0 and earlier must be told to wait for the rows that were written to make this change possible.
+      // No node may apply the change without the rows that were written to make it possible.
       this.#take(
         store.changeSchema(Date.now(), sources, {
           mayDrop: () => true,

@@ -9,14 +9,20 @@
 import { assert } from "../../../../core/base/assert.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { inheritLegacyAnswers, LegacyAnswers } from "./legacy-answers.ts";
-import { inheritAnswers, KeptAnswers, type Keyed } from "./kept-answers.ts";
+import { answerAt, inheritAnswers, KeptAnswers, type Keyed } from "./kept-answers.ts";
 import type { CommittedGroup } from "../messages.ts";
 import { packAuthored, packResult, unpackResult } from "./packed-result.ts";
 import { failedResult, type PlainResult } from "../../service/result.ts";
-import { usualThresholds } from "../../../base/process/thresholds.ts";
+import type { WholeResult } from "../../service/node-service.ts";
+import type { Erasing } from "../../store/erase/free-space.ts";
+import { machineMs } from "../../../base/process/clock.ts";
+import { isTable } from "../../store/tables/rowid-clocks.ts";
+import { thresholds, usualThresholds } from "../../../base/process/thresholds.ts";
 
 /** Two groups can be in flight when the process dies. */
 const groupsKept = 4;
+/** A purge leaves clients this long to retry a transaction and get its rows. */
+const retriedMs = 30_000;
 const maxGroupMembers = usualThresholds.groupTransactions;
 
 const layout = `
@@ -56,6 +62,24 @@ const keyReused = {
   message: "this idempotency key was used for another transaction; nothing was changed",
   hint: "give each transaction a unique key, such as a random UUID",
 } as const;
+
+/** Takes the place of a result whose rows a purge may cover. */
+function erasedResult({ before }: KeptResult): PlainResult {
+  const error = {
+    code: "key_reused",
+    message:
+      "this transaction was committed earlier, and a purge has erased the rows of its response",
+    hint: "do not run it again; read the rows with a query",
+  } as const;
+  return Object.assign(failedResult(0, error, 0), { before });
+}
+
+/** Each table of results, with its column, the bytes that come before the result in it, and whether a result may be new. */
+const resultColumns = [
+  ["patina_outcome", "result", 0, false],
+  ["patina_answer", "result", 0, false],
+  ["patina_kept_answer", "answer", answerAt, true],
+] as const;
 
 export class OutcomeTable {
   readonly #db: Db;
@@ -152,6 +176,44 @@ export class OutcomeTable {
     return [...groups].map(([group, results]) => ({ group, results }));
   }
 
+  /** Erases the results that have rows, except those that `mayStay`. The transactions still cannot run twice. */
+  *eraseRows(mayStay: (answer: WholeResult) => boolean): Erasing {
+    const db = this.#db;
+    const rowsIn = (result: PlainResult): WholeResult[] =>
+      result.type === "committed" ? result.results.flatMap(({ answer }) => answer ?? []) : [];
+    for (const [table, column, at, isRetried] of resultColumns) {
+      if (!isTable(db, table)) continue;
+      const select = db.prepare<[number, number], [number, Buffer]>(
+        `SELECT rowid, ${column} FROM ${table} WHERE rowid >= ? ORDER BY rowid LIMIT ?`,
+      );
+      const ids: number[] = [];
+      for (let [next, work] = [0, 1]; work > 0; yield null) {
+        work = 0;
+        for (const [id, bytes] of select.raw().iterate(next, thresholds.erasedPages)) {
+          next = id + 1;
+          const answers = rowsIn(unpackResult(bytes.subarray(at)));
+          if (!answers.every(mayStay)) ids.push(id);
+          work += answers.reduce((sum, { rows }) => sum + rows.length, 1);
+          if (work >= thresholds.erasedPages) break;
+        }
+      }
+      const untilMs = isRetried && ids.length > 0 ? machineMs() + retriedMs : 0;
+      while (machineMs() < untilMs) yield "clients may still retry transactions that returned rows";
+      const update = db.prepare(`UPDATE ${table} SET ${column} = ? WHERE rowid = ?`);
+      const erase = db.transaction((some: readonly number[]): void => {
+        for (const id of some) {
+          const [found, bytes] = select.raw().get(id, 1) ?? [];
+          if (found !== id || bytes === undefined) continue;
+          const result = unpackResult(bytes.subarray(at));
+          if (rowsIn(result).length === 0) continue;
+          const instead = packResult(erasedResult(result as KeptResult));
+          update.run(Buffer.concat([bytes.subarray(0, at), instead]), id);
+        }
+      });
+      for (; ids.length > 0; yield null) erase.immediate(ids.splice(-thresholds.erasedPages));
+    }
+  }
+
   /** Forgets some of the keys that are old, or too many. @returns whether there are more. */
   forgetSome(wallMs: number, mayExpire = true): boolean {
     const more = mayExpire && this.#first?.forgetSome(wallMs) === true;
@@ -167,7 +229,10 @@ export function inheritOutcomes(
 ): void {
   db.transaction(() => {
     db.exec("DROP TABLE IF EXISTS patina_outcome");
-    inheritAnswers(db, former, (bytes) => packAuthored(convert(unpackResult(bytes) as Committed)));
+    inheritAnswers(db, former, (bytes) => {
+      const answer = unpackResult(bytes);
+      return answer.type === "committed" ? packAuthored(convert(answer)) : bytes;
+    });
     inheritLegacyAnswers(db, former);
   })();
 }

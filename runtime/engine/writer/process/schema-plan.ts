@@ -39,11 +39,11 @@ import { parentsIn } from "../../store/schema/table-shapes.ts";
 import { changedTables, columnById } from "../../store/migration/conversion/redefinitions.ts";
 
 /** A hash of the schema that does not depend on the order in which its parts were created. */
-export function schemaState(store: SqliteStore): string {
+function schemaState(store: SqliteStore): string {
   const statements = storedStatements(store.engine.db);
   const rows = store.cluster.rows().map((row) => JSON.stringify(row));
   const text = JSON.stringify([statements.toSorted(), rows.toSorted()]);
-  return createHash("sha256").update(text).digest("hex").slice(0, 12);
+  return createHash("sha256").update(text).digest("hex");
 }
 
 /** The id of a plan: the first half identifies the current schema, the second the files. */
@@ -59,21 +59,21 @@ export const stateDigits = 6;
 /** @throws SchemaRefusedError */
 export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]): SchemaPlan {
   refuseChange(store, schema);
-  const { steps, anew: always, touched: names } = tryOnEmptyCopy(store, schema);
-  const { anew, pause } = rewritesOf(store, schema, always);
+  const { steps, rewrites: always, touched: names } = tryOnEmptyCopy(store, schema);
+  const { rewrites, pause } = rewritesOf(store, schema, always);
   const backfilled = backfillsOf(store, schema).map(({ table }) => {
     const name = store.engine.byId.get(table)?.schema.name;
     return `table ${name}: rows that are older than a column first get its old default written; other writes go on meanwhile`;
   });
-  const { effects, notes, renames } = effectsOf(store, schema, anew);
+  const { effects, notes, renames } = effectsOf(store, schema, rewrites);
   return {
     state: planId(store, schema),
     steps,
     loses: effects.map(({ text }) => text),
     effects: effects.map(({ kind, table, column, count }) => ({ kind, table, column, count })),
     notes: [...renames, ...notes, ...backfilled, ...uncounted(store, schema)],
-    anew,
-    ...(anew.length > 0 && { pause }),
+    rewrites,
+    ...(rewrites.length > 0 && { pause }),
     touched: names,
   };
 }
@@ -87,7 +87,7 @@ function rewritesOf(
   const { db, byId } = store.engine;
   const { before, after } = settled(store, schema);
   const copied = rebuiltTableNames(store, before, schema);
-  const anew = new Set(always);
+  const rewrites = new Set(always);
   let pauseMs = 0;
   for (const table of replicatedIn(after)) {
     const plan = byId.get(idOf(table));
@@ -97,10 +97,11 @@ function rewritesOf(
         (column) => idOf(column) === idOf(old) && losesNulls(db, plan, old, column),
       ),
     );
-    if (hasNulls) anew.add(table.name);
-    if (anew.has(table.name)) pauseMs += rewritePauseMs(db, plan, table, copied.has(table.name));
+    if (hasNulls) rewrites.add(table.name);
+    if (rewrites.has(table.name))
+      pauseMs += rewritePauseMs(db, plan, table, copied.has(table.name));
   }
-  return { anew: [...anew], pause: Number((pauseMs / 1000).toPrecision(2)) };
+  return { rewrites: [...rewrites], pause: Number((pauseMs / 1000).toPrecision(2)) };
 }
 
 /** The backfills that are too large to share the change's transaction. @throws SchemaRefusedError */
@@ -140,6 +141,12 @@ export function convertedTables(
   return [...new Set([...rebuilt, ...retyped].map(({ name }) => name))];
 }
 
+/** The names of the tables that get another primary key. @throws SchemaRefusedError */
+export function rekeyedTables(store: SqliteStore, schema: readonly SchemaSource[]): string[] {
+  const { before, after } = settled(store, schema);
+  return rebuiltBy(before, after).flatMap(({ to, columns }) => (columns === null ? to.name : []));
+}
+
 /** The names of the existing regional tables that get a UNIQUE index. @throws SchemaRefusedError */
 export function restrictedRegionalTables(
   store: SqliteStore,
@@ -164,7 +171,7 @@ export function restrictedRegionalTables(
 export function tryOnEmptyCopy(
   store: SqliteStore,
   schema: readonly SchemaSource[],
-): Pick<SchemaPlan, "steps" | "anew" | "touched"> {
+): Pick<SchemaPlan, "steps" | "rewrites" | "touched"> {
   const { db } = store.engine;
   const actor = "0".repeat(32) as ActorId;
   const copy = new SqliteStore({ path: ":memory:", actor, schema: storedStatements(db) });
@@ -176,7 +183,7 @@ export function tryOnEmptyCopy(
     const after = storedSchema(copy.engine.db);
     return {
       steps: describeSchemaChange(before, after),
-      anew: [...tablesIn(copy)].flatMap(([id, { n, name }]) => {
+      rewrites: [...tablesIn(copy)].flatMap(([id, { n, name }]) => {
         const was = tables.get(id);
         return begun.has(name) || (was !== undefined && was.n !== n) ? [name] : [];
       }),
@@ -227,12 +234,12 @@ export function refuseChange(
 
 /**
  * What the change drops, replaces, fills in or sets aside on this node. Call `refuseChange` first.
- * @param anew the tables that are rewritten @throws SchemaRefusedError
+ * @param rewrites the tables that are rewritten @throws SchemaRefusedError
  */
 export function effectsOf(
   store: SqliteStore,
   schema: readonly SchemaSource[],
-  anew: readonly string[] = [],
+  rewrites: readonly string[] = [],
 ): {
   readonly effects: readonly DescribedEffect[];
   readonly notes: readonly string[];
@@ -241,7 +248,7 @@ export function effectsOf(
   const { engine } = store;
   const { sources, before, after } = settled(store, schema);
   const changed = affectedTables(engine, sources, after).map((table) =>
-    changedData(engine, table, anew.includes(table.schema.name)),
+    changedData(engine, table, rewrites.includes(table.schema.name)),
   );
   return {
     effects: [

@@ -56,7 +56,7 @@ import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Claim } from "../../../../core/sequence/claims.ts";
 import { mandateOf } from "../../../../core/sequence/stand-in.ts";
 import { packedCredentials } from "../../store/database/credentials.ts";
-import { dropUnusedCredentials } from "./unused-credentials.ts";
+import { dropUnusedCredentials } from "./start/unused-credentials.ts";
 import { noteIfDamage } from "../../store/file/damage-note.ts";
 import { installedVersions } from "../../../../core/crdt/custom-policy.ts";
 
@@ -111,7 +111,7 @@ export class StoreServer {
 
   /** Runs `NodeStore.carry` after a command. Returns the versions that this node wrote for it. */
   carry(): readonly CommittedVersion[] {
-    if (!this.#isAdmitted || !this.#store?.sqlite.schemaChanges.mayCarry) return [];
+    if (!this.#isAdmitted || !this.#store?.mayCarry) return [];
     try {
       return this.#store.carry();
     } catch (error) {
@@ -331,10 +331,16 @@ export class StoreServer {
       }
       case "upkeep":
         this.#followMode();
+        maintenance.files.othersErasedEra = command.othersErasedEra ?? 0;
+        if (command.review === true) maintenance.review();
         return {
           type: "upkeep",
           more: maintenance.run(Date.now(), command.dirty, command.isCutOff, command.isClockOff),
           forgettable: maintenance.forgettable,
+          hasGrown: maintenance.hasGrown(),
+          erasure: maintenance.erasure,
+          increments: node.listedIncrements,
+          askedEra: maintenance.files.askedEra,
           damage: maintenance.takeDamage(),
         };
       case "info":

@@ -3,6 +3,7 @@ import { nodePrefixOf } from "../../../../core/node/region.ts";
 import { VoidVersions } from "../../../../core/revoke/void-versions.ts";
 import { ownerOf } from "../../security/credential-owner.ts";
 import { readRevocations, writeRevocation } from "../../store/database/revocation-table.ts";
+import { readStripped } from "../../store/database/stripped-versions.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 
@@ -34,6 +35,7 @@ export function dropVoidAuthors(store: SqliteStore, voided: VoidVersions, cluste
     const own = store.holdings().filter(({ actor }) => nodePrefixOf(actor) === author);
     const wants = own.map(({ actor, head }) => ({ actor, from: 1, to: head }));
     if (store.serve(wants, 1).chunks.length > 0) continue;
+    if (readStripped(store.engine).some(({ actor }) => nodePrefixOf(actor) === author)) continue;
     for (const bytes of store.credentials())
       if (ownerOf(clusterId, bytes)?.actor.startsWith(author)) drop.run(bytes);
   }

@@ -28,7 +28,7 @@ export function downloadFiles(path: string): string[] {
 export function removeSnapshots(path: string): void {
   if (!existsSync(path)) return;
   const [folder, prefix] = [dirname(path), `${basename(path)}.snapshot`];
-  const rest = /^(-note|-partial|-proven|-\d+(\.partial)?)?(-wal|-shm|-journal)?$/;
+  const rest = /^(-note|-partial|-proven|-kept\d+|-\d+(\.partial)?)?(-wal|-shm|-journal)?$/;
   const kept = readDownloadNote(path) === null ? [] : downloadFiles(basename(path));
   for (const name of readdirSync(folder)) {
     if (kept.includes(name)) continue;

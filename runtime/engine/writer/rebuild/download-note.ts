@@ -13,6 +13,8 @@ export interface DownloadNote {
   readonly id: number;
   /** The sender's checksum in hex, once the file is complete. */
   readonly digest?: string;
+  /** The name in the sender's certificate, once the file is complete. */
+  readonly name?: string;
   /** Whether the file had that checksum. Opening it has changed it since. */
   readonly isChecked?: boolean;
 }

@@ -21,16 +21,16 @@ import { readLineage, writeLineage } from "../../store/database/lineage-table.ts
 import { asLongMerge } from "../../store/merge/long-merge.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
-import { takeFreshActor } from "../process/author-key.ts";
+import { sealsOf, takeFreshActor } from "../process/author-key.ts";
 import { overwriteDatabase } from "../../store/copies/overwrite.ts";
 import { carryAnswers } from "./carry-answers.ts";
 import { carryLocal } from "./carry-local.ts";
 import { FormerTables } from "./former-tables.ts";
 import type { SigningKey } from "../signing-key.ts";
-import { nextOf, removeDatabase } from "./database-files.ts";
+import { nextOf, removeDatabase, removeSnapshots } from "./database-files.ts";
 import { removeDownloadNote } from "./download-note.ts";
 import { hasRegionalTables, takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
-import type { Proof } from "./verify-snapshot.ts";
+import type { Proof } from "./build-store.ts";
 import { carryRevocations, dropVoidAuthors } from "./carry-revocations.ts";
 import { type ActorId, rebuiltNodeId } from "../../../../core/base/ids.ts";
 import { randomHexId } from "../../../base/process/random.ts";
@@ -96,6 +96,7 @@ export async function installSnapshot(
   removeDatabase(next);
   removeDownloadNote(path);
   renameSync(snapshot, next);
+  removeSnapshots(path);
   copyMode(path, next);
   const into = openStoreFile(next);
   const from = openStoreFile(path, region === undefined ? {} : { region });
@@ -106,14 +107,19 @@ export async function installSnapshot(
   copyCredentials(from.engine, into.engine);
   const voided = signing === null ? undefined : carryRevocations(from, into, signing.clusterId);
   const carried = asLongMerge(into.engine, () =>
-    carryOver(from, into, Date.now(), into.sealed.bind(into), voided),
+    carryOver(
+      from,
+      into,
+      Date.now(),
+      signing === null ? undefined : sealsOf(into, signing),
+      voided,
+    ),
   );
   const { versions, copied = 0 } = carried;
   // Late rows are sent whole, and so might bring back what a revoked member wrote.
   const isTainted = (voided?.among(VersionSet.heldIn(from.holdings()).ranges()).count ?? 0) > 0;
-  const leftOut = isTainted
-    ? into.schemaChanges.withoutCounted(carried.leftOut)
-    : into.schemaChanges.carryRebuilt(Date.now(), from.engine, carried.leftOut);
+  const trusted = isTainted ? null : from.engine;
+  const leftOut = into.schemaChanges.carryRebuilt(Date.now(), trusted, carried.leftOut);
   keepLeftOut(into.engine, from.engine.db, leftOut);
   const corrected = into.schemaChanges.lateWrites.settleRebuilt(Date.now(), from.engine);
   if (corrected?.type === "failed") throw new StoreOpenError(`${next}: ${corrected.error}`);
@@ -159,7 +165,7 @@ export async function installSnapshot(
 function takeWaiting(backup: string, into: SqliteStore): boolean {
   const from = openStoreFile(backup);
   try {
-    return from.region === into.region && takeRegionBackup(from, into) !== "refused";
+    return from.region === into.region && ["taken", "held"].includes(takeRegionBackup(from, into));
   } finally {
     from.close();
   }

@@ -7,7 +7,8 @@ import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
 import type { SigningKey } from "../signing-key.ts";
 import { readDownloadNote, writeDownloadNote } from "./download-note.ts";
 import { installSnapshot, fitSnapshot, schemaForSnapshot } from "./install-snapshot.ts";
-import { type Proof, verifySnapshot, type Trust } from "./verify-snapshot.ts";
+import type { ReceivedSnapshot } from "./peer-file.ts";
+import { isOfOwnDisk, type Trust, type Verdict, verifySnapshot } from "./verify-snapshot.ts";
 import { installMergeModules } from "../../config/merge-modules.ts";
 import { requireRoomToOverwrite } from "../../store/copies/overwrite.ts";
 
@@ -20,6 +21,9 @@ export type RebuildStep = {
       /** Verify the snapshot and apply this schema to it. */
       readonly type: "fit";
       readonly schema: readonly SchemaSource[];
+      readonly received: ReceivedSnapshot;
+      /** The unconfirmed snapshots of other members. */
+      readonly earlier: readonly ReceivedSnapshot[];
       /** What signatures are checked against; null to trust the peer without checking. */
       readonly trust: Trust | null;
       /** The snapshot's SHA-256 according to its sender; null if it was already checked. */
@@ -42,7 +46,9 @@ async function fit({
   schema: files,
   trust,
   digest,
-}: Extract<RebuildStep, { type: "fit" }>): Promise<Proof> {
+  received,
+  earlier,
+}: Extract<RebuildStep, { type: "fit" }>): Promise<Verdict> {
   try {
     const note = readDownloadNote(path);
     if (digest !== null && note?.isChecked !== true) {
@@ -57,7 +63,7 @@ async function fit({
     const schema = schemaForSnapshot(path, files);
     return trust === null
       ? fitSnapshot(snapshot, schema)
-      : await verifySnapshot(path, snapshot, schema, trust);
+      : await verifySnapshot(path, received, schema, trust, earlier);
   } catch (error) {
     const storeFailure = storeError(snapshot, error);
     const isOfFile =
@@ -68,7 +74,6 @@ async function fit({
     if (!isOfFile && trust === null) throw error;
     // A disk error such as a full disk is retried, not refused: another snapshot would need as much space.
     const why = (error as Error).message;
-    const isFull = error instanceof StoreOpenError && error.sqlite === "SQLITE_FULL";
-    return { type: isFull || storeFailure?.damaged === false ? "unfit" : "refused", why };
+    return { type: isOfOwnDisk(snapshot, error) ? "unfit" : "refused", why };
   }
 }

@@ -1,4 +1,5 @@
 /** Imports the regional rows of a backup into a node of a reseeded cluster. */
+import { idOf } from "../../../../core/crdt/schema.ts";
 import { reseededEra } from "../../../../core/node/collection.ts";
 import { copyRegion, regionalVersions } from "../../../../core/rejoin/copy-region.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
@@ -21,11 +22,12 @@ export function hasRegionalTables({ tables }: SqliteStore): boolean {
 /**
  * @returns `held`: the node has all of it already. `refused`: the node has other rows of the region from before the
  *   reseed, or has forgotten tombstones since. Either could bring back what the backup has deleted, or the reverse.
+ *   `unfit`: the node lacks a table or column for rows that cannot wait in quarantine, since their versions are stripped.
  */
 export function takeRegionBackup(
   from: SqliteStore,
   into: SqliteStore,
-): "taken" | "held" | "refused" {
+): "taken" | "held" | "refused" | "unfit" {
   const { region } = from.collection;
   const held = VersionSet.heldIn(into.holdings());
   const brought = VersionSet.of(regionalVersions(from));
@@ -34,6 +36,7 @@ export function takeRegionBackup(
   const hasForgotten = into.collection.region !== undefined;
   if (region === undefined ? hasForgotten && isRelated : hasForgotten || isRelated)
     return "refused";
+  if (region !== undefined && !hasColumnsOf(from, into)) return "unfit";
   // Copy the credentials: peers need them to check the signatures, and the first node may not know these authors.
   const credentials = from.engine.db.prepare("SELECT * FROM patina_credential").raw().all();
   const save = into.engine.db.prepare("INSERT OR IGNORE INTO patina_credential VALUES (?, ?)");
@@ -44,4 +47,14 @@ export function takeRegionBackup(
     copyRegion(from, into, Date.now(), region && { ...region, era: reseededEra }),
   );
   return "taken";
+}
+
+function hasColumnsOf({ engine: from }: SqliteStore, { engine: into }: SqliteStore): boolean {
+  return [...from.byId].every(([id, { schema, rules, known }]) => {
+    if (schema.regional !== true || known === 0 || into.gone.has(id)) return true;
+    const own = into.rules.get(id);
+    const isKnown = (column: string) =>
+      own?.position(column) !== undefined || own?.gone.has(column);
+    return own !== undefined && rules.dataColumns.map(idOf).every(isKnown);
+  });
 }

@@ -14,21 +14,19 @@ import {
 import type { Engine } from "../../store/database/engine.ts";
 
 export class SnapshotKeys {
-  readonly #from: Engine;
   readonly #clusterId: number;
   readonly #authors: Authors;
   /** The actor of each key that was needed. */
   readonly #needed = new Map<string, ActorId>();
 
-  constructor(snapshot: Engine, trust: Omit<AuthorsOptions, "stored">) {
-    this.#from = snapshot;
+  constructor(trust: Omit<AuthorsOptions, "stored">) {
     this.#clusterId = trust.clusterId;
     this.#authors = new Authors(trust);
   }
 
-  find(keyId: string): Author | undefined {
+  find(snapshot: Engine, keyId: string): Author | undefined {
     if (this.#needed.has(keyId)) return this.#authors.find(keyId);
-    const bytes = findCredential(this.#from, Buffer.from(keyId, "hex"));
+    const bytes = findCredential(snapshot, Buffer.from(keyId, "hex"));
     // The sender may vouch for keys of former authorities, as it may for a node that joins empty.
     if (bytes !== undefined) this.#authors.learn(bytes, () => true);
     const author = this.#authors.find(keyId);
@@ -37,11 +35,11 @@ export class SnapshotKeys {
   }
 
   /** Call when all versions have been checked. */
-  *toKeep(): Generator<StoredCredential> {
+  *toKeep(snapshot: Engine): Generator<StoredCredential> {
     const named = new Set(this.#needed.values());
     for (const keyId of this.#needed.keys())
       yield [Buffer.from(keyId, "hex"), this.#authors.credential(keyId) as Uint8Array];
-    for (const [, bytes] of credentialRows(this.#from)) {
+    for (const [, bytes] of credentialRows(snapshot)) {
       if (named.size >= maxActors) return;
       const owner = ownerOf(this.#clusterId, bytes);
       if (owner === null || named.has(owner.actor)) continue;

@@ -1,165 +1,229 @@
 /**
- * If versions are signed, nothing else in a peer's snapshot is trusted: a new database is built from its versions, and
- * each signature is checked. So the sender cannot add a row in another author's name. It can leave rows out, for
- * example with false markers, but anti-entropy finds that.
+ * If versions are signed, a peer's snapshot is not trusted (CT10). A new database is built from its signed versions. Rows
+ * whose versions are stripped are copied only if they are the sender's own, or a second member's snapshot has the same. So
+ * the sender cannot add a row in another author's name.
  */
 import { renameSync } from "node:fs";
-import type { ActorId } from "../../../../core/base/ids.ts";
-import type { Chunk, Want } from "../../../../core/node/store.ts";
-import { readCertificate } from "../../security/certificate-info.ts";
-import { SealCheck } from "../../security/seal-check.ts";
-import { readIsComplete, writeIsComplete } from "../../store/database/complete.ts";
-import { readBeganMs, writeBeganMs } from "../../store/database/began.ts";
-import { saveCredentials } from "../../store/database/credentials.ts";
-import { createLike } from "../../store/copies/backup-access.ts";
-import { reseedIdOf, writeReseedId } from "../../store/database/reseed-id.ts";
-import { syncFile } from "../../store/file/sync.ts";
-import { versionKey } from "../../store/database/isolation.ts";
-import { beginLongMerge } from "../../store/merge/long-merge.ts";
-import { receiveVersions } from "../../store/merge/receive.ts";
-import {
-  failedVersions,
-  missingInSchema,
-  quarantinedVersions,
-} from "../../store/merge/quarantine.ts";
-import { Roots } from "../../store/database/roots.ts";
+import { lastRoundOf, reseededEra } from "../../../../core/node/collection.ts";
+import { markOf } from "../../../../core/node/region.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
+import type { Scope, Sender } from "../../../../core/snapshot/confirmation.ts";
+import { storeError } from "../../../base/sqlite/store-error.ts";
+import { readCertificate } from "../../security/certificate-info.ts";
+import { createLike } from "../../store/copies/backup-access.ts";
+import { readBeganMs, writeBeganMs } from "../../store/database/began.ts";
+import { readIsComplete, writeIsComplete } from "../../store/database/complete.ts";
+import { saveCredentials } from "../../store/database/credentials.ts";
+import { StoreOpenError } from "../../store/database/open-database.ts";
+import { reseedIdOf, writeReseedId } from "../../store/database/reseed-id.ts";
+import { readRevocations } from "../../store/database/revocation-table.ts";
+import { syncFile } from "../../store/file/sync.ts";
+import { openReader } from "../../store/local/reader.ts";
 import { openStoreFile } from "../../store/open-file.ts";
-import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { SigningKey } from "../signing-key.ts";
+import { type Proof, rebuild } from "./build-store.ts";
+import { findDifference } from "./compare-stores.ts";
 import { removeDatabase } from "./database-files.ts";
+import { PeerFile, type ReceivedSnapshot } from "./peer-file.ts";
 import { SnapshotKeys } from "./snapshot-keys.ts";
 
-/** What this node trusts, independently of the snapshot. */
-export interface Trust {
+/** What this node knows of the cluster, independently of any snapshot. */
+export interface Expected {
+  /** The era that enough members report. A snapshot of a later era rests on one member's claim. */
+  readonly era: number;
+  /** A member whose era is earlier than this one has missed a purge. */
+  readonly leastEra: number;
+  readonly ownEra: number;
+  readonly region: string;
+}
+
+export interface Trust extends Expected {
   readonly signing: SigningKey;
   /** PEM of the authorities that certify authors' keys. */
   readonly ca: string;
-  /** The era that enough members report. A snapshot of a later era rests on one member's claim. */
-  readonly era: number;
 }
 
-export type Proof =
-  | { readonly type: "proven" }
-  /** The snapshot is invalid: fetch one from another peer. */
-  | { readonly type: "refused"; readonly why: string }
-  /** This node's schema lacks something that the others have. */
-  | { readonly type: "unfit"; readonly why: string };
+/** Why a snapshot is not used, or not yet. */
+export type Unused =
+  | Extract<Proof, { type: "refused" }>
+  /** Its sender has to be rebuilt itself, and so cannot confirm these rows. */
+  | { readonly type: "behind"; readonly scope: Scope }
+  | {
+      readonly type: "unconfirmed";
+      readonly unsigned: readonly Scope[];
+      /** The paths of the earlier snapshots that are of no further use. */
+      readonly outdated: readonly string[];
+      /** How it differs from the others; null if it was compared with none. */
+      readonly difference: string | null;
+    };
+
+export type Verdict =
+  | Unused
+  | Extract<Proof, { type: "unfit" }>
+  /** `refuted`: the members whose snapshots differ from those of two others. */
+  | { readonly type: "proven"; readonly refuted?: readonly Sender[] };
 
 /**
- * Replaces `snapshot` with a database built from its verified versions.
+ * Replaces the file of `snapshot` with a database built from it, or from an earlier one that it confirms.
  * @param path this node's own database
+ * @param earlier the unconfirmed snapshots of other members
  * @throws StoreOpenError
  */
 export async function verifySnapshot(
   path: string,
-  snapshot: string,
+  snapshot: ReceivedSnapshot,
   schema: readonly SchemaSource[],
   trust: Trust,
-): Promise<Proof> {
-  const proven = `${snapshot}-proven`;
-  removeDatabase(proven);
-  const from = open(snapshot, null);
-  let proof: Proof | null = null;
+  earlier: readonly ReceivedSnapshot[] = [],
+): Promise<Verdict> {
+  const proven = `${path}.snapshot-proven`;
+  let verdict: Verdict | null = null;
   try {
-    if (from.collection.era > trust.era) {
-      const why = "the snapshot claims a later purge of deleted rows than the other members report";
-      return { type: "refused", why };
-    }
-    createLike(snapshot, proven);
-    const into = open(proven, schema);
-    try {
-      writeBeganMs(into.engine.db, readBeganMs(from.engine.db));
-      writeIsComplete(into.engine.db, readIsComplete(from.engine.db));
-      const { clusterId, cert } = trust.signing;
-      const { cluster } = readCertificate(cert);
-      const keys = new SnapshotKeys(from.engine, { clusterId, cluster, ca: trust.ca });
-      const rebuilt = await rebuild(from, into, checkOf(from, keys, clusterId));
-      if (rebuilt.type === "proven") saveCredentials(into.engine, keys.toKeep());
-      proof = rebuilt;
-    } finally {
-      into.close();
-    }
+    verdict = await new Verification(path, proven, schema, trust).judge(snapshot, earlier);
   } finally {
-    from.close();
-    if (proof?.type !== "proven") removeDatabase(proven);
+    if (verdict?.type !== "proven") removeDatabase(proven);
   }
-  if (proof.type !== "proven") return proof;
+  if (verdict.type !== "proven") return verdict;
   const reseeded = reseedIdOf(path);
   if (reseeded !== null) writeReseedId(proven, reseeded);
   syncFile(proven);
-  removeDatabase(snapshot);
-  renameSync(proven, snapshot);
-  return proof;
+  for (const one of [snapshot, ...earlier]) removeDatabase(one.path);
+  renameSync(proven, snapshot.path);
+  return verdict;
 }
 
-function open(path: string, schema: readonly SchemaSource[] | null): SqliteStore {
-  return openStoreFile(path, {
-    schema,
-    synchronous: "normal",
-    // The snapshot's triggers and views are untrusted.
-    ...(schema === null ? { prepare: (db) => void db.pragma("trusted_schema = OFF") } : {}),
-  });
+/** Whether an error says that this node's disk is full or has failed, and nothing about a snapshot. */
+export function isOfOwnDisk(path: string, error: unknown): boolean {
+  const isFull = error instanceof StoreOpenError && error.sqlite === "SQLITE_FULL";
+  return isFull || storeError(path, error)?.damaged === false;
 }
 
-/** @returns what is wrong with one of the chunks; null if all their signatures are valid */
-type Check = (chunks: readonly Chunk[]) => Promise<string | null>;
+class Verification {
+  readonly #path: string;
+  readonly #proven: string;
+  readonly #schema: readonly SchemaSource[];
+  readonly #trust: Trust;
 
-function checkOf(from: SqliteStore, keys: SnapshotKeys, clusterId: number): Check {
-  const find = keys.find.bind(keys);
-  const regionalOf = (author: ActorId): ActorId => from.engine.region.authorOf(author);
-  const check = new SealCheck({ clusterId, find, regionalOf, giveWay: () => Promise.resolve() });
-  return async (chunks) => {
-    const whys = await check.check(chunks, () => true);
-    const bad = whys.findIndex((why) => why !== null);
-    if (bad < 0) return null;
-    const { actor, version } = chunks[bad] as Chunk;
-    return `version ${version} of ${actor}: ${whys[bad]}`;
-  };
-}
+  constructor(path: string, proven: string, schema: readonly SchemaSource[], trust: Trust) {
+    this.#path = path;
+    this.#proven = proven;
+    this.#schema = schema;
+    this.#trust = trust;
+  }
 
-/** Fills the empty store `into` from the versions of `from` alone. */
-export async function rebuild(from: SqliteStore, into: SqliteStore, check: Check): Promise<Proof> {
-  const waiting = quarantinedVersions(from.engine);
-  const isWaiting = new Set(waiting.map(versionKey));
-  const take = async (
-    wants: readonly Want[],
-    isTaken: (chunk: Chunk) => boolean,
-    failure?: string,
-  ) => {
-    for (let left = wants; left.length > 0; ) {
-      const { chunks, overwritten, rest } = from.serve(left, into.copyBytes);
-      const why = await check(chunks);
-      if (why !== null) return why;
-      if (failure !== undefined) receiveVersions(into.engine, Date.now(), chunks, [], failure);
-      else into.receive(Date.now(), chunks.filter(isTaken), overwritten);
-      left = rest;
+  async judge(snapshot: ReceivedSnapshot, earlier: readonly ReceivedSnapshot[]): Promise<Verdict> {
+    const { era, ownEra } = this.#trust;
+    using latest = this.#open(snapshot);
+    // A member that has purged together with this node, apart from the cluster, may be in a later era.
+    const isApart = latest.era > era && latest.era === ownEra;
+    if (earlier.length > 0 && (isApart || this.#isTainted(latest)))
+      return { type: "behind", scope: "shared" };
+    if (latest.era > era) {
+      const why = "the snapshot claims a later purge of deleted rows than the other members report";
+      return { type: "refused", why };
     }
-    return null;
-  };
-  const all = from.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
-  const isRegional = ({ actor }: Want): boolean => from.engine.region.has(actor);
-  const isApplied = (chunk: Chunk): boolean => !isWaiting.has(versionKey(chunk));
-  into.enterRegion(from.region);
-  into.engine.roots = new Roots(from.engine);
-  const endMerge = beginLongMerge(into.engine);
-  let why = await take(
-    all.filter((want) => !isRegional(want)),
-    isApplied,
-  );
-  // Regional versions come after the others, which include the cluster's schema.
-  why ??= await take(all.filter(isRegional), isApplied);
-  endMerge(why === null);
-  into.engine.roots = null;
-  const lacking = missingInSchema(into.engine);
-  // Versions that the sender had in quarantine come last: it never applied their rows.
-  const late = waiting.map(({ actor, version }) => ({ actor, from: version, to: version }));
-  // Those that it failed to merge are left to the writer process, which survives that.
-  for (const { actor, version, why: failure } of failedVersions(from.engine, -1))
-    why ??= await take([{ actor, from: version, to: version }], () => true, failure);
-  why ??= await take(late, () => true);
-  if (why !== null) return { type: "refused", why };
-  if (lacking.length > 0) return { type: "unfit", why: lacking.join("; ") };
-  into.keepCollection(from.collection);
-  return { type: "proven" };
+    const outdated: string[] = [];
+    let difference: string | null = null;
+    for (const one of earlier.filter(({ name }) => name !== snapshot.name)) {
+      using first = this.#open(one);
+      const isOlderInRegion =
+        first.isOfRegion && latest.isOfRegion && first.regionalEra < latest.regionalEra;
+      if (first.era > era || first.era < latest.era || isOlderInRegion) {
+        outdated.push(one.path);
+        continue;
+      }
+      const behind = this.#whyBehind(latest, first);
+      if (behind !== null) return behind;
+      const proof = await this.#build(first, latest).catch((error: unknown): Proof => {
+        if (isOfOwnDisk(one.path, error)) throw error;
+        return { type: "refused", why: `so that they cannot be merged: ${String(error)}` };
+      });
+      const others = earlier.filter((other) => other !== one && !outdated.includes(other.path));
+      if (proof.type === "proven") return { ...proof, refuted: others.map(senderOf) };
+      if (proof.type === "unfit") return proof;
+      difference = `the snapshots of ${one.name} and ${snapshot.name} differ ${proof.why}`;
+    }
+    if (needed(latest).length === 0) return await this.#build(latest, null);
+    return { type: "unconfirmed", unsigned: latest.unsigned, outdated, difference };
+  }
+
+  #open(snapshot: ReceivedSnapshot): PeerFile {
+    return new PeerFile(snapshot, this.#trust.signing.clusterId, this.#trust.region);
+  }
+
+  #isTainted(file: PeerFile): boolean {
+    const db = openReader(this.#path);
+    try {
+      return file.isTainted(readRevocations(db));
+    } finally {
+      db.close();
+    }
+  }
+
+  /** Null unless `witness` has missed a purge that `first` has had. */
+  #whyBehind(witness: PeerFile, first: PeerFile): Unused | null {
+    const { agreed } = witness.store.collection;
+    const early = { type: "refused", why: "its sender has not begun the last purge yet" } as const;
+    if (witness.era < first.era) {
+      const hasMissed = witness.era < this.#trust.leastEra && agreed?.round !== first.era;
+      return hasMissed ? { type: "behind", scope: "shared" } : early;
+    }
+    if (!needed(first).includes("regional") || !witness.isOfRegion) return null;
+    if (witness.regionalEra === first.regionalEra) return null;
+    // The claim of `first` is not enough: the witness must know of that round, or have none of the rows of that backup.
+    const known = lastRoundOf(witness.store.collection, markOf(this.#trust.region))?.era;
+    const authors = new Set(first.store.collection.region?.stable.map(({ actor }) => actor));
+    const isUnrelated = !witness.store.holdings().some(({ actor }) => authors.has(actor));
+    const hasMissed =
+      first.regionalEra === known || (first.regionalEra === reseededEra && isUnrelated);
+    return hasMissed ? { type: "behind", scope: "regional" } : null;
+  }
+
+  /** Builds the new database from `first`. If `witness` does not confirm it, `why` says where the two differ. */
+  async #build(first: PeerFile, witness: PeerFile | null): Promise<Proof> {
+    const sharesRegion =
+      first.isOfRegion && witness?.isOfRegion === true && first.regionalEra === witness.regionalEra;
+    if (witness !== null && !sharesRegion && needed(first).includes("regional"))
+      return { type: "refused", why: "in their region, or in its last purge" };
+    removeDatabase(this.#proven);
+    createLike(first.snapshot.path, this.#proven);
+    const into = openStoreFile(this.#proven, { schema: this.#schema, synchronous: "normal" });
+    try {
+      const from = first.store.engine;
+      writeBeganMs(into.engine.db, readBeganMs(from.db));
+      writeIsComplete(into.engine.db, readIsComplete(from.db));
+      const { signing, ca } = this.#trust;
+      const { cluster } = readCertificate(signing.cert);
+      const keys = new SnapshotKeys({ clusterId: signing.clusterId, cluster, ca });
+      const proof = await rebuild(first.store, into, first.checkWith(keys), {
+        // A forged file may have rows of stripped versions that it does not list. Nobody was asked to confirm those.
+        takes: ({ actor }, isRegional) =>
+          first.isOwn(actor) || first.unsigned.includes(isRegional ? "regional" : "shared"),
+        ...(witness !== null && {
+          witness: { store: witness.store, check: witness.checkWith(keys), sharesRegion },
+        }),
+      });
+      if (witness !== null && proof.type === "refused") return { ...proof, why: `in ${proof.why}` };
+      if (proof.type !== "proven") return proof;
+      if (witness !== null) {
+        const differsIn = (scope: Scope) =>
+          findDifference(into.engine, witness.store.engine, scope);
+        const why = differsIn("shared") ?? (sharesRegion ? differsIn("regional") : null);
+        if (why !== null) return { type: "refused", why };
+      }
+      saveCredentials(into.engine, keys.toKeep(from));
+      return proof;
+    } finally {
+      into.close();
+    }
+  }
+}
+
+/** Where another member has to confirm the file. */
+function needed({ unsigned, snapshot }: PeerFile): Scope[] {
+  return unsigned.filter((scope) => !snapshot.alone.includes(scope));
+}
+
+function senderOf({ from, name }: Sender): Sender {
+  return { from, name };
 }

@@ -25,7 +25,7 @@ type Found<C> = C extends { op: "get" | "list" } ? Of<"keys"> : Of<"sessions">;
 type Behind = { readonly is: "behind"; readonly why: string };
 type Answer<C> = C extends { op: "txn" } ? Of<"keys" | "conflict"> | Behind : Found<C>;
 
-export const groupOf = (catalog: Catalog) => catalog.node.agreement?.group ?? null;
+export const groupOf = (catalog: Catalog) => catalog.node.agreement.group;
 
 export function isAgreedKey(catalog: Catalog, key: string): boolean {
   const group = groupOf(catalog);

@@ -18,7 +18,7 @@ const prefix = v.pipe(
 );
 const prefixes = v.pipe(v.array(prefix), v.minLength(1), v.maxLength(limits.prefixes));
 
-const orderBody = v.variant("order", [
+export const orderBody = v.variant("order", [
   v.object({ order: v.literal("init"), voters, prefixes, force }),
   v.object({ order: v.literal("replace"), old: node, new: node }),
   v.object({ order: v.literal("retire"), old: node }),
@@ -41,7 +41,7 @@ export async function agreement({ service }: ApiContext, exchange: Exchange): Pr
   if (order !== null) service.permissions.access(callerOf(exchange), "admin");
   const slot = service.slots.take("voters");
   try {
-    return (await service.node.orderAgreement?.(order)) ?? { group: null, notes: [] };
+    return await service.node.orderAgreement(order);
   } finally {
     slot.release();
   }

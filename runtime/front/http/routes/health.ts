@@ -22,7 +22,7 @@ export async function health(ctx: ApiContext, exchange: Exchange): Promise<void>
     throw badParameter("failure_status", "an HTTP status from 200 to 599");
   }
   const status = await ctx.service.node.status(true);
-  const { gaps, members, p99Lag, queueSize, storeFailing, unreadable = null } = status;
+  const { gaps, members, p99Lag, queueSize, storeFailing, unreadable } = status;
   const unwell =
     storeFailing !== null ||
     unreadable !== null ||
@@ -46,14 +46,14 @@ export async function livez(ctx: ApiContext, exchange: Exchange): Promise<object
   const {
     clockOffSeconds: off,
     sheds,
-    schemaDifferingPeers: differing = 0,
+    schemaDifferingPeers: differing,
     catalogFailure,
   } = ctx.service.node;
   exchange.response.setHeader("x-patina-actor", ctx.service.node.actorId);
   return {
     live: true,
     ...(off === null ? {} : { clock_off_seconds: off }),
-    ...(sheds === true ? { shedding: true } : {}),
+    ...(sheds ? { shedding: true } : {}),
     ...(differing === 0 ? {} : { schema_differing_peers: differing }),
     ...(catalogFailure ? { catalog_failure: catalogFailure } : {}),
   };

@@ -2,12 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
-import {
-  type Command,
-  type Failure,
-  failure,
-  type Result,
-} from "../../../../core/agreement/commands.ts";
+import { type Command, type Failure, type Result } from "../../../../core/agreement/commands.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import {
   type LockAction,
@@ -39,13 +34,15 @@ const seconds = (least: number, most: number) =>
     v.pipe(v.number(), v.minValue(least), v.maxValue(most)),
     `must be from ${least} to ${most} seconds`,
   );
-const openBody = v.object({ ttl: v.optional(seconds(lockTtl.least, lockTtl.most), lockTtl.usual) });
+export const openBody = v.object({
+  ttl: v.optional(seconds(lockTtl.least, lockTtl.most), lockTtl.usual),
+});
 const writtenVersion = v.pipe(
   v.string(),
   v.regex(/^[\da-f]{32}:\d{1,14}$/, "must be ACTOR:VERSION, from the response to a transaction"),
   v.transform((text) => ({ actor: text.slice(0, 32) as ActorId, version: Number(text.slice(33)) })),
 );
-const lockBody = v.object({
+export const lockBody = v.object({
   name: v.message(
     v.pipe(v.string(), v.regex(/^(?!\/|.*\/\/)[^\p{Cc}\p{Cs}]{1,500}$/u)),
     "must have 1 to 500 printable characters, and no leading or double slash",
@@ -81,12 +78,10 @@ export async function locks(
     requireLock(principal(), "name" in body ? body.name : null);
     const signal = until === undefined ? over.signal : AbortSignal.any([over.signal, until]);
     const holder = { wrote: "name" in body ? body.wrote : [], waitMs };
-    const result = await (node.agreement
-      ?.ask(command, { signal, holder })
-      .catch((error: unknown) => {
-        if (!until?.aborted) throw error;
-        return null;
-      }) ?? failure("noGroup", "this node has no agreement"));
+    const result = await node.agreement.ask(command, { signal, holder }).catch((error: unknown) => {
+      if (!until?.aborted) throw error;
+      return null;
+    });
     if (result?.is === "failure" && result.code !== "behind") throw errorOf(result);
     return result;
   };
@@ -121,7 +116,7 @@ export async function locks(
  * time to stop also if somebody destroys the session.
  */
 async function open(ask: Ask, owner: Principal, node: string, ttlMs: number): Promise<object> {
-  // Consul's API, also that of older releases, expects these beside the owner.
+  // Consul's API expects these beside the owner.
   const details = { Name: "", TTL: `${ttlMs / 1000}s`, NodeChecks: [], ServiceChecks: null };
   const session = {
     id: randomUUID(),

@@ -1,7 +1,16 @@
-/** The content of `/v1/openapi.json`. These schemas are only documentation: routes validate their own input. */
-import { errorStatus } from "../api-error.ts";
+/**
+ * The content of `/v1/openapi.json`. A body that has a validator is described by it. The other schemas are only
+ * documentation: statements, for example, have a parser of their own, for speed.
+ */
+import { type GenericSchema, omit } from "valibot";
 import packageJson from "../../../../package.json" with { type: "json" };
+import { errorStatus } from "../api-error.ts";
 import type { Route } from "../server/router.ts";
+import { openings } from "../streams/shared-streams.ts";
+import { orderBody } from "./agreement.ts";
+import { lockBody, openBody } from "./locks.ts";
+import * as operations from "./operations.ts";
+import { tableStatsBody } from "./table-stats.ts";
 
 interface Fields {
   readonly required?: readonly string[];
@@ -12,19 +21,20 @@ export interface RouteSchema {
   readonly summary: string;
   readonly querystring?: Fields;
   readonly headers?: Fields;
-  readonly body?: Readonly<Record<string, unknown>>;
+  /** A validator or a JSON Schema. */
+  readonly body?: object;
   /** By status. */
   readonly response?: Readonly<Record<string, object>>;
   readonly security?: readonly object[];
 }
 
 /** Builds the OpenAPI document. */
-export function describeApi(routes: readonly Route[]): object {
+export async function describeApi(routes: readonly Route[]): Promise<object> {
   const paths: Record<string, Record<string, object>> = {};
   for (const { method, path, schema } of routes) {
     if (schema === null) continue;
-    const operations = (paths[path.replace(/:(\w+)/, "{$1}")] ??= {});
-    operations[method.toLowerCase()] = operationOf(path, schema);
+    const methods = (paths[path.replace(/:(\w+)/, "{$1}")] ??= {});
+    methods[method.toLowerCase()] = operationOf(path, schema);
   }
   return {
     openapi: "3.1.0",
@@ -35,9 +45,22 @@ export function describeApi(routes: readonly Route[]): object {
       license: { name: "Apache-2.0" },
     },
     components: { securitySchemes: { token: { type: "http", scheme: "bearer" } }, schemas: {} },
-    paths,
+    paths: await withJsonSchemas(paths),
     security: [{ token: [] }],
   };
+}
+
+/** Replaces each validator, at any depth, by its JSON Schema. */
+async function withJsonSchemas(paths: object): Promise<unknown> {
+  // Few nodes are ever asked for the document, so none loads this at its start.
+  const { toJsonSchema } = await import("@valibot/to-json-schema");
+  // JSON Schema cannot express some checks, such as a length in bytes.
+  const config = { target: "draft-2020-12", typeMode: "input", errorMode: "ignore" } as const;
+  const convert = (_: string, value: unknown): unknown =>
+    typeof value === "object" && value !== null && "~standard" in value
+      ? { ...toJsonSchema(value as GenericSchema, config), $schema: undefined }
+      : value;
+  return JSON.parse(JSON.stringify(paths, convert));
 }
 
 /** Members that are undefined are left out of the JSON. */
@@ -59,7 +82,7 @@ function operationOf(path: string, schema: RouteSchema): object {
     requestBody: body && {
       required: true,
       content: { "application/json": { schema: body } },
-      description: body["description"],
+      description: "description" in body ? body.description : undefined,
     },
     parameters: parameters.length === 0 ? undefined : parameters,
     security,
@@ -77,19 +100,32 @@ function parametersOf(place: "query" | "header", fields: Fields = { properties: 
   }));
 }
 
+const real = { type: "number" };
+const seconds = { ...real, minimum: 0 };
+const integer = { type: "integer" };
+const flag = { type: "boolean" };
+const text = { type: "string" };
+const texts = listOf(text);
+const textOrNull = { anyOf: [text, { type: "null" }] };
+
+function object(properties: object): object {
+  return { type: "object", properties };
+}
+
+function listOf(items: object): object {
+  return { type: "array", items };
+}
+
+function choice(...values: string[]): Record<string, unknown> {
+  return { ...text, enum: values };
+}
+
 const parameter = {
   description:
     "A list of numbers is a BLOB or JSON, by its place in the statement; another list or object is its JSON as TEXT.",
-  anyOf: [
-    { type: "null" },
-    { type: "boolean" },
-    { type: "number" },
-    { type: "string" },
-    { type: "array" },
-    { type: "object" },
-  ],
+  anyOf: [{ type: "null" }, flag, real, text, { type: "array" }, { type: "object" }],
 };
-const list = { type: "array", items: parameter };
+const list = listOf(parameter);
 const byName = {
   type: "object",
   description: "Names include their prefix: :name, @name or $name.",
@@ -97,10 +133,10 @@ const byName = {
 };
 const statement = {
   oneOf: [
-    { type: "string", description: "SQL" },
+    { ...text, description: "SQL" },
     {
       type: "array",
-      prefixItems: [{ type: "string" }, { oneOf: [list, byName] }],
+      prefixItems: [text, { oneOf: [list, byName] }],
       minItems: 2,
       maxItems: 2,
     },
@@ -108,7 +144,7 @@ const statement = {
       type: "object",
       required: ["query"],
       properties: {
-        query: { type: "string" },
+        query: text,
         params: list,
         named_params: byName,
         lists: { enum: ["blob"] },
@@ -121,11 +157,11 @@ const error = {
   type: "object",
   required: ["error", "code"],
   properties: {
-    error: { type: "string" },
-    code: { type: "string", enum: Object.keys(errorStatus) },
-    hint: { type: "string" },
-    sqlite: { type: "string", description: "SQLite's own code" },
-    may_have_run: { type: "boolean", description: "False if the request has certainly not run" },
+    error: text,
+    code: choice(...Object.keys(errorStatus)),
+    hint: text,
+    sqlite: { ...text, description: "SQLite's own code" },
+    may_have_run: { ...flag, description: "False if the request has certainly not run" },
   },
 };
 
@@ -134,110 +170,83 @@ function json(description: string, schema: object): object {
 }
 
 function lines(description: string): object {
-  return { description, content: { "application/x-ndjson": { schema: { type: "string" } } } };
+  return { description, content: { "application/x-ndjson": { schema: text } } };
 }
 
 const failed = { "4XX": json("Client error", error), "5XX": json("Server error", error) };
-const seconds = { type: "number", minimum: 0 };
-const real = { type: "number" };
-const integer = { type: "integer" };
-const text = { type: "string" };
-const textOrNull = { anyOf: [text, { type: "null" }] };
 const openToAll = { security: [] };
-
-function described(schema: RouteSchema): RouteSchema {
-  return schema;
-}
 
 function querystring(properties: Fields["properties"]): Pick<RouteSchema, "querystring"> {
   return { querystring: { properties } };
 }
 
-function lockRequest(summary: string, properties: object, answer: object): RouteSchema {
-  const required = ["name", "session"].filter((name) => name in properties);
-  const response = {
-    200: json("See docs/reference/agreement.md", { type: "object", properties: answer }),
-    ...failed,
-  };
-  return described({ summary, body: { type: "object", required, properties }, response });
+/** The responses of a route that answers in JSON. */
+function answers(description: string, schema: object): Record<string, object> {
+  return { 200: json(description, schema), ...failed };
 }
 
-const ofLock = { name: text, session: text, wrote: { type: "array", items: text } };
-const lockState = { state: { ...text, enum: ["held", "waiting", "lost"] }, token: integer };
+function changes(description: string): Record<string, object> {
+  return answers(description, object({ changes: texts }));
+}
 
-const executed = {
-  type: "object",
-  properties: {
-    results: {
-      type: "array",
-      items: {
-        oneOf: [
-          {
-            type: "object",
-            properties: {
-              rows_affected: integer,
-              columns: {
-                type: "array",
-                items: text,
-                description: "Present if the statement returns rows",
-              },
-              rows: { type: "array", items: { type: "array" } },
-              time: real,
-            },
-          },
-          error,
-        ],
-      },
-    },
-    time: real,
-    version: { anyOf: [integer, { type: "null" }] },
-    actor_id: text,
-    peers: { type: "object", properties: { wanted: integer, applied: integer } },
-  },
-};
+function serviceChange(summary: string, required: string[], properties: object): RouteSchema {
+  return { summary, body: { ...object(properties), required }, response: changes("What changed") };
+}
 
-const member = {
-  type: "object",
-  properties: {
-    name: text,
-    actor_id: text,
-    addr: text,
-    state: { type: "string", enum: ["alive", "suspect", "down", "left"] },
-    incarnation: integer,
-    region: text,
-    rtt_ms: { anyOf: [real, { type: "null" }] },
-    silence: {
-      type: "object",
-      properties: {
-        cause: { type: "string", enum: ["host", "region", "flapping"] },
-        watcher: text,
-        witness: text,
-      },
-    },
-    stall: {
-      type: "object",
-      properties: {
-        cause: {
-          type: "string",
-          enum: ["busy", "merging", "migrating", "overloaded", "failing", "hung"],
-        },
-        detail: text,
-      },
-    },
-  },
-};
+function lockRequest(summary: string, body: object, answer: object): RouteSchema {
+  return { summary, body, response: answers("See docs/reference/agreement.md", object(answer)) };
+}
+
+const lockState = { state: choice("held", "waiting", "lost"), token: integer };
+
+const executed = object({
+  results: listOf({
+    oneOf: [
+      object({
+        rows_affected: integer,
+        columns: { ...texts, description: "Present if the statement returns rows" },
+        rows: listOf({ type: "array" }),
+        time: real,
+      }),
+      error,
+    ],
+  }),
+  time: real,
+  version: { anyOf: [integer, { type: "null" }] },
+  actor_id: text,
+  peers: object({ wanted: integer, applied: integer }),
+});
+
+const member = object({
+  name: text,
+  actor_id: text,
+  addr: text,
+  state: choice("alive", "suspect", "down", "left"),
+  incarnation: integer,
+  region: text,
+  rtt_ms: { anyOf: [real, { type: "null" }] },
+  silence: object({
+    cause: choice("host", "region", "flapping"),
+    watcher: text,
+    witness: text,
+  }),
+  stall: object({
+    cause: choice("busy", "merging", "migrating", "overloaded", "failing", "hung"),
+    detail: text,
+  }),
+});
 
 const following = {
   from: {
     ...integer,
     description: "Send only changes after this change id; 0 sends the rows first",
   },
-  skip_rows: { type: "boolean", description: "Skip the rows and send only changes from now on" },
+  skip_rows: { ...flag, description: "Skip the rows and send only changes from now on" },
   positions: {
-    type: "boolean",
+    ...flag,
     description: "Keep the query's row order and report each change's position",
   },
-  versions: { type: "boolean", description: "Report which writes the rows include" },
+  versions: { ...flag, description: "Report which writes the rows include" },
   heartbeat: { ...seconds, description: 'Send {"alive":change} after this many idle seconds' },
   errors: { type: "string", enum: ["full"], description: "Include code and hint in errors" },
 };
@@ -251,77 +260,40 @@ const byBrowser = {
 };
 const followed =
   '{"columns":[…]}, {"row":[id,[…]]}…, {"eoq":{"time":s,"change_id":n}}, then {"change":["insert"|"update"|"delete",id,[…],n]}…';
-const subscription = {
-  type: "object",
-  properties: {
-    id: text,
-    hash: text,
-    sql: text,
-    positions: { type: "boolean" },
-    listeners: integer,
-    rows: integer,
-    change_id: integer,
-    lag: { ...real, description: "Seconds that the oldest unprocessed change has waited" },
-    cost: { ...real, description: "Fraction of a core used in the last minute" },
-    asks: { type: "string", enum: ["keys", "all"] },
-    runs: { type: "string", enum: ["shared", "reader", "queued"] },
-    full_runs_for: {
-      type: ["string", "null"],
-      description: "The part of the SQL for which some or all writes need a full run",
-    },
+const subscription = object({
+  id: text,
+  hash: text,
+  sql: text,
+  positions: flag,
+  listeners: integer,
+  rows: integer,
+  change_id: integer,
+  lag: { ...real, description: "Seconds that the oldest unprocessed change has waited" },
+  cost: { ...real, description: "Fraction of a core used in the last minute" },
+  asks: choice("keys", "all"),
+  runs: choice("shared", "reader", "queued"),
+  full_runs_for: {
+    type: ["string", "null"],
+    description: "The part of the SQL for which some or all writes need a full run",
   },
-};
+});
 
 const inspection = {
   allow_incomplete: {
-    type: "boolean",
+    ...flag,
     description: "Answer even if the node has no complete copy of the cluster's data",
   },
 };
-const infinity = { type: "boolean", description: "Write an infinite REAL as 1e999, not as null" };
-
-const schemaFiles = {
-  type: "object",
-  required: ["files"],
-  properties: {
-    files: {
-      type: "array",
-      items: { type: "object", properties: { name: text, text } },
-      description: "The complete set of schema files",
-    },
-    plan: { ...text, description: "Apply only if the schema and the files still match this plan" },
-    allow_destructive: {
-      type: "boolean",
-      description: "Allow the steps that the plan lists in loses and rewrites",
-    },
-    allow_absent: {
-      type: "boolean",
-      description: "Allow converting or copying rows while members are absent",
-    },
-  },
-};
-
-const serviceChange = (summary: string, required: readonly string[], properties: object) =>
-  described({
-    summary,
-    body: { type: "object", required, properties },
-    response: {
-      200: json("What changed", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  });
+const infinity = { ...flag, description: "Write an infinite REAL as 1e999, not as null" };
 
 export const schemas = {
-  transactions: described({
+  transactions: {
     summary: "Runs statements in one transaction",
     ...querystring({
       timeout: { ...seconds, default: 300, description: "Seconds; 0 is no limit" },
-      wait: { type: "string", description: "Peers to wait for: a number, all, or decided" },
-      must_change: { type: "boolean", description: "Roll back if a statement changes no rows" },
-      cancel_on_close: { type: "boolean", description: "Roll back if the client disconnects" },
+      wait: { ...text, description: "Peers to wait for: a number, all, or decided" },
+      must_change: { ...flag, description: "Roll back if a statement changes no rows" },
+      cancel_on_close: { ...flag, description: "Roll back if the client disconnects" },
       infinity,
       wait_timeout: { ...seconds, default: 5 },
     }),
@@ -333,8 +305,8 @@ export const schemas = {
       "4XX": json("Rolled back", executed),
       "5XX": json("Rolled back", executed),
     },
-  }),
-  queries: described({
+  },
+  queries: {
     summary: "Runs one read-only statement and returns its rows as NDJSON",
     ...querystring({
       timeout: { ...seconds, default: 60, description: "Seconds; 0 is no limit" },
@@ -347,14 +319,14 @@ export const schemas = {
       200: lines('{"columns":[…]}, {"row":[id,[…]]}…, then {"eoq":{"time":s}} or {"error":…}'),
       ...failed,
     },
-  }),
-  subscriptions: described({
+  },
+  subscriptions: {
     summary: "Subscribes to a query: streams its rows, then each change, as NDJSON",
     ...querystring(following),
     body: statement,
     response: { 200: lines(followed), ...failed },
-  }),
-  subscriptionList: described({
+  },
+  subscriptionList: {
     summary: "Subscribes to a query, as POST does; without query, lists the subscriptions (admin)",
     ...querystring({
       query: { ...text, description: "SQL" },
@@ -362,116 +334,86 @@ export const schemas = {
       ...following,
       ...byBrowser,
     }),
-    response: {
-      200: json("Live queries", { type: "array", items: subscription }),
-      ...failed,
-    },
-  }),
-  subscription: described({
+    response: answers("Live queries", listOf(subscription)),
+  },
+  subscription: {
     summary: "Resumes a subscription by the id from corro-query-id",
     ...querystring({ ...following, ...byBrowser }),
     response: { 200: lines(followed), ...failed },
-  }),
-  updates: described({
+  },
+  updates: {
     summary: "Streams the keys of a table's changed rows",
     ...querystring({
       from: { ...integer, description: "Send only updates after this update number" },
-      inserts: { type: "boolean", description: "Distinguish inserts from updates" },
-      ids: { type: "boolean", description: "Include each update's number, for resuming with from" },
+      inserts: { ...flag, description: "Distinguish inserts from updates" },
+      ids: { ...flag, description: "Include each update's number, for resuming with from" },
       heartbeat: following.heartbeat,
       errors: following.errors,
       ...byBrowser,
     }),
     response: { 200: lines('{"notify":["update"|"delete",[key…]]}…'), ...failed },
-  }),
-  streamsSocket: described({
+  },
+  streamsSocket: {
     summary: "A WebSocket for many live queries and table updates (docs/reference/streams.md)",
     ...querystring({ heartbeat: sharedHeartbeat, ...byBrowser }),
     response: { 101: { description: "Switching to WebSocket" }, ...failed },
-  }),
-  streams: described({
+  },
+  streams: {
     summary: "Streams many live queries and table updates in one response",
     ...querystring({ heartbeat: sharedHeartbeat }),
-    body: {
-      type: "array",
-      items: {
-        type: "object",
-        required: ["open", "path"],
-        properties: { open: integer, path: text, body: text },
-      },
-    },
+    body: openings,
     response: { 200: lines('{"stream":n,…}, then lines of that stream'), ...failed },
-  }),
-  parameters: described({
+  },
+  parameters: {
     summary: "Lists the parameters of a statement that are stored in or compared with TEXT columns",
     ...querystring(inspection),
     body: statement,
     response: {
-      200: json("Parameter numbers, from 1", {
-        type: "object",
-        properties: { text: { type: "array", items: integer } },
-      }),
+      200: json("Parameter numbers, from 1", object({ text: listOf(integer) })),
     },
-  }),
-  tables: described({
+  },
+  tables: {
     summary: "Lists the tables and views that the token may read",
     ...querystring(inspection),
-    response: {
-      200: json("The token's name and rights, and the tables with their columns", {
-        type: "object",
-        properties: {
-          token: { type: "object" },
-          tables: { type: "array", items: { type: "object" } },
-        },
+    response: answers(
+      "The token's name and rights, and the tables with their columns",
+      object({
+        token: { type: "object" },
+        tables: listOf({ type: "object" }),
       }),
-      ...failed,
-    },
-  }),
-  origins: described({
+    ),
+  },
+  origins: {
     summary: "Shows which node wrote each value of a row, and when",
     querystring: { required: ["table"], properties: { table: text } },
     body: { ...list, description: "The values of the row's primary key" },
-    response: {
-      200: json("One entry per written column", {
-        type: "object",
-        properties: {
-          origins: {
-            type: "array",
-            items: {
-              type: "object",
-              properties: {
-                column: text,
-                node: { type: ["string", "null"] },
-                actor_id: text,
-                version: { type: ["integer", "null"] },
-                written_at: { type: "string", format: "date-time" },
-              },
-            },
-          },
-        },
+    response: answers(
+      "One entry per written column",
+      object({
+        origins: listOf(
+          object({
+            column: text,
+            node: { type: ["string", "null"] },
+            actor_id: text,
+            version: { type: ["integer", "null"] },
+            written_at: { type: "string", format: "date-time" },
+          }),
+        ),
       }),
-      ...failed,
-    },
-  }),
-  tableStats: described({
+    ),
+  },
+  tableStats: {
     summary: "Counts rows",
-    body: {
-      type: "object",
-      required: ["tables"],
-      properties: { tables: { type: "array", items: text } },
-    },
-    response: {
-      200: json("The total number of rows in the valid tables", {
-        type: "object",
-        properties: {
-          total_row_count: integer,
-          invalid_tables: { type: "array", items: text },
-        },
+    body: tableStatsBody,
+    response: answers(
+      "The total number of rows in the valid tables",
+      object({
+        total_row_count: integer,
+        invalid_tables: texts,
       }),
-      ...failed,
-    },
-  }),
-  health: described({
+    ),
+  },
+  health: {
     summary: "Checks the node's health against the given thresholds",
     ...querystring({
       gaps: integer,
@@ -483,328 +425,199 @@ export const schemas = {
       },
       failure_status: { ...integer, default: 503 },
     }),
-    response: {
-      200: json("Healthy", {
-        type: "object",
-        properties: {
-          response: {
-            type: "object",
-            properties: { gaps: integer, members: integer, p99_lag: real, queue_size: integer },
-          },
-        },
+    response: answers(
+      "Healthy",
+      object({
+        response: object({ gaps: integer, members: integer, p99_lag: real, queue_size: integer }),
       }),
-      ...failed,
-    },
-  }),
-  status: described({
+    ),
+  },
+  status: {
     summary: "The node's status",
     ...querystring({
-      all_heads: { type: "boolean", description: "List the heads of all former actors too" },
+      all_heads: { ...flag, description: "List the heads of all former actors too" },
     }),
-    response: { 200: json("Status", { type: "object" }), ...failed },
-  }),
-  members: described({
+    response: answers("Status", { type: "object" }),
+  },
+  members: {
     summary: "Lists the cluster's members",
     ...querystring({
-      watch: { type: "boolean", description: "Stream the members, then each change, as NDJSON" },
+      watch: { ...flag, description: "Stream the members, then each change, as NDJSON" },
       heartbeat: {
         ...seconds,
         description: 'With watch, send {"alive":0} at this interval in seconds',
       },
     }),
-    response: { 200: json("Members", { type: "array", items: member }), ...failed },
-  }),
-  trace: described({
+    response: answers("Members", listOf(member)),
+  },
+  trace: {
     summary: "The live trace (docs/reference/trace.md)",
     ...querystring({
-      planes: {
-        type: "string",
-        description: "Protocols whose messages are included: swim, gossip, sync",
-      },
+      planes: { ...text, description: "Protocols whose messages are included: swim, gossip, sync" },
     }),
     response: { 200: lines("A header, then one event per line"), ...failed },
-  }),
-  livez: described({ summary: "Liveness check: 200 while the process responds", ...openToAll }),
-  readyz: described({
+  },
+  livez: { summary: "Liveness check: 200 while the process responds", ...openToAll },
+  readyz: {
     summary: "Readiness check: 200 if the node accepts requests, otherwise 503",
     ...openToAll,
-  }),
-  metrics: described({ summary: "Metrics for Prometheus (docs/reference/metrics.md)" }),
-  openapi: described({ summary: "This OpenAPI document" }),
-  schema: described({
+  },
+  metrics: { summary: "Metrics for Prometheus (docs/reference/metrics.md)" },
+  openapi: { summary: "This OpenAPI document" },
+  schema: {
     summary: "The node's schema, as the statements of a schema file",
     ...querystring(inspection),
-    response: {
-      200: json("Statements", {
-        type: "object",
-        properties: { statements: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-  schemaDraft: described({
+    response: answers("Statements", object({ statements: texts })),
+  },
+  schemaDraft: {
     summary: "Plans CREATE, ALTER and DROP statements without applying them",
-    body: { type: "object", required: ["sql"], properties: { sql: text } },
-    response: {
-      200: json(
-        "The answer of /v1/schema/plan, with the files to pass to /v1/schema/apply",
-        schemaFiles,
-      ),
-      ...failed,
-    },
-  }),
-  schemaPlan: described({
+    body: operations.draftBody,
+    response: answers(
+      "The answer of /v1/schema/plan, with the files to pass to /v1/schema/apply",
+      operations.schemaBody,
+    ),
+  },
+  schemaPlan: {
     summary: "Plans a change of the cluster's schema without applying it",
-    body: schemaFiles,
-    response: {
-      200: json("The plan, with the id to pass to /v1/schema/apply", {
-        type: "object",
-        properties: {
-          plan: text,
-          steps: { type: "array", items: text },
-          loses: { type: "array", items: text },
-          effects: {
-            type: "array",
-            items: {
-              type: "object",
-              properties: {
-                kind: { type: "string", enum: ["dropped", "replaced", "filled", "aside"] },
-                table: text,
-                column: { type: ["string", "null"] },
-                count: { type: "integer" },
-              },
-            },
-          },
-          notes: { type: "array", items: text },
-          rewrites: { type: "array", items: text, description: "Tables that must be rewritten" },
-          anew: { type: "array", items: text, deprecated: true, description: "Same as rewrites" },
-          pause: {
-            type: "number",
-            description: "Estimated seconds for which the rewrites block writes",
-          },
-          nodes: { type: "array", items: text },
-          subscriptions: {
-            type: "array",
-            items: { type: "object", properties: { id: text, sql: text, node: text } },
-          },
-        },
+    body: operations.schemaBody,
+    response: answers(
+      "The plan, with the id to pass to /v1/schema/apply",
+      object({
+        plan: text,
+        steps: texts,
+        loses: texts,
+        effects: listOf(
+          object({
+            kind: choice("dropped", "replaced", "filled", "aside"),
+            table: text,
+            column: { type: ["string", "null"] },
+            count: integer,
+          }),
+        ),
+        notes: texts,
+        rewrites: { ...texts, description: "Tables that must be rewritten" },
+        pause: { ...real, description: "Estimated seconds for which the rewrites block writes" },
+        nodes: texts,
+        subscriptions: listOf(object({ id: text, sql: text, node: text })),
       }),
-      ...failed,
-    },
-  }),
-  schemaUndo: described({
+    ),
+  },
+  schemaUndo: {
     summary: "Undoes the last change of the cluster's schema",
-    body: {
-      type: "object",
-      properties: {
-        allow_destructive: { type: "boolean" },
-        allow_incomplete: { type: "boolean" },
-        allow_absent: { type: "boolean" },
-        change: text,
-      },
-    },
-    response: {
-      200: json("What changed", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-  agreement: described({
+    body: operations.undoBody,
+    response: changes("What changed"),
+  },
+  agreement: {
     summary: "The voters that agree on locks and chosen keys",
-    response: { 200: json("The group", { type: "object" }), ...failed },
-  }),
-  agreementOrder: described({
+    response: answers("The group", { type: "object" }),
+  },
+  agreementOrder: {
     summary: "Starts, changes or recovers the group of voters (docs/discovery/voters.md)",
-    body: { type: "object", required: ["order"], properties: { order: text } },
-    response: { 200: json("The group afterwards", { type: "object" }), ...failed },
-  }),
-  membersAbsent: described({
+    body: orderBody,
+    response: answers("The group afterwards", { type: "object" }),
+  },
+  membersAbsent: {
     summary: "Lists the absent members, and until when the cluster waits for each",
-    response: {
-      200: json("In order of departure", {
-        type: "array",
-        items: {
-          type: "object",
-          properties: {
+    response: answers(
+      "In order of departure",
+      listOf(
+        object({
+          name: textOrNull,
+          addr: text,
+          state: choice("down", "left"),
+          since: text,
+          waits: object({ decisions: textOrNull, purges: textOrNull, migrations: textOrNull }),
+        }),
+      ),
+    ),
+  },
+  membersForget: {
+    summary: "Tells the cluster that an absent member is gone for good",
+    body: operations.forgetBody,
+    response: answers("Its addresses", object({ forgotten: texts })),
+  },
+  purge: {
+    summary: "Has the cluster erase deleted and overwritten values now, and waits for that",
+    body: operations.purgeBody,
+    response: answers(
+      "Which members have erased them",
+      object({
+        erased: flag,
+        members: listOf(
+          object({
             name: textOrNull,
             addr: text,
-            state: { type: "string", enum: ["down", "left"] },
-            since: text,
-            waits: {
-              type: "object",
-              properties: { decisions: textOrNull, purges: textOrNull, migrations: textOrNull },
-            },
-          },
-        },
+            state: choice(
+              "erased",
+              "waiting",
+              "erasing",
+              "keeping",
+              "blocked",
+              "older",
+              "absent",
+              "forgotten",
+            ),
+            reason: textOrNull,
+          }),
+        ),
       }),
-      ...failed,
-    },
-  }),
-  membersForget: described({
-    summary: "Tells the cluster that an absent member is gone for good",
-    body: {
-      type: "object",
-      required: ["name"],
-      properties: { name: text, force: { type: "boolean" } },
-    },
-    response: {
-      200: json("Its addresses", {
-        type: "object",
-        properties: { forgotten: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-  membersRevoke: described({
+    ),
+  },
+  membersRevoke: {
     summary: "Takes one step of patina members revoke",
-    body: {
+    body: operations.revokeBody,
+    response: answers("The statement to sign next, or null", {
       type: "object",
-      required: ["name"],
-      properties: {
-        name: text,
-        force: { type: "boolean" },
-        keep_writes: { type: "boolean" },
-        signed: { type: "object", properties: { statement: text, proof: text } },
-      },
-    },
-    response: {
-      200: json("The statement to sign next, or null", {
-        type: "object",
-        additionalProperties: true,
-      }),
-      ...failed,
-    },
-  }),
-  decrees: described({
+      additionalProperties: true,
+    }),
+  },
+  decrees: {
     summary: "Publishes decrees that the cluster's authority has signed, and lists all",
-    body: {
+    body: operations.decreesBody,
+    response: answers("The decrees, and the members that have not confirmed them", {
       type: "object",
-      properties: {
-        decrees: {
-          type: "array",
-          items: {
-            type: "object",
-            properties: { subject: text, generation: { type: "integer" }, body: text, proof: text },
-          },
-        },
-      },
-    },
-    response: {
-      200: json("The decrees, and the members that have not confirmed them", {
-        type: "object",
-        additionalProperties: true,
-      }),
-      ...failed,
-    },
-  }),
-  leave: described({
+      additionalProperties: true,
+    }),
+  },
+  leave: {
     summary: "Takes this node out of the cluster for good, and stops it",
-    body: { type: "object", properties: { force: { type: "boolean" } } },
-    response: {
-      200: json("What was done", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-  leftOutApply: described({
+    body: operations.leaveBody,
+    response: changes("What was done"),
+  },
+  leftOutApply: {
     summary: "Writes entries of this node's patina_left_out again, and removes them from the list",
-    body: {
-      type: "object",
-      required: ["ids"],
-      properties: {
-        ids: { type: "array", items: { type: "integer" }, maxItems: 1000 },
-        allow_recreated: { type: "boolean" },
-        allow_overwrite: { type: "boolean" },
-        allow_absent: { type: "boolean" },
-      },
-    },
-    response: {
-      200: json("The entries that remain in the list", {
-        type: "object",
-        properties: {
-          failed: {
-            type: "array",
-            items: { type: "object", properties: { id: { type: "integer" }, error: text } },
-          },
-        },
+    body: operations.leftOutBody,
+    response: answers(
+      "The entries that remain in the list",
+      object({
+        failed: listOf(object({ id: integer, error: text })),
       }),
-      ...failed,
-    },
-  }),
-  quarantineRetry: described({
+    ),
+  },
+  quarantineRetry: {
     summary: "Merges again the versions whose merge failed on this node",
-    response: {
-      200: json("The result", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-  schemaAdopt: described({
+    response: changes("The result"),
+  },
+  schemaAdopt: {
     summary: "Adopts rows that are waiting for a lost node that changed their table's primary key",
-    response: {
-      200: json("The adopted rows", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-  schemaTerminate: described({
+    response: changes("The adopted rows"),
+  },
+  schemaTerminate: {
     summary: "Ends a PostgreSQL session that has the turn to migrate, on whichever node it runs",
-    body: { type: "object", required: ["session"], properties: { session: integer } },
-    response: {
-      200: json("What was done", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-  schemaApply: described({
+    body: operations.terminateBody,
+    response: changes("What was done"),
+  },
+  schemaApply: {
     summary: "Applies a schema to the cluster",
-    body: schemaFiles,
-    response: {
-      200: json("What changed", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-  canary: described({
+    body: operations.schemaBody,
+    response: changes("What changed"),
+  },
+  canary: {
     summary:
       "Controls a canary rollout: some nodes apply writes to the tables first, while the others hold them back",
-    body: {
-      type: "object",
-      required: ["order", "tables"],
-      properties: {
-        order: { type: "string", enum: ["start", "release", "stop"] },
-        tables: { type: "array", items: text, minItems: 1 },
-        first: {
-          type: "array",
-          items: text,
-          description: "Names of the canary nodes; by default one per region",
-        },
-        after: {
-          type: "number",
-          description: "Seconds after which the other nodes apply each write",
-        },
-      },
-    },
-    response: {
-      200: json("The actions taken", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
+    body: operations.canaryBody,
+    response: changes("The actions taken"),
+  },
   register: serviceChange(
     "Registers instances and checks at this node (docs/discovery/services.md); give either service or files",
     [],
@@ -813,17 +626,17 @@ export const schemas = {
       files: {
         type: "array",
         description: "Consul's definition files, JSON or HCL",
-        items: { type: "object", properties: { name: text, text } },
+        items: object({ name: text, text }),
       },
     },
   ),
   deregister: serviceChange("Removes a service instance with its checks", ["id"], {
     id: text,
     node: { ...text, description: "Another node, whose instance is removed for good" },
-    check: { type: "boolean", description: "The id names a check of this node" },
+    check: { ...flag, description: "The id names a check of this node" },
   }),
   maintenance: serviceChange("Starts or ends maintenance of an instance or this node", ["enable"], {
-    enable: { type: "boolean" },
+    enable: flag,
     id: { ...text, description: "An instance; by default the whole node" },
     reason: text,
   }),
@@ -833,24 +646,22 @@ export const schemas = {
     output: text,
   }),
   locks: {
-    open: lockRequest("Opens a session for one lock", { ttl: seconds }, { session: text }),
-    acquire: lockRequest("Waits for a lock", { ...ofLock, wait: seconds, value: text }, lockState),
-    renew: lockRequest("Renews a lock and watches it", { ...ofLock, wait: seconds }, lockState),
-    release: lockRequest("Releases a lock and ends its session", ofLock, {}),
+    open: lockRequest("Opens a session for one lock", openBody, { session: text }),
+    acquire: lockRequest("Waits for a lock", lockBody, lockState),
+    renew: lockRequest("Renews a lock and watches it", omit(lockBody, ["value"]), lockState),
+    release: lockRequest(
+      "Releases a lock and ends its session",
+      omit(lockBody, ["wait", "value"]),
+      {},
+    ),
   },
-  backup: described({
+  backup: {
     summary: "Writes a consistent copy of the database to a path on the node's machine",
-    body: { type: "object", required: ["path"], properties: { path: text } },
-    response: { 200: json("Written", { type: "object", properties: { path: text } }), ...failed },
-  }),
-  reload: described({
+    body: operations.backupBody,
+    response: answers("Written", object({ path: text })),
+  },
+  reload: {
     summary: "Re-reads schema, tokens, certificates and log level",
-    response: {
-      200: json("What changed", {
-        type: "object",
-        properties: { changes: { type: "array", items: text } },
-      }),
-      ...failed,
-    },
-  }),
-};
+    response: changes("What changed"),
+  },
+} satisfies Record<string, RouteSchema | Record<string, RouteSchema>>;

@@ -1,8 +1,7 @@
 /** The routes with which an operator changes the schema, the membership or the node. */
 import { isAbsolute } from "node:path";
 import * as v from "valibot";
-import type { AbsentMember } from "../../../client/wire/node-status.ts";
-import type { SchemaPlan } from "../../../client/wire/node-status.ts";
+import type { AbsentMember, SchemaPlan } from "../../../client/wire/node-status.ts";
 import { signedDecrees } from "../../../engine/config/decree-file.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import { failureIn } from "../../../engine/service/operator-command.ts";
@@ -12,23 +11,36 @@ import { jsonBody } from "../body/json-body.ts";
 import { answer, type ApiRequest, callerOf } from "../exchange.ts";
 import { allowsIncomplete, queryOf } from "./request-options.ts";
 
-const schemaBody = v.object({
-  files: v.pipe(v.array(v.object({ name: v.string(), text: v.string() })), v.minLength(1)),
-  plan: v.nullish(v.string()),
-  allow_destructive: v.nullish(v.boolean()),
-  allow_absent: v.nullish(v.boolean()),
+export const schemaBody = v.object({
+  files: v.pipe(
+    v.array(v.object({ name: v.string(), text: v.string() })),
+    v.minLength(1),
+    v.description("The complete set of schema files"),
+  ),
+  plan: v.pipe(
+    v.nullish(v.string()),
+    v.description("Apply only if the schema and the files still match this plan"),
+  ),
+  allow_destructive: v.pipe(
+    v.nullish(v.boolean()),
+    v.description("Allow the steps that the plan lists in loses and rewrites"),
+  ),
+  allow_absent: v.pipe(
+    v.nullish(v.boolean()),
+    v.description("Allow converting or copying rows while members are absent"),
+  ),
 });
 
-const draftBody = v.object({ sql: v.pipe(v.string(), v.maxLength(2 ** 20)) });
+export const draftBody = v.object({ sql: v.pipe(v.string(), v.maxLength(2 ** 20)) });
 
-const undoBody = v.object({
+export const undoBody = v.object({
   allow_destructive: v.nullish(v.boolean()),
   allow_incomplete: v.nullish(v.boolean()),
   allow_absent: v.nullish(v.boolean()),
   change: v.nullish(v.string()),
 });
 
-const leftOutBody = v.object({
+export const leftOutBody = v.object({
   // The writer takes no other writes meanwhile.
   ids: v.pipe(v.array(v.pipe(v.number(), v.safeInteger())), v.maxLength(1000)),
   allow_recreated: v.optional(v.boolean(), false),
@@ -36,34 +48,51 @@ const leftOutBody = v.object({
   allow_absent: v.optional(v.boolean(), false),
 });
 
-const canaryBody = v.object({
+export const canaryBody = v.object({
   order: v.picklist(["start", "release", "stop"]),
   tables: v.pipe(v.array(v.string()), v.minLength(1)),
-  first: v.nullish(v.pipe(v.array(v.string()), v.minLength(1))),
-  after: v.nullish(v.pipe(v.number(), v.minValue(1), v.maxValue(30 * 86_400))),
+  first: v.nullish(
+    v.pipe(
+      v.array(v.string()),
+      v.minLength(1),
+      v.description("Names of the canary nodes; by default one per region"),
+    ),
+  ),
+  after: v.nullish(
+    v.pipe(
+      v.number(),
+      v.minValue(1),
+      v.maxValue(30 * 86_400),
+      v.description("Seconds after which the other nodes apply each write"),
+    ),
+  ),
 });
 
-const forgetBody = v.object({
+export const forgetBody = v.object({
   name: v.pipe(v.string(), v.minLength(1), v.maxLength(255)),
   force: v.optional(v.boolean()),
 });
 
-const terminateBody = v.object({
+export const purgeBody = v.object({
+  timeout: v.optional(v.pipe(v.number(), v.gtValue(0), v.maxValue(86_400)), 60),
+});
+
+export const terminateBody = v.object({
   session: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(2 ** 31)),
 });
 
-const revokeBody = v.object({
+export const revokeBody = v.object({
   name: v.pipe(v.string(), v.minLength(1), v.maxLength(64)),
   force: v.optional(v.boolean()),
   keep_writes: v.optional(v.boolean()),
   signed: v.optional(v.object({ statement: v.string(), proof: v.string() })),
 });
 
-const decreesBody = v.object({ decrees: v.optional(signedDecrees, []) });
+export const decreesBody = v.object({ decrees: v.optional(signedDecrees, []) });
 
-const leaveBody = v.object({ force: v.optional(v.boolean(), false) });
+export const leaveBody = v.object({ force: v.optional(v.boolean(), false) });
 
-const backupBody = v.object({ path: v.pipe(v.string(), v.minLength(1)) });
+export const backupBody = v.object({ path: v.pipe(v.string(), v.minLength(1)) });
 
 export const backup: Handler = async (ctx, request) => {
   const { path } = jsonBody(request, backupBody);
@@ -89,7 +118,7 @@ export const schemaOf: Handler = async (ctx, request) => {
 export const plan: Handler = async (ctx, request) => {
   const { files } = jsonBody(request, schemaBody);
   const { state, ...report } = await ctx.service.planSchema(callerOf(request), files);
-  return { plan: state, ...report, rewrites: report.anew } satisfies SchemaPlan;
+  return { plan: state, ...report } satisfies SchemaPlan;
 };
 
 export const draft: Handler = async (ctx, request) => {
@@ -101,7 +130,7 @@ export const draft: Handler = async (ctx, request) => {
       JSON.stringify(found),
     );
   const { state, ...report } = found;
-  return { plan: state, ...report, rewrites: report.anew } satisfies SchemaPlan;
+  return { plan: state, ...report } satisfies SchemaPlan;
 };
 
 export const apply: Handler = async (ctx, request) => {
@@ -144,7 +173,7 @@ export const canary: Handler = async (ctx, request) => {
 const lastMs = Date.UTC(9999, 11, 31);
 
 export const absent: Handler = async (ctx): Promise<AbsentMember[]> => {
-  const members = (await ctx.service.node.awaitedMembers?.()) ?? [];
+  const members = await ctx.service.node.awaitedMembers();
   const nowMs = Date.now();
   const time = (afterMs: number): string =>
     new Date(Math.min(nowMs + afterMs, lastMs)).toISOString();
@@ -166,6 +195,9 @@ export const forget: Handler = async (ctx, request) => {
   const { name, force } = jsonBody(request, forgetBody);
   return { forgotten: await ctx.service.forgetMember(callerOf(request), name, force) };
 };
+
+export const purge: Handler = (ctx, request) =>
+  ctx.service.purge(callerOf(request), jsonBody(request, purgeBody).timeout * 1000);
 
 export const revoke: Handler = (ctx, request) =>
   ctx.service.revokeMember(callerOf(request), jsonBody(request, revokeBody));

@@ -31,7 +31,7 @@ import { tableStats } from "./table-stats.ts";
 import { origins, tables } from "./tables.ts";
 import { transactions } from "./transactions.ts";
 
-let described: object | undefined;
+let described: Promise<object> | undefined;
 
 export const routes: readonly Route[] = [
   get("/v1/openapi.json", schemas.openapi, () => (described ??= describeApi(routes))),
@@ -64,6 +64,7 @@ export const routes: readonly Route[] = [
   post("/v1/decrees", schemas.decrees, operations.decrees, "admin"),
   post("/v1/leave", schemas.leave, operations.leave, "admin"),
   post("/v1/left-out/apply", schemas.leftOutApply, operations.applyLeftOut, "admin"),
+  post("/v1/purge", schemas.purge, operations.purge, "admin"),
   post("/v1/quarantine/retry", schemas.quarantineRetry, operations.retry, "admin"),
   get("/v1/agreement", schemas.agreement, agreement),
   post("/v1/agreement", schemas.agreementOrder, agreement, "admin"),

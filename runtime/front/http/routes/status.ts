@@ -20,19 +20,19 @@ export function statusBody(status: NodeStatus, readsAll: boolean): Required<Stat
     uptime_seconds: status.uptimeSeconds,
     ready: status.unready === null,
     unready: status.unready,
-    unreadable: status.unreadable ?? null,
+    unreadable: status.unreadable,
     problems: (status.problems ?? []).map(({ publicMessage, ...problem }) =>
       readsAll ? problem : { ...problem, message: publicMessage ?? problem.message },
     ),
-    phase: status.phase ?? (status.unready === null ? "ready" : "joining"),
+    phase: status.phase,
     store_failing: status.storeFailing,
     schema,
-    schema_differences: status.schemaDifferences ?? [],
-    schema_trouble: status.schemaTrouble ?? [],
-    stalled_peers: status.stalledPeers ?? [],
-    sequences: readsAll ? (status.sequences ?? []) : [],
-    canaries: status.canaries ?? [],
-    catalog: status.catalog ?? null,
+    schema_differences: status.schemaDifferences,
+    schema_trouble: status.schemaTrouble,
+    stalled_peers: status.stalledPeers,
+    sequences: readsAll ? status.sequences : [],
+    canaries: status.canaries,
+    catalog: status.catalog,
     members: status.members,
     lag: lag.map(({ actorId, p50, p99, versionsBehind }) => {
       return { actor_id: actorId, p50, p99, versions_behind: versionsBehind };
@@ -47,8 +47,8 @@ export function statusBody(status: NodeStatus, readsAll: boolean): Required<Stat
       wal_bytes: db.walBytes,
       rows: db.rows,
       conflicts: db.conflicts,
-      left_out: db.leftOut ?? 0,
-      waiting: (db.waiting ?? []).map(({ actor, versions, cause, what, sinceMs }) => {
+      left_out: db.leftOut,
+      waiting: db.waiting.map(({ actor, versions, cause, what, sinceMs }) => {
         return { actor_id: actor, versions, cause, waits_for: what, since_ms: sinceMs };
       }),
       quarantined: db.quarantined,
@@ -56,8 +56,7 @@ export function statusBody(status: NodeStatus, readsAll: boolean): Required<Stat
       failed: db.failed,
       failed_versions: db.failedVersions,
       state_hash: db.stateHash,
-      ...(db.ageMs !== undefined && { age_ms: db.ageMs }),
-      ...(db.namedLives && { named_lives: db.namedLives }),
+      age_ms: db.ageMs,
     },
     counters: status.counters,
   };

@@ -5,7 +5,7 @@ import type { ApiContext } from "../api-context.ts";
 import { type ApiRequest, callerOf } from "../exchange.ts";
 import { jsonBody } from "../body/json-body.ts";
 
-const body = object({ tables: pipe(array(string()), maxLength(10_000)) });
+export const tableStatsBody = object({ tables: pipe(array(string()), maxLength(10_000)) });
 
 interface TableStats {
   readonly total_row_count: number;
@@ -13,7 +13,7 @@ interface TableStats {
 }
 
 export async function tableStats(ctx: ApiContext, request: ApiRequest): Promise<TableStats> {
-  const { tables } = jsonBody(request, body);
+  const { tables } = jsonBody(request, tableStatsBody);
   await ctx.service.whenReadable();
   const known = new Set(ctx.service.node.schema().tables);
   const statements = tables

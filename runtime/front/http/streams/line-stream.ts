@@ -49,10 +49,6 @@ export class LineStream {
     return this.#closed;
   }
 
-  get begun(): boolean {
-    return this.#response.headersSent;
-  }
-
   /** Bytes that the reader has not read yet. */
   get queuedBytes(): number {
     return this.#response.writableLength;

@@ -30,7 +30,7 @@ const opening = v.object({
   // Longer statements would be parsed off this thread. They need a request of their own.
   body: v.optional(v.pipe(v.string(), v.maxLength(256 * 1024)), ""),
 });
-const openings = v.pipe(v.array(opening), v.minLength(1), v.maxLength(10_000));
+export const openings = v.pipe(v.array(opening), v.minLength(1), v.maxLength(10_000));
 const command = v.union([opening, v.object({ close: streamNumber })]);
 type Opening = v.InferOutput<typeof opening>;
 

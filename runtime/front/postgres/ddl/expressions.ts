@@ -189,11 +189,11 @@ export function cast(term: Term, type: ColumnType): Term {
         : term.literal;
     const reader = readerOf(type.declared);
     if (type.labels) checkedLabel({ name: type.name, labels: type.labels }, literal);
-    const isRounded = family === "int" && /^(?:numeric|float\d)$/.test(from);
-    const value = reader.fromText(isRounded ? Number(literal).toFixed(0) : literal) ?? "";
+    const value = reader.fromText(family === "int" ? integerText(literal, from) : literal) ?? "";
     const stored = family === "bool" ? String(Number(value) === 1) : sqlOf(toSqlExact(value));
     // A further cast starts from the value as this type has rounded it.
-    const text = scale === undefined ? literal : reader.toText(value);
+    const mayDiffer = scale !== undefined || family === "int" || family === "date";
+    const text = family === "bool" ? stored : mayDiffer ? reader.toText(value) : literal;
     return {
       sql: stored,
       family,
@@ -218,13 +218,23 @@ export function cast(term: Term, type: ColumnType): Term {
   if (family === "text" && term.ignoresCase && !type.ignoresCase)
     return { sql: `(${sql} COLLATE BINARY)`, family };
   if (from === family && ((scale ?? 6) >= 6 || (scale ?? 6) >= (term.scale ?? 6))) return term;
-  if (/^(?:bool int|(?:uuid|enum|bpchar) text)$/.test(`${from} ${family}`))
-    return { sql, family, bits };
+  // SQLite needs no cast, but a view's column takes its type from this text.
+  if (from === "bool" && family === "int") return { sql: `CAST(${sql} AS INTEGER)`, family, bits };
+  if (/^(?:uuid|enum|bpchar)$/.test(from) && family === "text") return { sql, family, bits };
   if (family === "float8" && isNumber(term)) return { sql: `CAST(${sql} AS FLOAT)`, family };
   if (family === "text" && from === "int") return { sql: `CAST(${sql} AS TEXT)`, family };
   if (family === "date" && from === "timestamp")
     return { sql: `date(substr(${sql}, 1, 10))`, family };
   return refuse(`casting ${from} to ${family}`);
+}
+
+/** A constant of this family as an integer. A float's half goes to the even number, and a numeric's away from zero. */
+function integerText(literal: string, from: string): string {
+  if (from === "bool") return literal === "true" ? "1" : "0";
+  if (!/^(?:numeric|float\d)$/.test(from)) return literal;
+  const number = Number(literal);
+  const isTie = from !== "numeric" && Math.abs(number % 1) === 0.5;
+  return (isTie ? 2 * Math.round(number / 2) : number).toFixed(0);
 }
 
 /** An integer that fails if it does not fit. */

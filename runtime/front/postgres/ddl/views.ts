@@ -70,7 +70,11 @@ export function viewText(
     targets.find(({ name }) => name === strings(as(node, "ColumnRef")?.fields).join("."));
   for (const one of targets) if (!columns.has(one.name)) columns.set(one.name, one);
   const parts = {
-    SELECT: targets.map(({ sql, name }) => `${sql} AS ${identifier(name)}`),
+    SELECT: targets.map(({ sql, name, family, isComputed }) => {
+      // The listener would take a result such as `1.0 * a / 3` for a numeric, and show fewer digits.
+      const needsCast = isComputed && family === "float8";
+      return `${needsCast ? `CAST(${sql} AS FLOAT)` : sql} AS ${identifier(name)}`;
+    }),
     FROM: from,
     WHERE: select.whereClause && [of(select.whereClause).sql],
     "GROUP BY": select.groupClause?.map((node) => groupKey(of(node))),

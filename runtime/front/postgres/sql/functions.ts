@@ -2,8 +2,7 @@
 import type { FuncCall, SQLValueFunction } from "libpg-query";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { PgError } from "../errors.ts";
-import { metered } from "../types/types.ts";
-import { types } from "../types/types.ts";
+import { metered, types } from "../types/types.ts";
 import { applyBest, convert, isImplicit, limited, type Overload, overload } from "./casts.ts";
 import { arrayFunction, flat } from "./arrays.ts";
 import type { Context } from "./context.ts";

@@ -1,12 +1,11 @@
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
-import { isWord } from "../../../../core/sql/quoting.ts";
+import { isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Modifier } from "../../../base/sqlite/pg-values/modifiers.ts";
 import type { Principal } from "../../../engine/rights/authenticator.ts";
 import { whyDenied } from "../../../engine/rights/rights.ts";
 import { SqlInspector } from "../../../engine/rights/sql-inspector.ts";
 import { type Column, fullIndexesOf } from "../../../base/sqlite/table-info.ts";
-import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { textOf, wordsOf } from "../../../../core/sql/token-lists.ts";
 import { outlineIndex } from "../../../../core/sql/outline-create.ts";
 import { ownPrefix } from "../../../../core/schema/schema-source.ts";

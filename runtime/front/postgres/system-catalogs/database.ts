@@ -8,14 +8,13 @@ import { isDeepStrictEqual } from "node:util";
 import { PGlite } from "@electric-sql/pglite";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { catalogIn } from "../../../engine/catalog/schema.ts";
-import type { Principal } from "../../../engine/rights/authenticator.ts";
 import { objectsOf } from "../constraints.ts";
 import { Relations } from "../sql/relations.ts";
 import { withLengths } from "../types/binary-forms.ts";
 import { replaceSessionFunctions, revokeOtherFunctions } from "./functions.ts";
 import type { CatalogAnswer, CatalogFailure, CatalogQuestion, Who } from "./messages.ts";
 import { mirrorOf, sqliteFunction, type Mirror } from "./mirror.ts";
-import { holds } from "../../../engine/rights/authenticator.ts";
+import { holds, type Principal } from "../../../engine/rights/authenticator.ts";
 import { ownerOf } from "../../../../core/schema/sequences.ts";
 import { firstOidOf, updateBetween } from "./mirror-update.ts";
 

@@ -6,7 +6,7 @@ import { webcrypto } from "./crypto.ts";
 import { timeoutSignal, timers } from "./timers.ts";
 
 /** A copy of one of JavaScript's namespaces, whose members are not enumerable. */
-function withMembers(namespace: object, members: object): object {
+export function withMembers(namespace: object, members: object): object {
   const names = Object.getOwnPropertyNames(namespace);
   const own = Object.fromEntries(names.map((name) => [name, Reflect.get(namespace, name)]));
   return { ...own, ...members };

@@ -5,7 +5,6 @@
 import { isIP } from "node:net";
 import path from "node:path";
 import { notSimulated, systemError } from "../kernel/errors.ts";
-import { isLocal } from "../kernel/machine.ts";
 import { running } from "../kernel/thread.ts";
 import { childProcess, Worker } from "./children.ts";
 import { perfHooks } from "./clocks.ts";
@@ -13,15 +12,17 @@ import { crypto } from "./crypto.ts";
 import { dgram } from "./dgram.ts";
 import { fsPromises } from "./fs-promises.ts";
 import { fs } from "./fs.ts";
+import { listedAddress } from "./host-names.ts";
 import { http, https } from "./http.ts";
 import { net } from "./net.ts";
 import { residentBytes } from "./process.ts";
-import { Database, DatabaseSync } from "./sqlite.ts";
+import { DatabaseSync } from "./node-sqlite.ts";
+import { Database } from "./sqlite.ts";
 import { sleep, timerPromises, timers } from "./timers.ts";
 import { tls } from "./tls.ts";
 
 /** Exports that only compute. */
-function real(module: string, ...lines: string[]): object {
+export function real(module: string, ...lines: string[]): object {
   const all = process.getBuiltinModule(`node:${module}`) as Record<string, unknown>;
   const names = lines.flatMap((line) => line.split(" "));
   return Object.fromEntries(names.map((name) => [name, all[name]]));
@@ -47,8 +48,7 @@ const os = {
 
 async function lookup(host: string, { all = false } = {}): Promise<object> {
   await sleep(1);
-  const named = isLocal(host) ? "127.0.0.1" : running().machine.resolve(host)?.ip;
-  const address = isIP(host) === 0 ? named : host;
+  const address = listedAddress(host);
   if (address === undefined) throw systemError("ENOTFOUND", "getaddrinfo", host);
   const found = { address, family: isIP(address) };
   return all ? [found] : found;
@@ -116,12 +116,12 @@ export const sharedModules: ReadonlySet<string> = new Set(
   [
     "assert buffer diagnostics_channel events querystring readline stream string_decoder url util",
     "@peculiar/x509 aws4fetch cors csv-parse dns-packet libpg-query prom-client re2js",
-    "reflect-metadata smol-toml sodium-native string-width valibot",
+    "reflect-metadata smol-toml sodium-native string-width valibot @valibot/to-json-schema",
   ].flatMap((line) => line.split(" ")),
 );
 
 /** Packages that use the process, and so are evaluated for each thread like the project's own files. */
-export const copiedPackages: ReadonlySet<string> = new Set(["commander", "pino"]);
+export const copiedPackages: ReadonlySet<string> = new Set(["commander", "pino", "ws"]);
 
 /** The package or built-in module that an import names. */
 export function packageOf(specifier: string): string {

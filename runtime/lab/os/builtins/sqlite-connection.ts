@@ -4,7 +4,8 @@ import type { Db } from "../../../base/sqlite/db.ts";
 import { costs } from "../kernel/costs.ts";
 import { halted } from "../kernel/errors.ts";
 import { acting } from "../kernel/thread.ts";
-import { sync } from "./fs.ts";
+import { waitForDisk } from "./open-file.ts";
+import { DatabaseFiles } from "./sqlite-files.ts";
 
 /** A write with this comment or string never ends, as if it had billions of rows. Its process can only be killed. */
 export const endlessMark = "simulated: endless";
@@ -28,10 +29,12 @@ export function kindOf(sql: string, isReadonly: boolean): StatementKind {
 
 export class Connection {
   readonly db: Db;
+  readonly files: DatabaseFiles;
   readonly iterators = new Set<Iterator<unknown>>();
   /** SQLite itself must not wait: the holder of the lock runs on the same real thread. */
   busyTimeoutMs: number;
   readonly #isFile: boolean;
+  readonly #forget: () => void;
   #hasWritten = false;
   #isCapped = false;
 
@@ -39,6 +42,16 @@ export class Connection {
     this.db = db;
     this.busyTimeoutMs = busyTimeoutMs;
     this.#isFile = !db.memory;
+    const thread = acting();
+    const { disk } = thread.machine;
+    this.files = new DatabaseFiles(db, disk);
+    const abandon = (): void => this.#abandon();
+    const cancel = thread.hold(abandon);
+    disk.databases.add(abandon);
+    this.#forget = () => {
+      cancel();
+      disk.databases.delete(abandon);
+    };
   }
 
   run<T>(kind: StatementKind, statement: () => T): T {
@@ -63,16 +76,22 @@ export class Connection {
       this.db.pragma(`max_page_count = ${this.#isCapped ? 1 : 0xffff_fffe}`);
     }
     const result = this.#waitingForLocks(statement);
-    if (commits) sync();
+    if (commits) waitForDisk();
     else if (writes)
       this.#hasWritten ||= kind === "alter" || (result as Database.RunResult)?.changes !== 0;
     return result;
   }
 
+  close(): void {
+    this.files.close();
+    this.#forget();
+  }
+
   /** Closes the connection whatever it is doing, as the end of its process does. */
-  abandon(): void {
+  #abandon(): void {
     for (const iterator of this.iterators) iterator.return?.();
-    this.db.close();
+    this.files.abandon();
+    this.#forget();
   }
 
   #waitingForLocks<T>(statement: () => T): T {

@@ -1,12 +1,16 @@
 /** better-sqlite3 on the disk of the running thread's machine. */
-import { DatabaseSync as RealSync, type DatabaseSyncOptions } from "node:sqlite";
+import { existsSync } from "node:fs";
 import Real from "better-sqlite3";
+import { splitStatements } from "../../../../core/sql/sql-splitter.ts";
 import type { Any } from "../../../../sim/protocol/api.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { costs } from "../kernel/costs.ts";
+import { notSimulated } from "../kernel/errors.ts";
 import { acting, running } from "../kernel/thread.ts";
-import { realPath } from "./fs.ts";
+import { realPath } from "./fs-sync.ts";
 import { Connection, kindOf, type StatementKind } from "./sqlite-connection.ts";
+import { DatabaseFile } from "./sqlite-file.ts";
+import { type Effect, effectOf } from "./sqlite-files.ts";
 import { replaceFunctions } from "./sqlite-functions.ts";
 
 /** Makes a wrapper's class pass these methods and properties on to the real object. */
@@ -26,39 +30,77 @@ function forward(wrapper: { prototype: object }, methods: string[], properties: 
   }
 }
 
+/** A statement that names a file, up to the name, and then the name as a parameter or a string. */
+const namingFile =
+  /^(\s*(?:ATTACH(?:\s+DATABASE)?|VACUUM(?:\s+\w+)?\s+INTO)\b\s*)(\?|'(?:[^']|'')*')?/i;
+
+function isFileName(name: string): boolean {
+  return name !== "" && name !== ":memory:";
+}
+
+/** Runs `work`, which may create the file. */
+function creating<T>(path: string | null, work: () => T): T {
+  const isNew = path !== null && !existsSync(path);
+  try {
+    return work();
+  } finally {
+    if (isNew && existsSync(path)) running().machine.disk.created(path);
+  }
+}
+
+/** SQLite must get real paths. @returns the statement, and the real path that it names, or `?` if that is its first parameter */
+function withRealPath(sql: string): [string, string | null] {
+  const [all, start, name] = namingFile.exec(sql) ?? [];
+  if (all === undefined) return [sql, null];
+  if (name === undefined)
+    return notSimulated("A file name in SQL that is neither a string nor ?")();
+  if (name === "?") return [sql, name];
+  const given = name.slice(1, -1).replaceAll("''", "'");
+  if (!isFileName(given)) return [sql, null];
+  const path = realPath(given);
+  return [`${start}'${path.replaceAll("'", "''")}'${sql.slice(all.length)}`, path];
+}
+
 class Statement {
   readonly real: Real.Statement;
   readonly #connection: Connection;
   readonly #kind: StatementKind;
-  readonly #takesPath: boolean;
+  readonly #effect: Effect;
+  readonly #file: string | null;
 
-  constructor(connection: Connection, sql: string) {
+  constructor(connection: Connection, given: string) {
+    const [sql, file] = withRealPath(given);
     this.real = connection.db.prepare(sql);
     this.#connection = connection;
     this.#kind = kindOf(sql, this.real.readonly);
-    this.#takesPath = /^(ATTACH|VACUUM INTO) \?/.test(sql);
+    this.#effect = effectOf(sql, this.real.readonly);
+    this.#file = file;
   }
 
-  run(...given: unknown[]): Real.RunResult {
-    const args = this.#takesPath ? [realPath(given[0] as string)] : given;
-    const result = this.#connection.run(this.#kind, () => this.real.run(...args));
+  run(...args: unknown[]): Real.RunResult {
+    let file = this.#file;
+    if (file === "?")
+      file = isFileName(String(args[0])) ? (args[0] = realPath(args[0] as string)) : null;
+    const result = creating(file, () => this.#run(() => this.real.run(...args)));
     running().work(result.changes * costs.rowUs);
     return result;
   }
 
   get(...args: unknown[]): unknown {
-    return this.#connection.run(this.#kind, () => this.real.get(...args));
+    return this.#run(() => this.real.get(...args));
   }
 
   all(...args: unknown[]): unknown[] {
-    const rows = this.#connection.run(this.#kind, () => this.real.all(...args));
+    const rows = this.#run(() => this.real.all(...args));
     running().work(rows.length * costs.rowUs);
     return rows;
   }
 
   iterate(...args: unknown[]): Iterator<unknown> {
+    // A write with RETURNING makes all its changes in its first step, and commits in its last.
+    if (this.#effect !== "none") return this.all(...args).values();
     const { iterators } = this.#connection;
-    const rows = this.#connection.run(this.#kind, () => this.real.iterate(...args));
+    const rows = this.#run(() => this.real.iterate(...args));
     iterators.add(rows);
     return Iterator.from({
       next() {
@@ -73,6 +115,11 @@ class Statement {
       },
     });
   }
+
+  #run<T>(statement: () => T): T {
+    const connection = this.#connection;
+    return connection.run(this.#kind, () => connection.files.around(this.#effect, statement));
+  }
 }
 
 forward(
@@ -86,17 +133,14 @@ export class Database {
   readonly name: string;
   readonly real: Db;
   readonly #connection: Connection;
-  readonly #forget: () => void;
 
   constructor(name = "", options: Real.Options = {}) {
     const thread = acting();
-    const isFile = name !== "" && name !== ":memory:";
+    const path = isFileName(name) ? realPath(name) : null;
     this.name = name;
-    this.real = new Real(isFile ? realPath(name) : name, { ...options, timeout: 0 });
-    const connection = new Connection(this.real, options.timeout ?? 5000);
-    this.#connection = connection;
-    this.#forget = thread.hold(() => connection.abandon());
-    if (isFile)
+    this.real = creating(path, () => new Real(path ?? name, { ...options, timeout: 0 }));
+    this.#connection = new Connection(this.real, options.timeout ?? 5000);
+    if (path !== null)
       replaceFunctions(this.real, thread.rng, () => thread.machine.clock.read(thread.nowUs));
   }
 
@@ -105,16 +149,20 @@ export class Database {
   }
 
   exec(sql: string): this {
-    this.#connection.run(kindOf(sql, false), () => this.real.exec(sql));
+    // The disk must know the settings and the files of each commit.
+    const isMixed = /\b(pragma|attach|detach|vacuum|commit)\b/i.test(sql);
+    const texts = isMixed ? Array.from(splitStatements(sql), (one) => one.sql) : [sql];
+    this.#connection.run(kindOf(sql, false), () => {
+      for (const text of texts) this.#execute(text);
+    });
     return this;
   }
 
   pragma(text: string, options?: Real.PragmaOptions): unknown {
-    const timeoutMs = /^busy_timeout = (\d+)/.exec(text)?.[1];
-    if (timeoutMs === undefined)
-      return this.#connection.run("read", () => this.real.pragma(text, options));
-    this.#connection.busyTimeoutMs = Number(timeoutMs);
-    return [];
+    const [connection, sql] = [this.#connection, `PRAGMA ${text}`];
+    if (this.#takesTimeout(sql)) return [];
+    const pragma = (): unknown => this.real.pragma(text, options);
+    return connection.run("read", () => connection.files.around(effectOf(sql, false), pragma));
   }
 
   /** The library's own would commit without our knowledge. */
@@ -145,20 +193,47 @@ export class Database {
   async backup(path: string): Promise<Real.BackupMetadata> {
     await Promise.resolve();
     const [key] = Object.getOwnPropertySymbols(this.real) as [symbol];
-    const backup = Reflect.get(this.real, key).backup(this.real, "main", realPath(path), false);
+    const to = realPath(path);
+    const native = Reflect.get(this.real, key);
+    const backup = creating(to, () => native.backup(this.real, "main", to, false));
+    // The library opens a connection of its own, with the defaults of its build of SQLite.
+    const target = new DatabaseFile(running().machine.disk, to, (name) => {
+      const hasLog = existsSync(`${to}-wal`);
+      return { synchronous: hasLog ? 1 : 2, journal_mode: "delete", wal_autocheckpoint: 1000 }[
+        name
+      ];
+    });
     try {
-      return this.#connection.run("alter", () => backup.transfer(2 ** 31 - 1));
+      target.willWrite();
+      const progress = this.#connection.run("alter", () => backup.transfer(2 ** 31 - 1));
+      target.committed();
+      return progress;
     } finally {
       backup.close();
+      target.closed();
     }
   }
 
   close(): this {
     // A thread that hangs keeps its locks.
     acting();
-    this.real.close();
-    this.#forget();
+    this.#connection.close();
     return this;
+  }
+
+  #execute(given: string): void {
+    if (this.#takesTimeout(given)) return;
+    const [sql, file] = withRealPath(given);
+    const effect = effectOf(sql, /^\s*(BEGIN|BEGIN DEFERRED|SAVEPOINT \w+)\W*$/i.test(sql));
+    // A text of several statements may write, whatever its first one is.
+    const widest = effect === "end" && /;\s*\S/.test(sql) ? "write" : effect;
+    creating(file, () => this.#connection.files.around(widest, () => this.real.exec(sql)));
+  }
+
+  #takesTimeout(sql: string): boolean {
+    const timeoutMs = /^PRAGMA\s+busy_timeout\s*[=(]\s*(\d+)/i.exec(sql)?.[1];
+    if (timeoutMs !== undefined) this.#connection.busyTimeoutMs = Number(timeoutMs);
+    return timeoutMs !== undefined;
   }
 }
 
@@ -167,15 +242,3 @@ forward(
   ["aggregate", "defaultSafeIntegers", "explain", "function", "serialize", "table", "unsafeMode"],
   ["inTransaction", "memory", "open", "readonly"],
 );
-
-/** `node:sqlite`, which a node uses only in memory. While it is open, its callbacks keep all of their thread from the collector. */
-export class DatabaseSync extends RealSync {
-  constructor(path: string, options: DatabaseSyncOptions = {}) {
-    super(path === ":memory:" ? path : realPath(path), options);
-    running().hold(() => {
-      if (!this.isOpen) return;
-      this.setAuthorizer(null);
-      this.close();
-    });
-  }
-}

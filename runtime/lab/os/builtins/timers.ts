@@ -1,21 +1,34 @@
 /** Node.js's timers, on the virtual time of the running thread. */
-import { running } from "../kernel/thread.ts";
+import { promisify } from "node:util";
+import { requireFunction } from "../kernel/errors.ts";
+import { Handle, running, type Thread } from "../kernel/thread.ts";
+import { inContext } from "../kernel/turns.ts";
 
 type Callback = (...args: unknown[]) => void;
 
+interface SleepOptions {
+  readonly signal?: AbortSignal;
+  readonly ref?: boolean;
+}
+
 const maxDelayMs = 2 ** 31 - 1;
 
-/** A `Timeout` or an `Immediate`. A simulated process never ends for lack of work, so `unref` changes nothing. */
+/** The timers that a program has converted to numbers. */
+const numbered = new WeakMap<Thread, Timer[]>();
+
+/** A `Timeout` or an `Immediate`. */
 export class Timer {
   readonly #thread = running();
+  readonly #handle = new Handle(this.#thread);
   readonly #delayUs: number;
   readonly #repeats: boolean;
   #callback: (() => void) | null;
   #dueUs = 0;
   #isScheduled = false;
+  #number = 0;
 
   constructor(callback: () => void, delayMs: number, repeats = false) {
-    this.#callback = callback;
+    this.#callback = inContext(callback);
     this.#delayUs = Math.ceil((delayMs * 1000) / this.#thread.machine.clock.rate);
     this.#repeats = repeats;
     this.refresh();
@@ -23,21 +36,38 @@ export class Timer {
 
   refresh(): this {
     this.#dueUs = this.#thread.nowUs + this.#delayUs;
+    this.#handle.setActive(this.#callback !== null);
     if (!this.#isScheduled) this.#schedule();
     return this;
   }
 
   close(): this {
     this.#callback = null;
+    this.#handle.setActive(false);
     return this;
   }
 
   ref(): this {
+    this.#handle.setRef(true);
     return this;
   }
 
   unref(): this {
+    this.#handle.setRef(false);
     return this;
+  }
+
+  hasRef(): boolean {
+    return this.#handle.hasRef;
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  [Symbol.toPrimitive](): number {
+    if (!numbered.has(this.#thread)) numbered.set(this.#thread, []);
+    return (this.#number ||= (numbered.get(this.#thread) as Timer[]).push(this));
   }
 
   #schedule(): void {
@@ -53,6 +83,7 @@ export class Timer {
     if (this.#dueUs > this.#thread.nowUs) return this.#schedule();
     this.#isScheduled = false;
     if (this.#repeats) this.refresh();
+    else this.#handle.setActive(false);
     this.#callback?.();
   }
 }
@@ -62,54 +93,102 @@ function wholeMs(ms = 1): number {
   return ms >= 1 && ms <= maxDelayMs ? Math.trunc(ms) : 1;
 }
 
-function clear(timer?: Timer | null): void {
-  timer?.close();
+function start(callback: Callback, args: unknown[], delayMs: number, repeats = false): Timer {
+  requireFunction(callback);
+  const timer: Timer = new Timer(() => callback.apply(timer, args), delayMs, repeats);
+  return timer;
+}
+
+function clear(timer?: Timer | number | null): void {
+  if (timer instanceof Timer) timer.close();
+  else if (timer) numbered.get(running())?.[timer - 1]?.close();
 }
 
 export const timers = {
   setTimeout: (callback: Callback, ms?: number, ...args: unknown[]): Timer =>
-    new Timer(() => callback(...args), wholeMs(ms)),
+    start(callback, args, wholeMs(ms)),
   setInterval: (callback: Callback, ms?: number, ...args: unknown[]): Timer =>
-    new Timer(() => callback(...args), wholeMs(ms), true),
-  setImmediate: (callback: Callback, ...args: unknown[]): Timer =>
-    new Timer(() => callback(...args), 0),
+    start(callback, args, wholeMs(ms), true),
+  setImmediate: (callback: Callback, ...args: unknown[]): Timer => start(callback, args, 0),
   clearTimeout: clear,
   clearInterval: clear,
   clearImmediate: clear,
 };
 
-/** `setTimeout` of `node:timers/promises`. */
-export function sleep<T = void>(
-  ms: number,
-  value?: T,
-  { signal }: { readonly signal?: AbortSignal } = {},
-): Promise<T> {
+function abortError(signal?: AbortSignal): Error {
+  const error = new Error("The operation was aborted", { cause: signal?.reason });
+  return Object.assign(error, { name: "AbortError", code: "ABORT_ERR" });
+}
+
+function after<T>(ms: number, value: T, { signal, ref = true }: SleepOptions = {}): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => {
       timer.close();
-      const error = new Error("The operation was aborted", { cause: signal?.reason });
-      reject(Object.assign(error, { name: "AbortError", code: "ABORT_ERR" }));
+      reject(abortError(signal));
     };
     const timer = new Timer(() => {
       signal?.removeEventListener("abort", abort);
-      resolve(value as T);
-    }, wholeMs(ms));
+      resolve(value);
+    }, ms);
+    if (!ref) timer.unref();
     if (signal?.aborted === true) abort();
     else signal?.addEventListener("abort", abort, { once: true });
   });
 }
 
-export const timerPromises = {
+/** `setTimeout` of `node:timers/promises`. */
+export function sleep<T = void>(ms: number, value?: T, options?: SleepOptions): Promise<T> {
+  return after(wholeMs(ms), value as T, options);
+}
+
+function immediate(value?: unknown, options?: SleepOptions): Promise<unknown> {
+  return after(0, value, options);
+}
+
+/** `setInterval` of `node:timers/promises`. It makes up for the times at which its reader was busy. */
+async function* every<T>(ms: number, value: T, options: SleepOptions = {}): AsyncGenerator<T> {
+  const { signal, ref = true } = options;
+  let due = 0;
+  let wake = (): void => {};
+  const abort = (): void => {
+    timer.close();
+    wake();
+  };
+  const timer = timers.setInterval(() => {
+    due++;
+    wake();
+  }, ms);
+  if (!ref) timer.unref();
+  signal?.addEventListener("abort", abort);
+  try {
+    for (;;) {
+      if (signal?.aborted === true) throw abortError(signal);
+      if (due === 0) await new Promise<void>((resolve) => (wake = resolve));
+      for (; due > 0; due--) yield value;
+    }
+  } finally {
+    timer.close();
+    signal?.removeEventListener("abort", abort);
+  }
+}
+
+Object.assign(timers.setTimeout, { [promisify.custom]: sleep });
+Object.assign(timers.setImmediate, { [promisify.custom]: immediate });
+
+export const timerPromises: object = {
   setTimeout: sleep,
-  setImmediate: (value?: unknown): Promise<unknown> =>
-    new Promise((resolve) => void new Timer(() => resolve(value), 0)),
+  setImmediate: immediate,
+  setInterval: every,
+  scheduler: {
+    wait: (ms: number, options?: SleepOptions) => sleep(ms, undefined, options),
+    yield: () => immediate(),
+  },
 };
 
 /** `AbortSignal.timeout`. */
 export function timeoutSignal(ms: number): AbortSignal {
   const controller = new AbortController();
-  timers.setTimeout(() => {
-    controller.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError"));
-  }, ms);
+  const reason = "The operation was aborted due to timeout";
+  timers.setTimeout(() => controller.abort(new DOMException(reason, "TimeoutError")), ms).unref();
   return controller.signal;
 }

@@ -4,6 +4,7 @@
  */
 import { costs } from "./costs.ts";
 import { isLocal, type Machine } from "./machine.ts";
+import type { Process } from "./process.ts";
 
 const firstRetransmissionUs = 200_000;
 const maxRetransmissionUs = 120_000_000;
@@ -16,6 +17,12 @@ export type Segment =
   | { readonly type: "handshake"; readonly message: unknown }
   | { readonly type: "error"; readonly code: "ECONNREFUSED" | "ECONNRESET" | "ETIMEDOUT" };
 
+/** Stands between a program and its end of a connection. It must forward segments in order, in events of the scheduler. */
+export interface Interceptor {
+  sent(segment: Segment, forward: () => void): void;
+  arrived(segment: Segment, forward: () => void): void;
+}
+
 /** One end of a connection. Its methods are for events of the scheduler. */
 export class Endpoint {
   readonly machine: Machine;
@@ -26,6 +33,7 @@ export class Endpoint {
   unreadBytes = 0;
   /** Called when `unreadBytes` has fallen. */
   drained: (() => void) | null = null;
+  #interceptor: Interceptor | null = null;
   #target: Machine | undefined;
   #reader: ((segment: Segment) => void) | null = null;
   readonly #early: Segment[] = [];
@@ -49,10 +57,11 @@ export class Endpoint {
   }
 
   /** @param to a TCP port, or the path of a local socket */
-  connect(host: string, to: number | string): void {
+  connect(host: string, to: number | string, process: Process): void {
     const target = this.machine.resolve(host);
     this.#target = target;
     if (target === undefined) return;
+    this.#interceptor = this.machine.system.intercept(process, this, target, to);
     this.#transmit(() => {
       const address = isLocal(host) ? "127.0.0.1" : target.ip;
       const peer = this.#join(new Endpoint(target, address, typeof to === "number" ? to : 0));
@@ -74,11 +83,15 @@ export class Endpoint {
   }
 
   send(segment: Segment): void {
-    if (segment.type === "data" && this.#target !== this.machine)
-      this.machine.scheduler.record(segment.bytes);
-    this.#transmit(() => {
-      if (this.peer !== null) this.peer.#arrive(segment);
-    });
+    if (this.#interceptor === null) this.#send(segment);
+    else this.#interceptor.sent(segment, () => this.#send(segment));
+  }
+
+  /** Breaks the connection at both ends, as a firewall or a proxy might. */
+  reset(): void {
+    const segment = { type: "error", code: "ECONNRESET" } as const;
+    this.#send(segment);
+    this.#take(segment);
   }
 
   close(): void {
@@ -95,7 +108,23 @@ export class Endpoint {
     return peer;
   }
 
+  #send(given: Segment): void {
+    const alters = this.#target === this.machine ? null : this.machine.alters;
+    const segment =
+      alters && given.type === "data" ? { ...given, bytes: alters(given.bytes) } : given;
+    if (segment.type === "data" && this.#target !== this.machine)
+      this.machine.scheduler.record(segment.bytes);
+    this.#transmit(() => {
+      if (this.peer !== null) this.peer.#arrive(segment);
+    });
+  }
+
   #arrive(segment: Segment): void {
+    if (this.#interceptor === null) this.#take(segment);
+    else this.#interceptor.arrived(segment, () => this.#take(segment));
+  }
+
+  #take(segment: Segment): void {
     if (!this.#isClosed) {
       if (this.#reader === null) this.#early.push(segment);
       else this.#reader(segment);

@@ -1,13 +1,30 @@
 /**
  * A machine's file system. Its files are real, since SQLite must open them, but programs see neither the real folder nor
- * real times and inode numbers, which differ from run to run.
+ * real times and inode numbers, which differ from run to run. The real files are the system's cache: they have all that was
+ * written. The disk remembers how to take back what has not been synced, and does so when the power is lost.
  */
-import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  type BigIntStats,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
+import type { Rng } from "../../../../core/base/rng.ts";
+import { FolderChanges } from "./folder-changes.ts";
+import { loseContent, type Unsynced } from "./unsynced-file.ts";
+import type { WriteAheadLog } from "./write-ahead-log.ts";
 
 export interface Inode {
   readonly number: number;
   modifiedMs: number;
+  unsynced: Unsynced | null;
+  /** Set if SQLite uses the file as a write-ahead log. */
+  log: WriteAheadLog | null;
 }
 
 /** A write transaction of a program that is not simulated. */
@@ -16,6 +33,9 @@ export interface ForeignLock {
   readonly untilUs: number;
   release(): void;
 }
+
+/** Who syncs: SQLite, or a program through `node:fs`. */
+export type Synced = "database" | "file";
 
 export const diskBytes: number = 100 * 2 ** 30;
 
@@ -28,6 +48,11 @@ export class Disk {
   /** Databases cannot grow, but take the writes that fit into their pages. */
   isNearlyFull = false;
   foreignLock: ForeignLock | null = null;
+  /** Called within a turn, when a sync begins. It may cut the power, and the sync then has no effect. */
+  beforeSync: ((what: Synced) => void) | null = null;
+  readonly folders: FolderChanges;
+  /** For each open SQLite connection, a function that closes it and leaves its files as they are. */
+  readonly databases = new Set<() => void>();
   readonly #inodes = new Map<string, Inode>();
   readonly #wallMs: () => number;
   #lastInode: number;
@@ -37,6 +62,7 @@ export class Disk {
     this.#wallMs = wallMs;
     // A file that is copied to another machine must get another number.
     this.#lastInode = (machine + 2) * 1_000_000;
+    this.folders = new FolderChanges(folder);
     this.makeFolder("/tmp");
   }
 
@@ -55,25 +81,58 @@ export class Disk {
   }
 
   inodeOf(realPath: string): Inode {
-    // File systems reuse the numbers of deleted files.
-    const real = statSync(realPath, { bigint: true, throwIfNoEntry: false });
-    const key = `${real?.ino}/${real?.birthtimeNs}`;
-    let inode = this.#inodes.get(key);
-    if (inode === undefined) {
-      inode = { number: ++this.#lastInode, modifiedMs: this.#wallMs() };
-      this.#inodes.set(key, inode);
+    return this.inodeWith(statSync(realPath, { bigint: true, throwIfNoEntry: false }));
+  }
+
+  inodeWith(real: BigIntStats | undefined): Inode {
+    return getOrAdd(this.#inodes, keyOf(real), () => ({
+      number: ++this.#lastInode,
+      modifiedMs: this.#wallMs(),
+      unsynced: null,
+      log: null,
+    }));
+  }
+
+  /** Notes a file or folder that has just been made. */
+  created(realPath: string): Inode {
+    const real = statSync(realPath, { bigint: true });
+    this.#inodes.delete(keyOf(real));
+    this.folders.created(realPath);
+    return this.inodeWith(real);
+  }
+
+  touch(inode: Inode): void {
+    inode.modifiedMs = this.#wallMs();
+  }
+
+  /** Takes back some or all of what has not been synced. */
+  losePower(rng: Rng): void {
+    // SQLite keeps pages in memory, and would write them to the files that we change.
+    for (const abandon of this.databases) abandon();
+    this.folders.lose(rng.fork("folders"));
+    for (const entry of readdirSync(this.folder, { recursive: true, withFileTypes: true })) {
+      if (!entry.isFile()) continue;
+      const path = join(entry.parentPath, entry.name);
+      const inode = this.#inodes.get(keyOf(statSync(path, { bigint: true })));
+      if (inode === undefined) continue;
+      const ofFile = rng.fork(`file/${inode.number}`);
+      inode.log?.lose(path, ofFile);
+      if (inode.unsynced !== null) loseContent(path, inode.unsynced, ofFile);
+      inode.log = inode.unsynced = null;
     }
-    return inode;
   }
 
-  touch(realPath: string): void {
-    this.inodeOf(realPath).modifiedMs = this.#wallMs();
-  }
+  // For the simulation itself. These take no time, work on a full disk, and are durable at once.
 
-  // For the simulation itself. These take no time, and work on a full disk.
+  /** As the command `sync`. */
+  syncAll(): void {
+    this.folders.syncAll();
+    for (const inode of this.#inodes.values()) markSynced(inode);
+  }
 
   makeFolder(path: string): void {
     mkdirSync(this.realPath(path), { recursive: true });
+    this.folders.syncPath(this.realPath(path));
   }
 
   read(path: string): string {
@@ -83,9 +142,22 @@ export class Disk {
   write(path: string, content: string | Uint8Array): void {
     this.makeFolder(dirname(path));
     writeFileSync(this.realPath(path), content, { mode: 0o600 });
+    this.folders.syncPath(this.realPath(path));
+    markSynced(this.inodeOf(this.realPath(path)));
   }
 
   remove(path: string): void {
     rmSync(this.realPath(path), { recursive: true, force: true });
+    this.folders.syncPath(this.realPath(path), true);
   }
+}
+
+export function markSynced(inode: Inode): void {
+  inode.unsynced = null;
+  inode.log?.sync();
+}
+
+/** File systems reuse the numbers of deleted files. */
+function keyOf(real: BigIntStats | undefined): string {
+  return `${real?.ino}/${real?.birthtimeNs}`;
 }

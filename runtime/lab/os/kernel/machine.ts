@@ -4,7 +4,7 @@ import type { WallClock } from "../../../../sim/host/wall-clock.ts";
 import { randomHexId } from "../../../../sim/kernel/rng.ts";
 import type { Cuts } from "../../../../sim/network/cuts.ts";
 import type { LatencyModel } from "../../../../sim/network/latency.ts";
-import type { Endpoint } from "./connection.ts";
+import type { Endpoint, Interceptor } from "./connection.ts";
 import { Disk } from "./disk.ts";
 import { Process, type ProcessOptions } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -31,6 +31,13 @@ export interface System {
    * @returns whether it has taken the message, which then does not arrive
    */
   tap(thread: Thread, message: unknown, answer: (message: unknown) => void): boolean;
+  /** Hears of each connection that a process opens, and may step in between. @param to a port, or a socket's path */
+  intercept(
+    process: Process,
+    endpoint: Endpoint,
+    target: Machine,
+    to: number | string,
+  ): Interceptor | null;
   /** Hears of each exception that ends a thread or a process. */
   uncaught(process: Process, error: unknown): void;
 }
@@ -58,13 +65,15 @@ export class Machine {
   readonly name: string;
   readonly clock: WallClock;
   readonly disk: Disk;
+  /** Changes what the machine sends to others over TCP, as a program that lies would. */
+  alters: ((bytes: Buffer) => Buffer) | null = null;
   readonly rng: Rng;
   /** May change while the machine is off. */
   ip: string;
   readonly processes = new Map<number, Process>();
   /** By TCP port, or by the path of a local socket. */
   readonly listeners = new Map<number | string, Listening>();
-  readonly udpPorts = new Map<number, (message: Buffer, fromPort: number) => void>();
+  readonly udpPorts = new Map<number, (message: Buffer, port: number, address: string) => void>();
   /** How many times longer its processors take. */
   slowFactor = 1;
   isOn = false;
@@ -92,8 +101,15 @@ export class Machine {
     this.disk.write("/proc/sys/kernel/random/boot_id", bootId);
   }
 
-  /** Unlike the end of a process, this closes no connection to another machine. */
+  /** As `shutDown`, but the disk loses what was not synced. */
   powerOff(): void {
+    if (!this.isOn) return;
+    this.shutDown();
+    this.disk.losePower(this.rng.fork(`power/${this.boots}`));
+  }
+
+  /** Ends all processes. Unlike the end of one, this closes no connection to another machine. */
+  shutDown(): void {
     this.isOn = false;
     this.#isPaused = false;
     this.disk.foreignLock?.release();

@@ -12,8 +12,12 @@ export interface ProcessOptions {
   readonly cwd: string;
   /** The process is killed when this one ends. */
   readonly parent?: Process;
+  /** Present if it is a program of a test, or of the built-in application, and not a node's. */
+  readonly program?: { readonly name: string; readonly isBuiltIn?: boolean };
   /** Gets what it writes to standard output (1) and standard error (2). */
   readonly print: (descriptor: number, text: string) => void;
+  /** Hears of each use of something that is not simulated, even if the program catches the error. */
+  readonly refused?: (error: Error) => void;
 }
 
 export interface ExitStatus {
@@ -75,10 +79,10 @@ export class Process {
   }
 
   /** Ends the process as an uncaught exception does. */
-  crash(error: unknown): void {
+  crash(error: unknown, text: string = String(error), code = 1): void {
     this.machine.system.uncaught(this, error);
-    this.options.print(2, `${String(error)}\n`);
-    this.exit({ code: 1, signal: null });
+    this.options.print(2, `${text}\n`);
+    this.exit({ code, signal: null });
   }
 
   exit(status: ExitStatus): void {

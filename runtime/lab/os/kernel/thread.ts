@@ -9,13 +9,18 @@ import { halted } from "./errors.ts";
 import type { Machine } from "./machine.ts";
 import type { Process } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
-import { runTurn } from "./turns.ts";
+import { abortTurns, inContext, runTurn, type Uncaught } from "./turns.ts";
 
 let current: Thread | null = null;
 
 /** The thread whose turn it is. */
 export function running(): Thread {
   assert(current !== null, "the simulated system is called from a simulated thread");
+  return current;
+}
+
+/** As `running`; null between turns. */
+export function runningOrNull(): Thread | null {
   return current;
 }
 
@@ -26,6 +31,51 @@ export function acting(): Thread {
   return thread;
 }
 
+/** Call when a watchdog has aborted the simulation. @returns the thread whose turn it was */
+export function abortTurn(): Thread | null {
+  const thread = current;
+  if (thread === null) return null;
+  thread.loop?.leave();
+  thread.halt();
+  current = null;
+  abortTurns();
+  return thread;
+}
+
+/** What a user's program adds to the turns of its thread. */
+export interface EventLoop {
+  enter(): void;
+  leave(): void;
+  /** Nothing keeps the thread alive. This may find it more to do. */
+  beforeExit(): void;
+  exit(): void;
+}
+
+/** A timer or a socket, as libuv sees it: it keeps its thread alive while it is active and has a reference. */
+export class Handle {
+  readonly #thread: Thread;
+  #isActive = false;
+  #hasRef = true;
+
+  constructor(thread: Thread) {
+    this.#thread = thread;
+  }
+
+  get hasRef(): boolean {
+    return this.#hasRef;
+  }
+
+  setActive(isActive: boolean): void {
+    if (this.#hasRef) this.#thread.handles += Number(isActive) - Number(this.#isActive);
+    this.#isActive = isActive;
+  }
+
+  setRef(hasRef: boolean): void {
+    if (this.#isActive) this.#thread.handles += Number(hasRef) - Number(this.#hasRef);
+    this.#hasRef = hasRef;
+  }
+}
+
 export class Thread {
   readonly process: Process;
   readonly machine: Machine;
@@ -34,8 +84,12 @@ export class Thread {
   /** The time that its turns have taken. */
   workedUs = 0;
   /** Gets an exception or rejection that nothing has handled. */
-  uncaught: (error: unknown) => void;
+  uncaught: Uncaught;
   beforeTurn: (() => void) | null = null;
+  /** Null for the threads of a node, which end by themselves. */
+  loop: EventLoop | null = null;
+  /** How many handles and posted callbacks keep it alive. */
+  handles = 0;
   readonly #scheduler: Scheduler;
   readonly #waiting: (() => void)[] = [];
   readonly #resources = new Set<() => void>();
@@ -84,7 +138,14 @@ export class Thread {
 
   /** Gives `callback` a turn, no sooner than after `afterUs`. */
   post(callback: () => void, afterUs = 0): void {
-    if (!this.hasHalted) this.#scheduler.at(this.nowUs + afterUs, () => this.deliver(callback));
+    if (this.hasHalted) return;
+    const bound = current === this ? inContext(callback) : callback;
+    const turn = (): void => {
+      this.handles--;
+      bound();
+    };
+    this.handles++;
+    this.#scheduler.at(this.nowUs + afterUs, () => this.deliver(turn));
   }
 
   /** Gives `callback` a turn now, or queues it if the thread is not free. Only for events of the scheduler. */
@@ -158,13 +219,30 @@ export class Thread {
     current = this;
     try {
       this.beforeTurn?.();
-      runTurn(callback, this.#failed);
+      if (this.loop === null) runTurn(callback, this.#failed, false);
+      else this.#runIn(this.loop, callback);
     } finally {
       current = null;
     }
   }
 
-  readonly #failed = (error: unknown): void => {
-    if (!this.hasHalted) this.uncaught(error);
+  #runIn(loop: EventLoop, callback: () => void): void {
+    const isIdle = (): boolean => this.handles === 0 && !this.hasHalted;
+    const turn = (work: () => void): void => {
+      loop.enter();
+      try {
+        // A program that has ended must not hear that its sockets close.
+        runTurn(work, this.#failed, true, () => this.hasHalted);
+      } finally {
+        loop.leave();
+      }
+    };
+    turn(callback);
+    if (isIdle()) turn(() => loop.beforeExit());
+    if (isIdle()) turn(() => loop.exit());
+  }
+
+  readonly #failed: Uncaught = (error, promise) => {
+    if (!this.hasHalted) this.uncaught(error, promise);
   };
 }

@@ -2,6 +2,7 @@
  * Runs a callback with all the ticks and promise jobs that it causes, synchronously. Whatever a simulated thread begins
  * is then over before another thread runs, so shared code can always tell whose turn it is.
  */
+import { AsyncResource } from "node:async_hooks";
 import { ScenarioError } from "../../../../sim/scenario/json-reader.ts";
 
 /** The only way that Node.js has to empty the microtask queue synchronously. Its documentation deprecates it (DEP0134). */
@@ -13,11 +14,25 @@ export function findDrain(): (() => void) | undefined {
 
 const drainMicrotasks = findDrain();
 let ticks: (() => void)[] = [];
-let failed: (error: unknown) => void = () => {};
+let failed: Uncaught = () => {};
+let keepsContexts = false;
+let endTurns = (): void => {};
+
+/** Gets an exception that nothing has caught, or the reason of a rejected promise that nothing handles. */
+export type Uncaught = (error: unknown, promise?: Promise<unknown>) => void;
+
+/** Binds a callback to the present values of all `AsyncLocalStorage`, if the running thread may have any. */
+export function inContext<Args extends unknown[]>(
+  callback: (...args: Args) => void,
+): (...args: Args) => void {
+  if (!keepsContexts) return callback;
+  const context = new AsyncResource("Callback");
+  return (...args) => context.runInAsyncScope(callback, undefined, ...args);
+}
 
 /** `process.nextTick` within a turn. */
 export function nextTick(callback: (...args: unknown[]) => void, ...args: unknown[]): void {
-  ticks.push(args.length === 0 ? callback : () => callback(...args));
+  ticks.push(inContext(args.length === 0 ? callback : () => callback(...args)));
 }
 
 /**
@@ -34,23 +49,46 @@ export function withTurns<T>(work: () => T): T {
   const realNextTick: unknown = Reflect.get(process, "nextTick");
   const listeners = process.listeners("unhandledRejection");
   process.removeAllListeners("unhandledRejection");
-  process.on("unhandledRejection", (reason) => failed(reason));
+  process.on("unhandledRejection", (reason, promise) => nextTick(() => failed(reason, promise)));
   Reflect.set(process, "nextTick", nextTick);
-  try {
-    return work();
-  } finally {
+  endTurns = () => {
+    endTurns = () => {};
     ticks = [];
     failed = () => {};
+    keepsContexts = false;
     Reflect.set(process, "nextTick", realNextTick);
     process.removeAllListeners("unhandledRejection");
     for (const listener of listeners) process.on("unhandledRejection", listener);
+  };
+  try {
+    return work();
+  } finally {
+    endTurns();
   }
 }
 
-/** @param uncaught gets each exception and each rejection that nothing handles */
-export function runTurn(callback: () => void, uncaught: (error: unknown) => void): void {
+/** Call when a watchdog has aborted a turn, which skips every `finally` on the stack. */
+export function abortTurns(): void {
+  endTurns();
+  // Node.js would abort on finding an `AsyncResource` still entered. Only a handled fatal error makes it forget them.
+  process.setUncaughtExceptionCaptureCallback(() => {});
+  (Reflect.get(process, "_fatalException") as (error: Error) => void)(new Error("aborted"));
+  process.setUncaughtExceptionCaptureCallback(null);
+}
+
+/**
+ * @param hasContexts whether the thread may use `AsyncLocalStorage`, which makes each callback slower
+ * @param isOver drops the remaining ticks
+ */
+export function runTurn(
+  callback: () => void,
+  uncaught: Uncaught,
+  hasContexts: boolean,
+  isOver?: () => boolean,
+): void {
   failed = uncaught;
-  ticks.push(callback);
+  keepsContexts = hasContexts;
+  nextTick(callback);
   while (ticks.length > 0) {
     // The loop also takes the ticks that are added while it runs.
     for (const tick of ticks) {
@@ -59,8 +97,10 @@ export function runTurn(callback: () => void, uncaught: (error: unknown) => void
       } catch (error) {
         uncaught(error);
       }
+      if (isOver?.() === true) break;
     }
     ticks = [];
     drainMicrotasks?.();
+    if (isOver?.() === true) ticks = [];
   }
 }

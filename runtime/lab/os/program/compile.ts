@@ -2,18 +2,15 @@
  * Compiles a file of the node's program into a function that each simulated thread calls, with its own globals. Unlike
  * the loader of users' modules, it makes imports plain variables: a node has too much code to call a getter at each use.
  */
-import { hash } from "node:crypto";
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { runInThisContext } from "node:vm";
-import { threadId } from "node:worker_threads";
 import { simple } from "acorn-walk";
-import { compileCacheFolder } from "../../../base/process/compile-cache.ts";
 import { type Edited, Edits } from "../../loader/edits.ts";
 import { type Binding, Links } from "../../loader/links.ts";
 import { hasTopLevelAwait, readSource, readText, type Source } from "../../loader/source.ts";
 import { globalNames } from "../builtins/globals.ts";
+import { cachedCode, hashOfCompiler } from "./code-cache.ts";
 import { importsOfConstant } from "./constant-files.ts";
 import { programFolder } from "../../../base/program-folder.ts";
 
@@ -96,41 +93,14 @@ function linkCode({ imports, exports, stars }: Links, specifier: string): string
 /** Names a compiled file in stack traces and in V8's coverage, apart from the one that Node.js may have loaded. */
 export const compiledSuffix = "?simulated";
 
-export function compile(url: string): Compiled {
-  return runInThisContext(cachedCode(url), { filename: url + compiledSuffix });
-}
+/** Texts that are compiled in place of files, by URL, as when a bug is planted. Set one before its file is first used. */
+export const replacedTexts: Map<string, string> = new Map();
 
 let compilerHash: string | undefined;
 
-/** What decides the compiled code. In the package, all of it is in one file. */
-function compilerText(): string {
-  const others = ["./constant-files.ts", "../../loader/links.ts", "../../loader/edits.ts"];
-  const paths = import.meta.url.endsWith(".ts") ? ["", ...others] : [""];
-  return opening + paths.map((path) => readText(new URL(path, import.meta.url).href)).join();
-}
-
-/** Parsing all of a node takes far longer than a run. */
-function cachedCode(url: string): string {
-  const folder = compileCacheFolder({});
-  if (folder === undefined) return rewrite(readSource(url)).code;
-  compilerHash ??= hash("sha1", compilerText());
-  const path = join(folder, "simulated", hash("sha1", compilerHash + readText(url)));
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    const { code } = rewrite(readSource(url));
-    keep(path, code);
-    return code;
-  }
-}
-
-function keep(path: string, code: string): void {
-  const partial = `${path}-${process.pid}-${threadId}`;
-  try {
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(partial, code);
-    renameSync(partial, path);
-  } catch {
-    // The next process parses the file again.
-  }
+export function compile(url: string): Compiled {
+  const text = replacedTexts.get(url) ?? readText(url);
+  compilerHash ??= hashOfCompiler(import.meta.url, opening, "./constant-files.ts");
+  const code = cachedCode(compilerHash + text, () => rewrite(readSource(url, text)).code);
+  return runInThisContext(code, { filename: url + compiledSuffix });
 }

@@ -1,103 +1,146 @@
-/** A scenario's `application`: it runs on every host, and is judged once a second. */
-import { setMaxListeners } from "node:events";
+/** A scenario's `application`: its workloads run on every host, and are judged once a second. */
 import type { Rng } from "../../../../core/base/rng.ts";
-import { pick } from "../../../../sim/kernel/rng.ts";
 import type { HostFault, Variant } from "../../../../sim/scenario/host-faults.ts";
-import type { LiveEvent } from "../../../engine/observe/live-trace.ts";
-import { sleep, timers } from "../../os/builtins/timers.ts";
+import { tablesOf } from "../../../../sim/scenario/parse-schemas.ts";
+import { usualWorkloads, workloadNames } from "../../../../sim/scenario/workloads.ts";
+import { sleep } from "../../os/builtins/timers.ts";
+import { ports } from "../hosts/host.ts";
+import { within } from "../hosts/cluster.ts";
 import type { Circumstances } from "../nodes/circumstances.ts";
+import { whyUnsettled } from "../nodes/final-checks.ts";
 import { type Lift, untilLifted } from "../nodes/host-faults.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";
-import { Deadlines } from "./deadlines.ts";
-import { Instance } from "./instance.ts";
-import { Judges } from "./judges.ts";
-import { loads } from "./loads.ts";
+import type { Programs } from "../programs/programs.ts";
+import { workloads } from "../workloads/list.ts";
+import { checkAgreement } from "./agreement.ts";
 import { Operator } from "./operator.ts";
-import { Records } from "./records.ts";
-import type { ToolOptions } from "./releases.ts";
-import { firstItem } from "./schema.ts";
+import { commonTables, firstItem } from "./schema.ts";
+import { type ApplicationOptions, Stage } from "./stage.ts";
+import type { Judge, Workload } from "./workload.ts";
 
 const roundMs = 1000;
-/** The clients go on after `durationMs` until each verdict is known: for at least, and at most, this long. */
+/** The programs go on after `durationMs` until each verdict is known: for at least, and at most, this long. */
 const aftermathMs = { least: 3000, most: 60_000 };
+const tokenPollMs = 200;
 
-/** Apart from `begin`, `committed` and `checkRows`, its methods are for the outside thread. */
+/** Programs may fail over to another host's node. The simulated network has no eavesdropper. */
+export const applicationSettings = {
+  "api.addr": `0.0.0.0:${ports.api}`,
+  "api.plaintext": "force",
+} as const;
+
+interface Part {
+  readonly workload: Workload<unknown>;
+  readonly stage: Stage;
+  readonly judge: Judge<unknown>;
+}
+
+function namesOf({ workloads: chosen = usualWorkloads }: ApplicationOptions) {
+  return workloadNames.filter((name) => chosen.includes(name));
+}
+
+export function tablesOfApplication(options: ApplicationOptions): string[] {
+  return [...commonTables, ...namesOf(options).flatMap((name) => workloads[name].tables)];
+}
+
+/** Apart from `begin`, its methods are for the outside thread. */
 export class Application {
   isOver = false;
   readonly #now: Circumstances;
-  readonly #tool: ToolOptions;
-  readonly #rng: Rng;
-  readonly #records: Records;
   readonly #operator: Operator;
-  readonly #instances = new Map<HostedNode, Instance>();
+  readonly #parts: readonly Part[];
+  readonly #tables: readonly string[];
+  #isStopped = false;
 
-  constructor(now: Circumstances, tool: ToolOptions, rng: Rng) {
+  constructor(now: Circumstances, programs: Programs, options: ApplicationOptions, rng: Rng) {
     this.#now = now;
-    this.#tool = tool;
-    this.#rng = rng;
-    this.#records = new Records(now);
-    this.#operator = new Operator(now, this.#records);
+    this.#tables = tablesOfApplication(options);
+    this.#operator = new Operator(now);
+    this.#parts = namesOf(options).map((name) => {
+      const workload = workloads[name] as Workload<unknown>;
+      const stage = new Stage(now, programs, this.#operator, options, rng.fork(name));
+      const judge = workload.judge(stage);
+      stage.heard = (report, from) => judge.heard?.(report, from);
+      return { workload, stage, judge };
+    });
+  }
+
+  /** How many acknowledged writes are lost. */
+  get lost(): number {
+    return this.#parts.reduce((sum, { stage }) => sum + stage.lost, 0);
+  }
+
+  /** Call while the first node is alone. */
+  async found(): Promise<void> {
+    const { host } = this.#now.nodes[0] as HostedNode;
+    const statements = this.#parts.flatMap(({ workload }) => workload.founding ?? []);
+    if (statements.length > 0) (await host.write(statements)).required();
   }
 
   async prepare(): Promise<void> {
     const { host } = this.#now.nodes[0] as HostedNode;
-    (await host.write([firstItem], "?wait=all&wait_timeout=60")).required();
+    const setup = this.#parts.flatMap(({ workload }) => workload.setup ?? []);
+    (await host.write([firstItem, ...setup], "?wait=all&wait_timeout=60")).required();
+    for (const { judge } of this.#parts) await judge.prepare?.();
   }
 
-  async run(): Promise<void> {
-    const { bridge, nodes } = this.#now;
-    const deadlines = new Deadlines(this.#now);
-    const judges = new Judges(this.#now, deadlines, this.#records, this.#instances);
-    for (const node of nodes) this.boot(node);
+  async run(isSettled: () => boolean): Promise<void> {
+    const now = this.#now;
+    const { durationMs, expect } = now.bridge.world.scenario;
+    for (const node of now.nodes) void this.boot(node);
     for (let pastMs = 0; pastMs < aftermathMs.most; ) {
       await sleep(roundMs);
-      for (const instance of this.#instances.values()) judges.judge(instance);
-      deadlines.endRound();
-      pastMs = bridge.nowMs - bridge.world.scenario.durationMs;
-      if (pastMs >= aftermathMs.least && !deadlines.isUndecided && this.#operator.busy === 0) break;
+      for (const { judge, stage } of this.#parts) {
+        judge.round?.();
+        stage.endRound();
+      }
+      pastMs = now.bridge.nowMs - durationMs;
+      if (pastMs >= aftermathMs.least && !this.#isUndecided) break;
     }
-    for (const instance of this.#instances.values()) instance.stopClients();
+    this.#isStopped = true;
+    for (const { stage } of this.#parts) stage.stopPrograms();
+    await sleep(roundMs);
+    const why = (await within(expect.convergeWithinMs, isSettled)) ? null : whyUnsettled(now);
+    if (why !== null) now.bridge.inWorld(() => now.report("converge", "unsettled", null, why));
+    await checkAgreement(now, tablesOf(this.#tables));
+    for (const { judge } of this.#parts) {
+      // A node that has not settled may refuse the judge's queries.
+      await judge.finish?.().catch((error: unknown) => {
+        if (why === null) throw error;
+      });
+    }
     this.isOver = true;
   }
 
-  boot(node: HostedNode): void {
-    this.#instances.get(node)?.stop();
-    this.#instances.set(node, new Instance(node, this.#now, this.#records, this.#tool));
+  async boot(node: HostedNode): Promise<void> {
+    const { boot, host } = node;
+    const isCurrent = (): boolean => node.boot === boot && !this.#isStopped;
+    if (!isCurrent()) return;
+    for (const { stage } of this.#parts) stage.stopPrograms(node);
+    // A new host gets its token when it joins.
+    while (host.token === null && isCurrent()) await sleep(tokenPollMs);
+    if (!isCurrent()) return;
+    for (const { stage, workload, judge } of this.#parts) {
+      judge.booted?.(node);
+      for (const file of Object.values(workload.programs)) stage.start(node, file);
+    }
   }
 
-  /** Begins one of the `applicationEvents`. The service itself looks whether it is down. */
-  begin(node: HostedNode, { kind, variant }: HostFault): Lift {
+  /** Begins one of the `applicationEvents`. */
+  begin(node: HostedNode, event: HostFault): Lift {
     return untilLifted(this.#now.bridge, async (lifted) => {
-      const instance = this.#instances.get(node) as Instance;
-      if (kind === "release") this.#release(instance, variant as Variant<"release">);
-      else if (kind === "operator")
-        await this.#operator.carryOut(variant as Variant<"operator">, node);
-      else if (kind === "load") {
-        const signal = AbortSignal.any([lifted, instance.signal]);
-        setMaxListeners(0, signal);
-        await loads[variant as Variant<"load">](instance, signal, this.#now);
-      }
+      const judges = this.#parts.map(({ judge }) => judge);
+      if (event.kind === "operator") {
+        const name = event.variant as Variant<"operator">;
+        const own = judges.map(({ tasks }) => tasks?.[name]).find((task) => task !== undefined);
+        await this.#operator.carryOut(name, node, own);
+      } else for (const judge of judges) judge.begin?.(event, node, lifted);
     });
   }
 
-  /** Call for each commit that a node reports. */
-  committed(commit: Extract<LiveEvent, { k: "commit" }>): void {
-    this.#records.seats.committed(commit);
-  }
-
-  /** @returns how many acknowledged rows are lost */
-  checkRows(): number {
-    return this.#records.check();
-  }
-
-  /** The release reaches the other hosts at about the same time, or some seconds later. */
-  #release(first: Instance, variant: Variant<"release">): void {
-    const { releases } = this.#records;
-    releases.push({ name: `${variant.replace("-", "_")}_${releases.length + 1}`, variant });
-    const spreadMs = pick(this.#rng, [100, 4000, 4000]);
-    for (const instance of this.#instances.values()) {
-      const delayMs = instance === first ? 0 : spreadMs * (1 + this.#rng.unit());
-      timers.setTimeout(() => void instance.migrate(), delayMs);
-    }
+  get #isUndecided(): boolean {
+    const isOpen = ({ stage, judge }: Part): boolean =>
+      stage.isUndecided || judge.isUndecided === true;
+    return this.#operator.busy > 0 || this.#parts.some(isOpen);
   }
 }

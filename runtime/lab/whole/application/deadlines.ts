@@ -3,39 +3,20 @@ import type { CheckName } from "../../../../sim/host/check.ts";
 import type { Circumstances } from "../nodes/circumstances.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";
 
-/** Each sort of failure, with its check and the seconds for which it may last. `docs/reference/whole-nodes.md` lists them. */
-export const bounds = {
-  reads: ["progress", 10],
-  writes: ["progress", 20],
-  "migrated-writes": ["progress", 20],
-  "serial-writes": ["progress", 20],
-  locks: ["progress", 30],
-  migration: ["progress", 30],
-  join: ["progress", 30],
-  "idle-session": ["progress", 35],
-  "hung-writer": ["progress", 15],
-  "busy-unready": ["progress", 5],
-  "failed-check": ["discovery", 3],
-  flap: ["discovery", 3],
-  "failed-check-stalled": ["discovery", 5],
-  "dead-service": ["discovery", 10],
-  "dead-host": ["discovery", 15],
-  "dead-host-alone": ["discovery", 40],
-  "healthy-service": ["discovery", 15],
-  unreported: ["problems", 15],
-  unnamed: ["problems", 15],
-  groundless: ["problems", 30],
-} as const satisfies Record<string, readonly [CheckName, number]>;
+/** Each sort of failure, with its check and the seconds for which it may last. */
+export type Bounds<Symptom extends string> = Readonly<
+  Record<Symptom, readonly [CheckName, number]>
+>;
 
-export type Symptom = keyof typeof bounds;
-
-export class Deadlines {
+export class Deadlines<Symptom extends string = string> {
+  readonly #bounds: Bounds<Symptom>;
   readonly #now: Circumstances;
   /** Since when each thing has been wrong; null once that has been reported. */
   #wrong = new Map<string, number | null>();
   #thisRound = new Map<string, number | null>();
 
-  constructor(now: Circumstances) {
+  constructor(now: Circumstances, bounds: Bounds<Symptom>) {
+    this.#bounds = bounds;
     this.#now = now;
   }
 
@@ -51,7 +32,7 @@ export class Deadlines {
    */
   wrong(symptom: Symptom, node: HostedNode, detail: string, subject = "", forMs?: number): void {
     const { bridge } = this.#now;
-    const [check, seconds] = bounds[symptom];
+    const [check, seconds] = this.#bounds[symptom];
     const key = `${symptom} ${node.n} ${subject}`;
     const known = this.#wrong.get(key);
     const sinceMs = known === undefined ? bridge.nowMs : known;

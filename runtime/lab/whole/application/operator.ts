@@ -3,20 +3,21 @@
  * command has reported as done must hold.
  */
 import { pick } from "../../../../sim/kernel/rng.ts";
-import type { Variant } from "../../../../sim/scenario/host-faults.ts";
-import { sleep } from "../../os/builtins/timers.ts";
+import type { commonTasks, Variant } from "../../../../sim/scenario/host-faults.ts";
+import { sleep, timeoutSignal } from "../../os/builtins/timers.ts";
 import { running } from "../../os/kernel/thread.ts";
-import { within } from "../hosts/cluster.ts";
+import { joinTokenUses, within } from "../hosts/cluster.ts";
 import type { Circumstances } from "../nodes/circumstances.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";
-import type { Records } from "./records.ts";
-import { joinTokenUses } from "../hosts/cluster.ts";
 
 const effectWithinMs = 40_000;
 /** The exit code of `patina` for a command line that it does not understand. */
 const usageError = 2;
 
-class Refusal extends Error {}
+/** A command has failed, or its host does not run. The message is what the command has printed. */
+export class Refusal extends Error {}
+
+export type Task = (node: HostedNode) => Promise<void>;
 
 /** Each is added to the schema, filled, changed and undone. */
 const reports = [
@@ -44,23 +45,29 @@ const reports = [
   ],
 ] as const;
 
-export class Operator implements Record<Variant<"operator">, (node: HostedNode) => Promise<void>> {
+export class Operator {
   /** How many tasks have not ended. */
   busy = 0;
+  /** The names of the voters, once their group has been started. */
+  voters: readonly string[] = [];
+  /** Whether a replacement of the authority has begun, and has not finished. No join token is valid then. */
+  isAuthorityChanging = false;
   readonly #now: Circumstances;
-  readonly #records: Records;
   #tasks = 0;
 
-  constructor(now: Circumstances, records: Records) {
+  constructor(now: Circumstances) {
     this.#now = now;
-    this.#records = records;
   }
 
-  async carryOut(task: Variant<"operator">, node: HostedNode): Promise<void> {
+  /** @param own a workload's task; otherwise the name is that of a common one */
+  async carryOut(name: Variant<"operator">, node: HostedNode, own?: Task): Promise<void> {
     this.busy++;
     this.#tasks++;
     try {
-      await this[task](node);
+      const common = name as (typeof commonTasks)[number];
+      await (own === undefined
+        ? this[common === "voters" ? "startVoters" : common](node)
+        : own(node));
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
     } finally {
@@ -69,30 +76,36 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
   }
 
   async inspect(node: HostedNode): Promise<void> {
-    const { api } = node.host;
-    for (const path of ["/metrics", "/v1/health", "/v1/tables", "/v1/members"]) await api.get(path);
-    await api.post("/v1/table_stats", { tables: ["items"] });
-    await api.post("/v1/origins?table=items", ["first"]);
-    await api.post("/v1/parameters", "UPDATE items SET price = ? WHERE id = ?");
-    await api.post("/v1/queries", ["SELECT * FROM items WHERE id = :id", { id: "first" }]);
+    const { host } = node;
+    for (const path of ["/metrics", "/v1/health", "/v1/tables", "/v1/members"])
+      await host.get(path);
+    await host.post("/v1/table_stats", { tables: ["items"] });
+    await host.post("/v1/origins?table=items", ["first"]);
+    await host.post("/v1/parameters", "UPDATE items SET price = ? WHERE id = ?");
+    await host.post("/v1/queries", ["SELECT * FROM items WHERE id = :id", { id: "first" }]);
     const commands = ["doctor", "status", "sync-state", "subs", "reload", "config check"];
-    await this.#run(node, pick(running().rng, commands));
+    await this.run(node, pick(running().rng, commands));
   }
 
-  async voters(node: HostedNode): Promise<void> {
+  async startVoters(node: HostedNode): Promise<void> {
     const names = this.#now.members.slice(0, 3).map(({ name }) => name);
-    await this.#run(node, `agreement init ${names.join(" ")} --prefix locks/`);
-    this.#records.voters = names;
+    await this.run(node, `agreement init ${names.join(" ")} --prefix locks/`);
+    this.voters = names;
   }
 
   async token(): Promise<void> {
     const name = `reader-${this.#tasks}`;
-    const token = await this.#run(this.#issuer, `token create ${name} --cluster --read items`);
-    const options = { headers: { authorization: `Bearer ${token}` }, timeoutMs: 2000 };
+    const token = await this.run(this.#issuer, `token create ${name} --cluster --read items`);
+    const headers = { authorization: `Bearer ${token}` };
     const accepts = async ({ host }: HostedNode): Promise<boolean> =>
-      (await host.api.post("/v1/queries", "SELECT id FROM items", options)).status !== 401;
+      (
+        await host.post("/v1/queries", "SELECT id FROM items", {
+          headers,
+          signal: timeoutSignal(2000),
+        })
+      ).status !== 401;
     await this.#expectOfAll("token", "refuses a new token of the cluster", accepts);
-    await this.#run(this.#issuer, `token revoke ${name} --cluster`);
+    await this.run(this.#issuer, `token revoke ${name} --cluster`);
     await this.#expectOfAll(
       "token",
       "accepts a revoked token",
@@ -102,17 +115,17 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
 
   async authority(): Promise<void> {
     const issuer = this.#issuer;
-    this.#records.isAuthorityChanging = true;
-    await this.#run(issuer, "tls replace-authority");
-    issuer.cluster.joinToken = await this.#run(issuer, `join-token create --uses ${joinTokenUses}`);
-    this.#records.isAuthorityChanging = false;
+    this.isAuthorityChanging = true;
+    await this.run(issuer, "tls replace-authority");
+    issuer.cluster.joinToken = await this.run(issuer, `join-token create --uses ${joinTokenUses}`);
+    this.isAuthorityChanging = false;
   }
 
   async backup(node: HostedNode): Promise<void> {
     node.host.machine.disk.makeFolder("/var/backups");
     const target = pick(running().rng, ["/var/backups/", `/var/backups/${this.#tasks}.db`]);
-    await this.#run(node, `backup ${target}`);
-    await this.#run(node, `backup verify ${target}`);
+    await this.run(node, `backup ${target}`);
+    await this.run(node, `backup verify ${target}`);
   }
 
   async schema(node: HostedNode): Promise<void> {
@@ -121,13 +134,13 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
       // An operator who applied old files would undo a release.
       if (this.#now.bridge.world.scenario.faults.some(({ kind }) => kind === "release") && i > 0)
         return;
-      const current = await this.#run(node, "schema show");
+      const current = await this.run(node, "schema show");
       const others = current.replace(new RegExp(`CREATE TABLE "?${table}\\b[^;]*;`), "");
       node.host.machine.disk.write(
         `/tmp/${table}.sql`,
         `${others}\nCREATE TABLE ${table} ${definition};`,
       );
-      await this.#run(
+      await this.run(
         node,
         `schema apply /tmp/${table}.sql${i > 0 ? " --allow-destructive --allow-absent" : ""}`,
       );
@@ -135,13 +148,13 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
       for (const { host, n } of this.#now.members)
         void host.write([`INSERT INTO ${table} (body) VALUES ('${n}'), ('1')`], "?timeout=5");
     }
-    await this.#run(node, "schema undo --allow-absent");
+    await this.run(node, "schema undo --allow-absent");
   }
 
   async canary(node: HostedNode): Promise<void> {
-    await this.#run(node, "canary start events --release-after 3s");
+    await this.run(node, "canary start events --release-after 3s");
     await sleep(5000);
-    await this.#run(node, "canary stop events");
+    await this.run(node, "canary stop events");
   }
 
   /** Deletes enough rows for a purge. A host that joins afterwards is rebuilt from a snapshot. */
@@ -152,7 +165,7 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
   }
 
   async leave(node: HostedNode): Promise<void> {
-    await this.#remove(node, () => this.#run(node, "leave"));
+    await this.#remove(node, () => this.run(node, "leave"));
   }
 
   async revoke(node: HostedNode): Promise<void> {
@@ -161,7 +174,7 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
       await this.#remove(node, () => {
         // Like any write, the command waits for as long as its node's writer is busy.
         const givenUp = sleep(30_000).then(() => Promise.reject(new Refusal()));
-        return Promise.race([this.#run(this.#issuer, `members revoke ${node.name}`), givenUp]);
+        return Promise.race([this.run(this.#issuer, `members revoke ${node.name}`), givenUp]);
       });
     } catch (error) {
       // A revocation that is half done shuts the host out too.
@@ -170,7 +183,9 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
     }
     await sleep(5000);
     const id = `revoked ${node.name}`;
-    await node.host.write([`INSERT INTO events (id) VALUES ('${id}')`], "", { timeoutMs: 2000 });
+    await node.host.write([`INSERT INTO events (id) VALUES ('${id}')`], "", {
+      signal: timeoutSignal(2000),
+    });
     await sleep(2000);
     this.#switchOff(node);
     const lacksRow = async ({ host }: HostedNode): Promise<boolean> =>
@@ -200,13 +215,14 @@ export class Operator implements Record<Variant<"operator">, (node: HostedNode) 
     }
   }
 
-  /** @returns what the command prints @throws Refusal */
-  async #run(node: HostedNode, command: string): Promise<string> {
+  /** Runs `patina`. @returns what the command prints @throws Refusal */
+  async run(node: HostedNode, command: string | readonly string[]): Promise<string> {
     const { n, name, host, life } = node;
     if (life !== "running") throw new Refusal();
-    const { code, stdout, stderr } = await host.run(...command.split(" "));
+    const words = typeof command === "string" ? command.split(" ") : command;
+    const { code, stdout, stderr } = await host.run(...words);
     const outcome = code === 0 ? "" : `: exit code ${code}: ${stderr.trim().split("\n")[0]}`;
-    this.#now.bridge.note(n, `the operator on ${name}`, `patina ${command}${outcome}`);
+    this.#now.bridge.note(n, `the operator on ${name}`, `patina ${words.join(" ")}${outcome}`);
     if (code === usageError && /unknown|missing required/.test(stderr)) throw new Error(stderr);
     if (code !== 0) throw new Refusal(stderr);
     return stdout.trim();

@@ -1,16 +1,14 @@
-export const seatsTable =
-  "CREATE TABLE seats (id TEXT NOT NULL PRIMARY KEY, owner TEXT, top INTEGER MAX, hits INTEGER COUNTER NOT NULL DEFAULT 0)";
-
-/** The application's tables. Releases change `items` and `roles`, and never `events`. */
-export const applicationTables: readonly string[] = [
+/** The tables of every run, which the operator's tasks and some faults use. Releases change `items`, and never `events`. */
+export const commonTables: readonly string[] = [
   "CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, price INTEGER)",
-  "CREATE TABLE roles (id TEXT NOT NULL PRIMARY KEY, name TEXT)",
   "CREATE TABLE events (id TEXT NOT NULL PRIMARY KEY, host TEXT)",
   "CREATE TABLE accounts (id INTEGER NOT NULL PRIMARY KEY, owner TEXT UNIQUE, balance INTEGER, visits INTEGER COUNTER NOT NULL DEFAULT 0)",
+];
+
+export const serviceTables: readonly string[] = [
+  "CREATE TABLE roles (id TEXT NOT NULL PRIMARY KEY, name TEXT)",
   "CREATE TABLE schema_migrations (id TEXT NOT NULL PRIMARY KEY, name TEXT, dirty INTEGER)",
   "CREATE TABLE applied_steps (id TEXT NOT NULL PRIMARY KEY, name TEXT, dirty INTEGER)",
-  seatsTable,
-  "CREATE TABLE seat_writes (id TEXT NOT NULL PRIMARY KEY, seat TEXT, seen TEXT, found TEXT)",
 ];
 
 /** Each new item copies the price of this one. So all prices stay equal, unless a migration misses a row or repeats. */

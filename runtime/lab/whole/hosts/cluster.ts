@@ -12,6 +12,8 @@ export interface ClusterOptions {
   readonly settings?: NodeSettings;
   /** Whether the nodes keep the service catalog, and answer DNS and Consul's API. */
   readonly catalog?: boolean;
+  /** Whether the nodes serve the clients of all hosts, and ask for no API token. */
+  readonly isOpen?: boolean;
 }
 
 export const schemaFile = "/etc/patina/schema.sql";
@@ -27,6 +29,12 @@ const ofCatalog: NodeSettings = {
   "catalog.enabled": true,
   "catalog.http_addr": `127.0.0.1:${ports.consul}`,
   "catalog.dns_addr": `127.0.0.1:${ports.dns}`,
+};
+
+const ofOpenNodes: NodeSettings = {
+  "api.open": true,
+  "api.addr": `0.0.0.0:${ports.api}`,
+  "api.pg.addr": `0.0.0.0:${ports.postgres}`,
 };
 
 /** Any number of hosts may join a simulated cluster. */
@@ -52,15 +60,21 @@ export class WholeCluster {
 
   /** Adds a machine on which no node runs yet. */
   addHost(name: string, own: NodeSettings = {}, clock?: WallClock): WholeHost {
-    const { catalog = false, settings } = this.#options;
-    const all = { ...ofSimulation, ...(catalog && ofCatalog), ...settings, ...own };
+    const { catalog = false, isOpen = false, settings } = this.#options;
+    const all = {
+      ...ofSimulation,
+      ...(catalog && ofCatalog),
+      ...(isOpen && ofOpenNodes),
+      ...settings,
+      ...own,
+    };
     const host = new WholeHost(this.simulation, this.simulation.addMachine(name, clock), all);
     this.hosts.push(host);
     return host;
   }
 
-  /** Starts all hosts, and waits until they are ready and know each other. */
-  async found(): Promise<void> {
+  /** Starts all hosts, and waits until they are ready and know each other. @param whileAlone runs before the second joins */
+  async found(whileAlone?: () => unknown): Promise<void> {
     const [founder, ...others] = this.hosts as [WholeHost, ...WholeHost[]];
     founder.machine.disk.write(schemaFile, this.#options.schema ?? "");
     founder.args = [
@@ -72,6 +86,7 @@ export class WholeCluster {
     ];
     founder.start();
     await this.ready(founder);
+    await whileAlone?.();
     this.joinToken = founder.machine.disk.read(`${nodeFolder}/join.token`).trim();
     for (const host of others) this.join(host);
     for (const host of this.hosts) {
@@ -80,6 +95,15 @@ export class WholeCluster {
         (await host.status()).members.alive === this.hosts.length;
       await until(`${host.name} knows all members`, knowsAll);
     }
+  }
+
+  /** Makes the first three hosts voters, or the first alone if there are fewer. @throws Error if that is refused */
+  async startVoters(prefixes: readonly string[]): Promise<void> {
+    const names = this.hosts.slice(0, this.hosts.length < 3 ? 1 : 3).map(({ name }) => name);
+    const options = prefixes.flatMap((prefix) => ["--prefix", prefix]);
+    const founder = this.hosts[0] as WholeHost;
+    const { code, stderr } = await founder.run("agreement", "init", ...names, ...options);
+    if (code !== 0) throw new Error(stderr.trim());
   }
 
   /** Starts a new host's node, with the join token. */

@@ -1,23 +1,34 @@
 /** A simulated machine with `patina agent` on it, as its operator and its programs use it. */
-import type { Member } from "../../../client/wire/node-status.ts";
 import { existsSync } from "node:fs";
 import { extname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import type { Any } from "../../../../sim/protocol/api.ts";
 import { programFolder } from "../../../base/program-folder.ts";
+import type * as Client from "../../../client/client.ts";
 import type { NodeProblem } from "../../../engine/observe/problem.ts";
+import { timeoutSignal } from "../../os/builtins/timers.ts";
 import type { Machine } from "../../os/kernel/machine.ts";
 import type { ExitStatus, Process } from "../../os/kernel/process.ts";
 import type { Simulation } from "../../os/simulation.ts";
 import { dig, type DnsAnswer } from "../clients/dns.ts";
-import { type HttpAnswer, HttpClient, type HttpOptions } from "../clients/http.ts";
+import { fetchOn, Reply } from "../clients/fetch.ts";
 import { PgSession } from "../clients/postgres.ts";
 
 /** The sources in a clone, and the bundle in the package. */
 const program = pathToFileURL(
   join(programFolder, `runtime/cli/main${extname(import.meta.filename)}`),
 );
+
+const clientFile = new URL("../../../client/client.ts", import.meta.url);
+const clientModules = new WeakMap<Simulation, Promise<unknown>>();
+
+/** The client's code, with the simulation's clock and randomness. Call on the outside thread. */
+export function clientModule(simulation: Simulation): Promise<typeof Client> {
+  if (!clientModules.has(simulation))
+    clientModules.set(simulation, simulation.evaluate(simulation.outside, clientFile));
+  return clientModules.get(simulation) as Promise<typeof Client>;
+}
 
 export const nodeFolder = "/var/lib/patina";
 export const databaseFile = `${nodeFolder}/state.db`;
@@ -35,8 +46,7 @@ export interface CommandResult {
 /** Methods that return a promise must be called on the simulation's outside thread. */
 export class WholeHost {
   readonly machine: Machine;
-  readonly api: HttpClient;
-  readonly consul: HttpClient;
+  apiPort: number = ports.api;
   /** They are passed in the environment, so a change takes a restart. For a reload, edit `patina.toml`. */
   settings: NodeSettings;
   /** The options of `patina agent`. */
@@ -46,6 +56,7 @@ export class WholeHost {
   /** Hears of each addition to `log`. */
   logged: (text: string) => void = () => {};
   readonly #simulation: Simulation;
+  readonly #fetch: typeof fetch;
   #agent: Process | null = null;
   #token: string | null = null;
 
@@ -53,8 +64,7 @@ export class WholeHost {
     this.#simulation = simulation;
     this.machine = machine;
     this.settings = settings;
-    this.api = new HttpClient(machine, ports.api, () => this.token);
-    this.consul = new HttpClient(machine, ports.consul, () => this.token);
+    this.#fetch = fetchOn(machine);
     machine.disk.makeFolder(nodeFolder);
   }
 
@@ -79,7 +89,14 @@ export class WholeHost {
   get token(): string | null {
     const { disk } = this.machine;
     const path = `${nodeFolder}/patina.token`;
-    return (this.#token ??= existsSync(disk.realPath(path)) ? disk.read(path).trim() : null);
+    const has = (name: string): boolean => existsSync(disk.realPath(name, nodeFolder));
+    // A first start that was interrupted makes another token.
+    if (this.#token === null && has(path) && (has("patina.toml") || !has("joining.key")))
+      this.#token = disk.read(path).trim();
+    // An open node has no token, and takes any.
+    const isOpen = String(this.settings["api.open"]) === "true";
+    if (isOpen && has("patina.toml")) this.#token ??= "any";
+    return this.#token;
   }
 
   /** The last line of the log. */
@@ -122,27 +139,69 @@ export class WholeHost {
     return { code, ...printed };
   }
 
-  /** @param query such as `?wait=all` */
-  write(statements: readonly unknown[], query = "", options?: HttpOptions): Promise<HttpAnswer> {
-    return this.api.post(`/v1/transactions${query}`, statements, options);
+  /** A client of the node. By default it neither retries, nor asks whether a node that is slow to answer still runs. */
+  async client(options?: Partial<Client.ClientOptions>): Promise<Client.PatinaClient> {
+    const { PatinaClient } = await clientModule(this.#simulation);
+    const { token } = this;
+    return new PatinaClient({
+      address: `127.0.0.1:${this.apiPort}`,
+      fetch: this.#fetch,
+      retries: 0,
+      stallTimeout: 0,
+      ...(token !== null && { token }),
+      ...options,
+    });
   }
 
-  /** @throws Error unless the query succeeds */
-  async rows(statement: unknown, options?: HttpOptions): Promise<Any[][]> {
-    const answer = await this.api.post("/v1/queries", statement, options);
-    const lines = answer.status === 200 ? answer.text.trim().split("\n") : [];
-    const parsed = lines.map((line) => JSON.parse(line) as { row?: [number, Any[]]; eoq?: object });
-    if (parsed.at(-1)?.eoq === undefined) throw new Error(answer.toString());
-    return parsed.flatMap(({ row }) => (row === undefined ? [] : [row[1]]));
+  /** With the host's token. A request that has a body is a POST of JSON, unless it says otherwise. */
+  fetch(path: string, init: RequestInit = {}, port: number = this.apiPort): Promise<Response> {
+    const { token } = this;
+    const hasBody = init.body !== undefined;
+    const headers = {
+      ...(hasBody && { "content-type": "application/json" }),
+      ...(token !== null && { authorization: `Bearer ${token}` }),
+      ...(init.headers as Record<string, string>),
+    };
+    const method = init.method ?? (hasBody ? "POST" : "GET");
+    return this.#fetch(`http://127.0.0.1:${port}${path}`, { ...init, method, headers });
+  }
+
+  get(path: string, init?: RequestInit): Promise<Reply> {
+    return Reply.of(this.fetch(path, init));
+  }
+
+  post(
+    path: string,
+    json: unknown,
+    { signal = null, headers = {} }: RequestInit = {},
+  ): Promise<Reply> {
+    return Reply.of(this.fetch(path, { signal, headers, body: JSON.stringify(json) }));
+  }
+
+  /** A request to Consul's API. */
+  consul(method: string, path: string, json?: unknown, init?: RequestInit): Promise<Reply> {
+    const body = json === undefined ? {} : { body: JSON.stringify(json) };
+    return Reply.of(this.fetch(path, { method, ...body, ...init }, ports.consul));
+  }
+
+  /** @param query such as `?wait=all` */
+  write(statements: readonly unknown[], query = "", init?: RequestInit): Promise<Reply> {
+    return this.post(`/v1/transactions${query}`, statements, init);
+  }
+
+  /** @throws PatinaError */
+  async rows(statement: unknown): Promise<Any[][]> {
+    const client = await this.client();
+    return (await client.query(statement as Client.Sql).all()) as Any[][];
   }
 
   async isReady(): Promise<boolean> {
-    return (await this.api.get("/readyz", { timeoutMs: 1000 })).status === 200;
+    return (await this.get("/readyz", { signal: timeoutSignal(1000) })).status === 200;
   }
 
   /** The answer of `/v1/status`. @throws Error if there is none */
   async status(): Promise<Any> {
-    return (await this.api.get("/v1/status", { timeoutMs: 10_000 })).required().json;
+    return (await this.get("/v1/status", { signal: timeoutSignal(10_000) })).required().json;
   }
 
   async problems(): Promise<NodeProblem[]> {
@@ -151,7 +210,7 @@ export class WholeHost {
 
   /** Why the node's store makes no progress; undefined if it does. */
   async stallCause(): Promise<string | undefined> {
-    const members: Member[] = (await this.api.get("/v1/members")).required().json;
+    const members = await (await this.client()).members();
     return members.find(({ name, stall }) => name === this.name && stall)?.stall?.cause;
   }
 

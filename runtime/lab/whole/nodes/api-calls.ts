@@ -5,13 +5,14 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { Op } from "../../../../core/node/store.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { Answer, Call, Failure, SqlParams, Success } from "../../../../sim/module/api.ts";
-import { success } from "../../../../sim/module/calls.ts";
+import { success } from "../../../../sim/module/call-log.ts";
 import { objectsOf } from "../../../../sim/module/statements.ts";
 import type { SqlRows } from "../../../../sim/store/store-factory.ts";
 import { readLine } from "../../../client/answer-lines.ts";
 import { readTransaction } from "../../../client/transaction-answer.ts";
 import { exactText } from "../../../client/wire/value-text.ts";
-import type { HttpAnswer, HttpClient } from "../clients/http.ts";
+import { Reply } from "../clients/fetch.ts";
+import type { WholeHost } from "../hosts/host.ts";
 
 export type ApiCall = Pick<Call, "op" | "statements" | "options">;
 type Statement = Call["statements"][number];
@@ -21,7 +22,7 @@ interface Committed extends Pick<Success, "version" | "peers"> {
   readonly actor_id: string;
 }
 
-export async function execute(api: HttpClient, { statements, options }: ApiCall): Promise<Answer> {
+export async function execute(host: WholeHost, { statements, options }: ApiCall): Promise<Answer> {
   const { mustChange, wait, waitTimeoutMs } = options;
   const query = new URLSearchParams({
     infinity: "true",
@@ -30,7 +31,7 @@ export async function execute(api: HttpClient, { statements, options }: ApiCall)
     ...(waitTimeoutMs !== undefined && { wait_timeout: String(waitTimeoutMs / 1000) }),
   });
   const body = `[${statements.map(statementText).join()}]`;
-  const answer = await api.send("POST", `/v1/transactions?${query.toString()}`, body);
+  const answer = await Reply.of(host.fetch(`/v1/transactions?${query.toString()}`, { body }));
   const { status } = answer;
   if (status !== 200 && status !== 202) return failureOf(answer);
   const committed = readTransaction(answer.text, (value) => value) as Committed;
@@ -43,7 +44,7 @@ export async function execute(api: HttpClient, { statements, options }: ApiCall)
 }
 
 /** @param actor that of the node */
-export async function query(api: HttpClient, call: ApiCall, actor: string): Promise<Answer> {
+export async function query(host: WholeHost, call: ApiCall, actor: string): Promise<Answer> {
   const { minVersion: wanted, waitTimeoutMs } = call.options;
   const headers = {
     "x-patina-errors": "full",
@@ -51,7 +52,7 @@ export async function query(api: HttpClient, call: ApiCall, actor: string): Prom
   };
   const limit = waitTimeoutMs === undefined ? "" : `&timeout=${waitTimeoutMs / 1000}`;
   const body = statementText(call.statements[0] as Statement);
-  const answer = await api.send("POST", `/v1/queries?infinity=true${limit}`, body, { headers });
+  const answer = await Reply.of(host.fetch(`/v1/queries?infinity=true${limit}`, { body, headers }));
   if (answer.status !== 200) return { ...failureOf(answer), mayHaveRun: false };
   const result = { columns: [] as readonly string[], rows: [] as (readonly Value[])[] };
   for (const line of answer.text.trim().split("\n").map(readLine)) {
@@ -62,7 +63,7 @@ export async function query(api: HttpClient, call: ApiCall, actor: string): Prom
   return success([{ rows: objectsOf(result), rowsAffected: 0 }], actor, null);
 }
 
-function failureOf(answer: HttpAnswer): Failure {
+function failureOf(answer: Reply): Failure {
   const { status, text } = answer;
   if (status !== 0) return refusalOf(status, answer.json.results?.[0] ?? answer.json);
   const mayHaveRun = text !== "ECONNREFUSED";

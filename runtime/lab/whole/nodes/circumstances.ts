@@ -32,11 +32,11 @@ export class Circumstances {
     return this.#faults.active.map(({ fault }) => fault);
   }
 
-  /** The groups of healthy nodes that reach each other. */
+  /** The groups of members that run, can store, and reach each other. */
   get sides(): HostedNode[][] {
     const sides = sidesOf(this.bridge.world, this.inForce) ?? [this.nodes];
     return (sides as HostedNode[][])
-      .map((side) => side.filter((node) => node.live && this.isHealthy(node)))
+      .map((side) => side.filter((node) => node.live && this.runs(node)))
       .filter((side) => side.length > 0);
   }
 
@@ -54,6 +54,10 @@ export class Circumstances {
 
   hasHad(kind: FaultKind): boolean {
     return this.#faults.begun[kind] !== undefined;
+  }
+
+  get hasHadFaults(): boolean {
+    return Object.keys(this.#faults.begun).length > 0;
   }
 
   /** Whether the node is a member whose agent is meant to run now. */

@@ -4,6 +4,7 @@ import type { Event } from "../../../../core/node/event.ts";
 import type { NodeParts } from "../../../../sim/host/node.ts";
 import type { Read, Task } from "../../../../sim/host/task.ts";
 import type { Answer, SqlParams, Written } from "../../../../sim/module/api.ts";
+import type { CallLog } from "../../../../sim/module/call-log.ts";
 import { taskFailureOf } from "../../../../sim/module/calls.ts";
 import { WholeNode } from "../../../../sim/module/whole-node.ts";
 import type { HostFault } from "../../../../sim/scenario/host-faults.ts";
@@ -15,6 +16,7 @@ import type { QueryOutcome } from "../../disk/simulated-sql.ts";
 import type { ExitStatus } from "../../os/kernel/process.ts";
 import type { WholeCluster } from "../hosts/cluster.ts";
 import { databaseFile, type WholeHost } from "../hosts/host.ts";
+import type { Programs } from "../programs/programs.ts";
 import { type ApiCall, execute, query, statementOfOp } from "./api-calls.ts";
 import type { Bridge } from "./bridge.ts";
 import { NodeFile } from "./node-file.ts";
@@ -28,6 +30,8 @@ const bugPattern = /a bug in Patina|internal error|"stack":/;
 export interface Hosting {
   readonly bridge: Bridge;
   readonly cluster: WholeCluster;
+  readonly programs: Programs;
+  readonly calls: CallLog;
   afflict(node: HostedNode, fault: HostFault): (() => void) | null;
   /** Called when the agent has failed by itself. */
   failed(node: HostedNode, status: ExitStatus): void;
@@ -38,7 +42,7 @@ export class HostedNode extends WholeNode {
   readonly file: NodeFile;
   /** The writes that it has acknowledged through `call`. */
   readonly acknowledged: Written[] = [];
-  /** How many of them came before the last loss of its disk; null if it never lost one. */
+  /** How many of them came before the last loss of its disk, or of commits that it was not to sync; null if there was none. */
   lostDiskAfter: number | null = null;
   /** Whether an operator has begun to take it out of the cluster. */
   isRemoved = false;
@@ -90,22 +94,29 @@ export class HostedNode extends WholeNode {
     );
   }
 
-  /** With `kept`, only the agent is killed. Otherwise the machine loses its power. */
+  /** With `kept`, only the agent and the programs are killed. Otherwise the machine loses its power. */
   override crash(fate: DiskFate): void {
     const { machine } = this.host;
     this.#end("crashed");
     if (fate !== "kept") machine.powerOff();
+    // Only with `db.synchronous = "normal"` may a power loss take an acknowledged write.
+    const mayLose = fate === "torn" && this.host.settings["db.synchronous"] === "normal";
+    if (fate === "lost" || mayLose) this.lostDiskAfter = this.acknowledged.length;
     if (fate !== "lost") return;
-    this.lostDiskAfter = this.acknowledged.length;
     for (const suffix of ["", "-wal", "-shm"]) machine.disk.remove(databaseFile + suffix);
   }
 
   override leave(): void {
     this.leaving = true;
+    this.#hosting.programs.interrupt(this, "SIGTERM");
     this.host.agent?.kill("SIGTERM");
   }
 
   override stop(): void {
+    const { trace, kernel } = this.#hosting.bridge.world;
+    // The fault `leave` writes its own event.
+    if (this.isRemoved && this.life !== "left")
+      trace.write({ t: kernel.nowUs, k: "leave", n: this.n, removed: true });
     this.#end("left");
   }
 
@@ -131,7 +142,7 @@ export class HostedNode extends WholeNode {
   }
 
   override checkpointDue(): void {
-    // The node syncs each commit itself.
+    // The node syncs its commits itself.
   }
 
   /** Only the fault `forget` signals a whole node. */
@@ -140,12 +151,12 @@ export class HostedNode extends WholeNode {
     const { bridge } = this.#hosting;
     const name = bridge.world.nodes[bridge.world.numberOf(event.address)]?.name;
     // The fault names only a host that is not running, wherever the majority is.
-    bridge.outside(() => this.host.api.post("/v1/members/forget", { name, force: true }));
+    bridge.outside(() => this.host.post("/v1/members/forget", { name, force: true }));
   }
 
   override submit(task: Task | Read): boolean {
     if (!this.up || (task.type !== "ops" && task.type !== "sql")) return false;
-    const { ranTasks, kernel, scenario } = this.#hosting.bridge.world;
+    const { ranTasks, kernel, scenario, trace } = this.#hosting.bridge.world;
     if (task.type === "ops" && task.planned !== true)
       ranTasks?.push({ atUs: kernel.nowUs, node: this.n, ops: task.ops });
     const statements =
@@ -154,24 +165,42 @@ export class HostedNode extends WholeNode {
         : task.statements
             .map(parseStatement)
             .map((one) => ({ sql: one?.sql ?? "", params: (one?.parameters ?? []) as SqlParams }));
-    this.call({ op: "execute", statements, options: {} }, () => {});
+    const { calls } = this.#hosting;
+    const request = { client: "workload", op: "execute", statements, options: {} } as const;
+    const call = calls.begin(this.n, request, false);
+    this.call(call, (answer) => {
+      calls.end(call, answer);
+      if (answer.ok || task.type !== "sql") return;
+      const { code, error } = taskFailureOf(answer);
+      trace.write({ t: kernel.nowUs, k: "fail", n: this.n, code, error });
+    });
     return true;
   }
 
   call(call: ApiCall, answered: (answer: Answer) => void): void {
     const { bridge } = this.#hosting;
-    const { api } = this.host;
+    const { host } = this;
     if (call.op !== "query") this.#unanswered.add(call);
     bridge.outside(async () => {
       const answer = await (call.op === "query"
-        ? query(api, call, this.actor)
-        : execute(api, call));
+        ? query(host, call, this.actor)
+        : execute(host, call));
       bridge.inWorld(() => {
         this.#unanswered.delete(call);
         this.#count(call, answer);
         answered(answer);
       });
     });
+  }
+
+  /** Counts a write that a client knows to have committed. */
+  acknowledge({ actor, version }: Written): void {
+    const { world } = this.#hosting.bridge;
+    if (version === null) world.unchanged++;
+    else {
+      world.writes.acked++;
+      this.acknowledged.push({ actor, version });
+    }
   }
 
   /** At the end of the run, the writes that still wait count as failed. */
@@ -217,11 +246,7 @@ export class HostedNode extends WholeNode {
     if (op === "query") {
       if (!answer.ok) world.errors.add(taskFailureOf(answer), this.name, world.kernel.nowUs);
     } else if (!answer.ok) world.writeFailed(this, undefined, taskFailureOf(answer));
-    else if (answer.version === null) world.unchanged++;
-    else {
-      world.writes.acked++;
-      this.acknowledged.push({ actor: answer.actor, version: answer.version });
-    }
+    else this.acknowledge(answer);
   }
 
   #exited(status: ExitStatus): void {
@@ -246,6 +271,7 @@ export class HostedNode extends WholeNode {
     this.leaving = this.isOpen = this.isReady = false;
     this.file.close();
     this.host.machine.isPaused = false;
+    this.#hosting.programs.interrupt(this, "SIGKILL");
     this.host.agent?.kill("SIGKILL");
     this.halt();
   }

@@ -13,6 +13,7 @@ export class NodeFile {
   readonly #machine: Machine;
   readonly #rng: Rng;
   #open: { readonly db: Db; readonly queries: SimulatedQueries } | null = null;
+  readonly #abandon = (): void => this.close();
 
   constructor(machine: Machine) {
     this.#machine = machine;
@@ -25,6 +26,7 @@ export class NodeFile {
       const db = openReader(disk.realPath(databaseFile));
       replaceFunctions(db, this.#rng, () => clock.read(scheduler.nowUs));
       this.#open = { db, queries: new SimulatedQueries(db) };
+      disk.databases.add(this.#abandon);
     }
     return this.#open.queries.run(statement);
   }
@@ -53,6 +55,7 @@ export class NodeFile {
   }
 
   close(): void {
+    this.#machine.disk.databases.delete(this.#abandon);
     this.#open?.db.close();
     this.#open = null;
   }

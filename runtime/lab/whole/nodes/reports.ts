@@ -18,7 +18,6 @@ type Message = Extract<LiveEvent, { k: "send" | "recv" }>;
 const lostAfterUs = 5_000_000;
 
 export class Reports {
-  committed: (commit: Extract<LiveEvent, { k: "commit" }>) => void = () => {};
   readonly #bridge: Bridge;
   readonly #nodes: readonly HostedNode[];
   /** Messages have no ids, so an arrival is matched with the oldest message that looks the same. */
@@ -87,10 +86,8 @@ export class Reports {
       default:
         world.trace.write({ ...at, ...event });
         if (event.k === "state") this.#takeState(node, event);
-        else if (event.k === "commit") {
-          world.disturbed();
-          this.committed(event);
-        } else if (event.k === "outdated") node.wasRebuilt = true;
+        else if (event.k === "commit") world.disturbed();
+        else if (event.k === "outdated") node.wasRebuilt = true;
     }
   }
 

@@ -20,7 +20,7 @@ export async function plannedGroup(options: PlanOptions = {}) {
     run: (i: number, ...args: string[]) => cluster.run(i, ...args),
     /** Posts to `/v1/agreement`, by default at the first running node. Rejects with the node's answer. */
     order: async (body: object, at = first()): Promise<AgreementStatus> => {
-      const answer = await cluster.host(at).api.post("/v1/agreement", body);
+      const answer = await cluster.host(at).post("/v1/agreement", body);
       if (answer.status !== 200) throw new Error(answer.text);
       return answer.json;
     },

@@ -83,7 +83,7 @@ async function keyAndBack(cluster: PlannedCluster): Promise<void> {
   const text = "CREATE TABLE kv (k TEXT, v TEXT, owner TEXT PRIMARY KEY NOT NULL);";
   const files = [{ name: "key.sql", text }];
   const plan = await cluster.client(one).planSchema(files);
-  expect(plan).toMatchObject({ rewrites: ["kv"], anew: ["kv"] });
+  expect(plan).toMatchObject({ rewrites: ["kv"] });
   expect(plan.subscriptions).toMatchObject([{ sql: "SELECT k FROM kv", node: expect.any(String) }]);
   await cluster.client(one).applySchema(files, { plan: plan.plan, allowDestructive: true });
   const keyOn = (node: RunningNode) => () =>
@@ -111,10 +111,9 @@ test("SC11: rows written before a node learned of a new primary key appear under
     await cluster.client(two).execute("DELETE FROM kv WHERE k = 'b'");
     await two.end("SIGTERM");
     const maker = await start(0);
-    const text = "CREATE TABLE kv (k TEXT, v TEXT PRIMARY KEY NOT NULL);";
-    await cluster
-      .client(maker)
-      .applySchema([{ name: "s.sql", text }], { allowDestructive: true, allowAbsent: true });
+    const waiving = cluster.host(0).session();
+    await waiving.query(`SET patina.allow_absent = on;
+      ALTER TABLE kv DROP CONSTRAINT kv_pkey, ADD PRIMARY KEY (v)`);
     const late = await start(1);
     for (const node of [maker, late]) {
       await poll(rowsOn(node, "SELECT v, k FROM kv ORDER BY v")).toEqual([

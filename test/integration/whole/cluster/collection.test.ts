@@ -1,12 +1,13 @@
 /** Deleted rows that nodes purge, and a node that comes after. */
 import { rmSync, writeFileSync } from "node:fs";
+import Database from "better-sqlite3";
 import { expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { SqliteStore } from "../../../../runtime/engine/store/sqlite-store.ts";
 import { epochWallMs } from "../../../../sim/host/wall-clock.ts";
 import { kvSchema } from "../../../support/kv-schema.ts";
 import { onWholeNodes, runningCluster, simulated, sleep } from "../../../support/whole-cluster.ts";
-import { plannedCluster } from "../../../support/whole/planned-cluster.ts";
+import { type PlannedCluster, plannedCluster } from "../../../support/whole/planned-cluster.ts";
 import { poll } from "../../../support/whole/poll.ts";
 import { commit, metric } from "../../../support/whole/steps.ts";
 
@@ -103,6 +104,70 @@ test("TR04: a node that is killed before it has installed its snapshot does not 
     expect(cluster.log(1)).not.toContain("was refused");
   }));
 
+const longWait = { timeout: 120_000 };
+const keptRows = [
+  ["k7", "row"],
+  ["of n1", "row"],
+];
+
+/** Starts the first members. Two of them write, and a purge strips their versions. @returns the arguments of a node that knows only n1 */
+async function purgedBy(cluster: PlannedCluster, members: number): Promise<string[]> {
+  const seed = ["--set", `gossip.bootstrap=${cluster.plan(1).gossip}`];
+  await cluster.start(1, seed);
+  for (let i = 0; i < members; i++) if (i !== 1) await cluster.start(i, seed);
+  await cluster.meet();
+  await cluster.node(1).commit(["INSERT INTO kv VALUES ('of n1', 'row')"]);
+  await cluster.node(0).commit([fill, "DELETE FROM kv WHERE k NOT IN ('k7', 'of n1')"]);
+  await cluster.node(0).commit([fill.replace("'k'", "'x'")]);
+  await cluster.node(0).commit(["DELETE FROM kv WHERE k GLOB 'x*'"]);
+  await cluster.agree();
+  for (const node of cluster.nodes)
+    await poll(() => node.metric("patina_db_tombstones"), longWait).toBe(0);
+  await sleep(5000);
+  return seed;
+}
+
+const rowsOf = (cluster: PlannedCluster, i: number) => () =>
+  cluster.node(i).rows("SELECT * FROM kv ORDER BY k").catch(String);
+
+const problemsOf = (cluster: PlannedCluster, i: number) => async () =>
+  (await cluster.run(i, "status", "--json")).stdout;
+
+test("CT10, CT11: a new host waits for a second member and a third, and names the one whose file was edited", () =>
+  simulated(async () => {
+    const cluster = await plannedCluster({ nodes: 4 });
+    const seed = await purgedBy(cluster, 3);
+    await cluster.stop(1);
+    const db = new Database(cluster.plan(1).dbPath);
+    db.function("patina_writes_only_through_a_node", () => 1);
+    db.exec("UPDATE kv SET v = 'forged' WHERE k = 'k7'");
+    db.close();
+    await cluster.start(1, seed);
+    await cluster.meet();
+    for (const i of [0, 2]) await cluster.stop(i);
+    await cluster.start(3, seed);
+    const status = problemsOf(cluster, 3);
+    await poll(status, longWait).toMatch(/confirm the snapshot of n1: waiting for n[02], n[02]/);
+    await cluster.start(0, seed);
+    await poll(status, longWait).toMatch(/n1 and n0 differ in table kv, .*waiting for n2/);
+    await cluster.start(2, seed);
+    await poll(rowsOf(cluster, 3), longWait).toEqual(keptRows);
+    await poll(status).toMatch(/"snapshot_refuted".*the snapshot of n1 differed/s);
+  }));
+
+test("CT11: hosts that replace the dead one of a pair go on once it is forgotten, and do not wait for each other", () =>
+  simulated(async () => {
+    const cluster = await plannedCluster({ nodes: 4 });
+    const seed = await purgedBy(cluster, 2);
+    await cluster.stop(0, "SIGKILL");
+    await sleep(120_000);
+    for (const i of [2, 3]) await cluster.start(i, seed);
+    for (const i of [2, 3])
+      await poll(problemsOf(cluster, i), longWait).toContain("waiting for n0; start it");
+    expect(await cluster.run(1, "members", "forget", "n0")).toMatchObject({ status: 0 });
+    for (const i of [2, 3]) await poll(rowsOf(cluster, i), longWait).toEqual(keptRows);
+  }));
+
 /** Puts a row into a database that none of its versions makes. */
 function spoil(path: string): void {
   const actor = actorId("e".repeat(32));
@@ -128,7 +193,7 @@ test("SY25: a node whose rows disagree with its versions repairs itself", () =>
     expect(await rows()).toEqual([["a"], ["stray"]]);
     await poll(rows, { timeout: 150_000 }).toEqual([["a"]]);
     await cluster.agree();
-    expect(await again.metric("patina_begun_anew_total")).toBe(1);
+    expect(await again.metric("patina_rebuilds_total")).toBe(1);
     expect(await again.metric("patina_rebuilds_total")).toBe(1);
   }));
 

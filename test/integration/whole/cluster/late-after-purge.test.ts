@@ -51,7 +51,11 @@ function outcomeOf({ isSigned, migrator, writers }: Story, purges: boolean) {
     await query(writers[0], forAll("UPDATE @ SET v = 5 WHERE id = 1").join(";"));
     await query(writers[0], forAll("INSERT INTO @ VALUES (4, 7, '7')").join(";"));
     await query(writers[1], forAll("UPDATE @ SET v = 0, w = 'x' WHERE id = 2").join(";"));
+    await query(writers[1], forAll("UPDATE @ SET v = 1 WHERE id = 3").join(";"));
     await sleep(1000);
+    // That write has lost before the migration, which must know so even if the winner is stripped.
+    await query(migrator, forAll("UPDATE @ SET v = 4 WHERE id = 3").join(";"));
+    if (purges && migrator === 0) await purge(cluster);
     const tool = cluster.host(migrator).session("migrate");
     await tool.query("SET patina.allow_absent = on");
     await tool.query(forAll().join(";"));
@@ -87,7 +91,9 @@ test.each([
   "CT22, TU06: $who convert their late writes as if there had been no purge (signed: $isSigned)",
   async (story) => {
     const unpurged = await outcomeOf(story, false);
-    expect(unpurged.rows).toEqual(expect.arrayContaining(["updated,1,500,1,", "retyped,4,700,7,"]));
+    expect(unpurged.rows).toEqual(
+      expect.arrayContaining(["updated,1,500,1,", "retyped,4,700,7,", "updated,3,400,3,"]),
+    );
     expect(await outcomeOf(story, true)).toEqual(unpurged);
   },
 );

@@ -134,7 +134,7 @@ test("RD07: an emptied node is unhealthy, and its advice for lost peers works as
     const emptied = await cluster.start(0);
     await sleep(20_000);
     const why = (await emptied.status()).unreadable ?? "";
-    const sick = await emptied.host.api.get("/v1/health?gaps=0");
+    const sick = await emptied.host.get("/v1/health?gaps=0");
     expect([sick.status, sick.text]).toEqual([503, expect.stringContaining(why)]);
     const [, addresses = "", advice = ""] =
       /waiting for (.*?)\).* run patina (.*?) on this node/.exec(why) ?? [];
@@ -142,7 +142,7 @@ test("RD07: an emptied node is unhealthy, and its advice for lost peers works as
       const words = advice.replace("ADDRESS", address).split(" ");
       expect(await cluster.run(0, ...words)).toMatchObject({ status: 0 });
     }
-    await poll(async () => (await emptied.host.api.get("/v1/health?gaps=0")).status, {
+    await poll(async () => (await emptied.host.get("/v1/health?gaps=0")).status, {
       timeout: 60_000,
     }).toBe(200);
   }));

@@ -13,7 +13,7 @@ import { poll } from "../../../support/whole/poll.ts";
 
 async function statusOf(cluster: PlannedCluster, i: number, sql: string, wait: number | string) {
   const path = `/v1/transactions?wait=${wait}&wait_timeout=2`;
-  return (await cluster.host(i).api.post(path, [sql])).status;
+  return (await cluster.host(i).post(path, [sql])).status;
 }
 
 test("WT12, WT13: a retry that changes nothing is confirmed only once the first attempt has spread", () =>

@@ -16,7 +16,9 @@ test("a cluster is reset to a backup, and no node brings back the discarded writ
       cluster
         .node(i)
         .transact([["INSERT INTO kv VALUES (?, '1')", [key]]], "?wait=all&wait_timeout=60");
-    await write(0, "kept");
+    await write(1, "kept");
+    // The backup then has no signature for that row, and no second member can confirm it.
+    expect((await cluster.run(0, "purge")).status).toBe(0);
     const file = join(cluster.dir, "copy.db");
     expect((await cluster.run(0, "backup", file)).status).toBe(0);
     await write(0, "left out");

@@ -144,9 +144,7 @@ test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a
 test("MR07: a node that reaches a minority forgets a member only if it is forced", () =>
   onWholeNodes({ hosts: 4 }, async ([a, b, c, d]) => {
     const forget = async ({ name }: WholeHost, ...flags: string[]) => {
-      await poll(() => a.api.get("/v1/members/absent").then(({ text }) => text)).toContain(
-        `"${name}"`,
-      );
+      await poll(() => a.get("/v1/members/absent").then(({ text }) => text)).toContain(`"${name}"`);
       return await a.run("members", "forget", name, ...flags);
     };
     await b.stop("SIGKILL");
@@ -160,8 +158,24 @@ test("MR07: a node that reaches a minority forgets a member only if it is forced
     await sleep(60_000);
     expect(await forget(c)).toMatchObject(refused);
     expect(await forget(c, "--force")).toMatchObject({ code: 0 });
-    // It is one of two now.
-    expect(await forget(d)).toMatchObject(refused);
+    // It is one of two now, and has the first name.
+    expect(await forget(d)).toMatchObject({ code: 0 });
+  }));
+
+test("MR07: of two nodes, only the first may forget the other, and not after a restart", () =>
+  onWholeNodes({ hosts: 2 }, async ([a, b]) => {
+    const refused = { stderr: expect.stringMatching(/not reach a majority.*--force/s) };
+    await a.stop("SIGKILL");
+    await sleep(60_000);
+    expect(await b.run("members", "forget", a.name)).toMatchObject(refused);
+    a.start();
+    await sleep(60_000);
+    // b sees a stop, and so counts as a majority for as long as it runs.
+    await a.stop();
+    b.machine.powerOff();
+    a.start();
+    await sleep(90_000);
+    expect(await a.run("members", "forget", b.name)).toMatchObject(refused);
   }));
 
 test("an export waits for a busy writer, instead of recording an earlier position of a sequence", () =>

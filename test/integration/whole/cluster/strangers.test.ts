@@ -45,6 +45,25 @@ test("LN01, LN02, LN05: two clusters stay apart, also with a common newcomer, un
     for (const i of [0, 1, 2]) await poll(() => keys(i)).toBe("ax");
   }));
 
+test("LN05, CT24: two clusters that have both purged lose no row in a merge", () =>
+  simulated(async () => {
+    const cluster = await plannedCluster({ nodes: 4 });
+    const { restart, unready, keys, found } = operate(cluster);
+    for (const [i, key] of [
+      [0, "a"],
+      [2, "x"],
+    ] as const) {
+      await found(i, key);
+      await restart(i + 1, [i]);
+      await unready(i + 1).toBe(null);
+      await cluster.node(i + 1).commit([`INSERT INTO kv VALUES (upper('${key}'), '')`]);
+      expect(await cluster.run(i + 1, "purge")).toMatchObject({ status: 0 });
+    }
+    await restart(2, [0], "merge_with");
+    for (const i of [0, 1, 2, 3])
+      await poll(() => keys(i).catch(String), { timeout: 120_000 }).toBe("AXax");
+  }));
+
 test("LN01: a stranger's delete is refused, and so is its voter's file without the database", () =>
   simulated(async () => {
     const cluster = await plannedCluster({ nodes: 2, settings });

@@ -40,7 +40,7 @@ test("MR03: patina members says until when the cluster waits for each absent mem
     await stopped.stop("SIGTERM");
     await lost.stop("SIGKILL");
     await poll(() => absentAt(issuer)).toEqual(["lost down", "stopped left"]);
-    const absent = JSON.parse((await issuer.api.get("/v1/members/absent")).text) as {
+    const absent = JSON.parse((await issuer.get("/v1/members/absent")).text) as {
       since: string;
       waits: Record<string, string | null>;
     }[];
@@ -104,7 +104,7 @@ test.each(["SIGTERM", "SIGKILL"] as const)(
     simulated(async () => {
       const { issuer, stolen } = await founded("stolen");
       await command(issuer, "members", "revoke", "stolen");
-      const readiness = async () => (await stolen.api.get("/readyz")).text;
+      const readiness = async () => (await stolen.get("/readyz")).text;
       await poll(readiness).toContain("revoked");
       await Promise.all([stolen.stop(signal), issuer.stop("SIGTERM")]);
       stolen.start();

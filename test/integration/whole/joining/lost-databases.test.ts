@@ -38,15 +38,15 @@ test("RD07: a founder that remembers its members waits for the one that has the 
     const contacts = { issuers: [], others: [member.address, survivor.address] };
     writeFileSync(pathOf(founder, "contacts-state.db.json"), JSON.stringify(contacts));
     const ready = Promise.all([start(member), start(founder)]);
-    const why = async () => (await founder.api.get("/readyz")).text;
+    const why = async () => (await founder.get("/readyz")).text;
     await poll(why).toContain(`waiting for ${survivor.address}`);
     const insert = ["INSERT INTO kv (k) VALUES ('row 3')"];
     // The founder lacks the table, but must not blame the statement.
-    const refused = await founder.api.post("/v1/transactions?timeout=1", insert);
+    const refused = await founder.post("/v1/transactions?timeout=1", insert);
     expect([refused.status, refused.text]).toEqual([503, expect.stringContaining("joined")]);
     await sleep(withoutSilentMs + 1000);
-    for (const host of [founder, member]) expect((await host.api.get("/readyz")).status).toBe(503);
-    const held = founder.api.post("/v1/transactions", ["UPDATE kv SET k = k"]);
+    for (const host of [founder, member]) expect((await host.get("/readyz")).status).toBe(503);
+    const held = founder.post("/v1/transactions", ["UPDATE kv SET k = k"]);
     await Promise.all([start(survivor), ready]);
     expect((await held).status).toBe(200);
     await write(founder, "row 3");

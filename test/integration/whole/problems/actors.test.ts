@@ -36,7 +36,7 @@ test("status and metrics list the members' heads and a few others, and sync-stat
     const listed = Object.keys((await a.status()).heads);
     expect(listed).toContain((await b.status()).actor_id);
     expect(listed.length).toBeLessThanOrEqual(18);
-    const series = (await a.api.get("/metrics")).text.match(/^patina_head_version/gm);
+    const series = (await a.get("/metrics")).text.match(/^patina_head_version/gm);
     expect(series).toHaveLength(listed.length);
     const { heads } = JSON.parse((await a.run("sync-state", "--json")).stdout);
     expect(Object.keys(heads).length).toBeGreaterThan(200);

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { removeDatabase } from "../../../../runtime/engine/writer/rebuild/database-files.ts";
 import { databaseFile } from "../../../../runtime/lab/whole/hosts/host.ts";
 import { kvSchema as schema } from "../../../support/kv-schema.ts";
-import { onWholeNodes, sleep } from "../../../support/whole-cluster.ts";
+import { onWholeNodes, sleep, timeoutSignal } from "../../../support/whole-cluster.ts";
 import { command, commit, start } from "../../../support/whole/steps.ts";
 import { listNothing, lists } from "./listed.ts";
 
@@ -27,7 +27,9 @@ test("a disk that fills is reported, then the writes that fail and the versions 
     disk.freeBytes = 512e6;
     await lists(b, "disk_low", "512 MB free");
     disk.freeBytes = 0;
-    await b.consul.put("/v1/agent/check/pass/service:web", undefined, { timeoutMs: 1000 });
+    await b.consul("PUT", "/v1/agent/check/pass/service:web", undefined, {
+      signal: timeoutSignal(1000),
+    });
     await lists(b, "catalog_failing");
     await lists(b, "store_failing", "full");
     await commit(a, insert);

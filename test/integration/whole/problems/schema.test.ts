@@ -6,6 +6,7 @@ import { schemaFile } from "../../../../runtime/lab/whole/hosts/cluster.ts";
 import { kvSchema as schema } from "../../../support/kv-schema.ts";
 import { onWholeNodes, partition, simulated } from "../../../support/whole-cluster.ts";
 import { startedCluster } from "../../../support/whole/planned-cluster.ts";
+import { poll } from "../../../support/whole/poll.ts";
 import { command, commit, start } from "../../../support/whole/steps.ts";
 import { listNothing, lists } from "./listed.ts";
 
@@ -26,7 +27,20 @@ test("a node with older schema files reports the difference and the versions tha
     await listNothing(a, b);
   }));
 
-test("after a new primary key, outdated files are reported, and so are rows that wait for the node that changed it", () =>
+test("TU10: a minority does not restore a dropped table", () =>
+  onWholeNodes({ schema }, async ([a, b, c]) => {
+    await commit(c, insert);
+    c.machine.disk.write("/next.sql", "CREATE TABLE other (k TEXT PRIMARY KEY);");
+    await command(c, "schema", "apply", "/next.sql", "--allow-destructive");
+    const heal = partition([a, b], [c]);
+    const undo = ["schema", "undo", "--allow-destructive", "--allow-absent"];
+    expect((await c.run(...undo)).stderr).toMatch(/cannot copy the rows of kv without a majority/);
+    heal();
+    await poll(async () => (await c.run(...undo)).stderr).toEqual("");
+    expect(await c.rows("SELECT v FROM kv")).toEqual([["v"]]);
+  }));
+
+test("TU10: a new primary key needs a majority; after it, outdated files are reported, and so are rows that wait for the node that changed it", () =>
   onWholeNodes({ schema }, async ([a, b, c]) => {
     const rekeyed = "CREATE TABLE kv (k TEXT, v TEXT PRIMARY KEY NOT NULL);";
     const heal = partition([a, b], [c]);
@@ -37,6 +51,13 @@ test("after a new primary key, outdated files are reported, and so are rows that
     expect(await a.run(...apply)).toMatchObject({
       stderr: expect.stringMatching(/rows of kv while members are absent: c .*--allow-absent/),
     });
+    await lists(c, "member_down");
+    c.machine.disk.write("/next.sql", rekeyed);
+    for (const words of [
+      [...apply, "--allow-absent"],
+      ["schema", "adopt"],
+    ])
+      expect((await c.run(...words)).stderr).toMatch(/cannot copy .* without a majority.*: [ab] /);
     await command(a, ...apply, "--allow-absent");
     await lists(a, "schema_files_differ", "kv");
     a.machine.disk.write(schemaFile, rekeyed);

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { kvSchema as schema } from "../../../support/kv-schema.ts";
 import { delay, onWholeNodes, sleep } from "../../../support/whole-cluster.ts";
+import { eachLine } from "../../../support/whole/fetch.ts";
 import { poll } from "../../../support/whole/poll.ts";
 import { commit } from "../../../support/whole/steps.ts";
 import { listNothing, lists } from "./listed.ts";
@@ -71,7 +72,10 @@ test("a costly live query on a slow machine is reported until it has caught up",
     const costly =
       "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20000) SELECT i FROM n UNION ALL SELECT v FROM kv";
     let last = "";
-    void a.api.post("/v1/subscriptions", costly, { line: (line) => (last = line) });
+    void eachLine(
+      a.fetch("/v1/subscriptions", { body: JSON.stringify(costly) }),
+      (line) => (last = line),
+    );
     await poll(() => last).toContain("eoq");
     a.machine.slowFactor = 300;
     await commit(a, insert);

@@ -2,9 +2,8 @@
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
-import { LiveRows } from "../../../../runtime/lab/whole/clients/live-rows.ts";
 import { databaseFile, type WholeHost } from "../../../../runtime/lab/whole/hosts/host.ts";
-import { onWholeNodes, sleep } from "../../../support/whole-cluster.ts";
+import { onWholeNodes, sleep, timeoutSignal } from "../../../support/whole-cluster.ts";
 import { poll } from "../../../support/whole/poll.ts";
 import { commit, start } from "../../../support/whole/steps.ts";
 import { listNothing, lists } from "../problems/listed.ts";
@@ -15,21 +14,29 @@ const routes = "SELECT address FROM catalog_health WHERE service = 'web' AND sta
 const byKey = `SELECT n.address FROM catalog_checks c JOIN catalog_nodes n ON n.name = c.node WHERE status = 'passing'`;
 
 async function agent(host: WholeHost, path: string, body?: object): Promise<void> {
-  (await host.consul.put(`/v1/agent/${path}`, body, { timeoutMs: 3000 })).required();
+  (await host.consul("PUT", `/v1/agent/${path}`, body, { signal: timeoutSignal(3000) })).required();
 }
 
 const register = (host: WholeHost) =>
   agent(host, "service/register", { name: "web", check: { ttl: "1h", status: "passing" } });
 const addressesOf = (...hosts: WholeHost[]) => hosts.map(({ machine }) => machine.ip).join();
 
+/** The rows of a live query; null until the first have come. */
+function follow(host: WholeHost, sql: string) {
+  const live: { rows: string[][] | null } = { rows: null };
+  void host.client().then(async (client) => {
+    for await (const { rows } of client.subscribe(sql)) live.rows = rows as string[][];
+  });
+  return live;
+}
+
 /** Asks these hosts in every way. @returns a function that gives the distinct answers */
 function watch(hosts: readonly WholeHost[], queries = [routes, byKey]) {
-  const { signal } = new AbortController();
-  const live = hosts.flatMap(({ api }) => queries.map((sql) => new LiveRows(api, sql, signal)));
+  const live = hosts.flatMap((host) => queries.map((sql) => follow(host, sql)));
   return async () => {
     const answers: (readonly string[])[] = live.map(({ rows }) => rows?.flat() ?? ["no rows"]);
     for (const host of hosts) {
-      const { json } = await host.consul.get("/v1/health/service/web?passing");
+      const { json } = await host.consul("GET", "/v1/health/service/web?passing");
       answers.push(json.map(({ Node }: { Node: { Address: string } }) => Node.Address));
       answers.push((await host.dig("web.service.consul")).addresses);
       for (const sql of queries) answers.push((await host.rows(sql)).flat());
@@ -87,8 +94,7 @@ test.each(Object.entries(sicknesses))(
         for (const host of hosts) await agent(host, `check/${status}/service:web`);
         await sleep(2000);
       }
-      const { signal } = new AbortController();
-      const live = hosts.map(({ api }) => new LiveRows(api, byKey, signal));
+      const live = hosts.map((host) => follow(host, byKey));
       await poll(() => live.map(({ rows }) => rows?.length)).toEqual([2, 2]);
       cure();
       for (let ms = 0; ms < 8000; ms++) {
@@ -166,7 +172,7 @@ test("ST05: an instance that an operator removes from a stalled host stays remov
     sicknesses["an endless write"](b);
     await register(b);
     await poll(() => inFile(a)).toBe(addressesOf(b));
-    (await a.consul.put("/v1/catalog/deregister", { Node: "b", ServiceID: "web" })).required();
+    (await a.consul("PUT", "/v1/catalog/deregister", { Node: "b", ServiceID: "web" })).required();
     const offers = watch([a]);
     await sleep(5000);
     expect([...(await offers()), inFile(a)]).toEqual(["", ""]);

@@ -46,13 +46,13 @@ test("ST01, CA11: a node that merges more slowly than a peer writes drops a fail
   onWholeNodes(options, async ([a, b]) => {
     const service = { name: "web", check: { ttl: "1h", status: "passing" } };
     const offered = async () => (await b.dig("web.service.consul")).addresses;
-    (await a.consul.put("/v1/agent/service/register", service)).required();
+    (await a.consul("PUT", "/v1/agent/service/register", service)).required();
     await poll(offered).toEqual([a.machine.ip]);
     const cure = slowDown(b);
     // No two fit into one merge, and none is large enough to make its author send notes.
     for (let id = 0; id < 16; id++)
       (await a.write([`INSERT INTO files VALUES (${id}, randomblob(900000))`])).required();
-    (await a.consul.put("/v1/agent/check/fail/service:web")).required();
+    (await a.consul("PUT", "/v1/agent/check/fail/service:web")).required();
     await sleep(5000);
     expect(await offered()).toEqual([]);
     cure();

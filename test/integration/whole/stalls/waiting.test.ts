@@ -1,6 +1,6 @@
 /** Requests that wait leave the node's capacity to all others, and are bounded themselves. */
 import { expect, test } from "vitest";
-import type { HttpAnswer } from "../../../../runtime/lab/whole/clients/http.ts";
+import type { Reply } from "../../../../runtime/lab/whole/clients/fetch.ts";
 import { onWholeNodes, sleep } from "../../../support/whole-cluster.ts";
 import { commit } from "../../../support/whole/steps.ts";
 import { schema, sicknesses } from "./sickness.ts";
@@ -9,7 +9,7 @@ const limit = 10;
 const options = { schema, hosts: 3, catalog: true, settings: { "api.max_concurrent": limit } };
 
 /** Sends one request more than may wait. @returns the answer to that one */
-async function crowd(request: (i: number) => Promise<HttpAnswer>): Promise<string> {
+async function crowd(request: (i: number) => Promise<Reply>): Promise<string> {
   for (let i = 0; i < limit; i++, await sleep(20)) void request(i);
   return (await request(limit)).toString();
 }
@@ -19,14 +19,14 @@ test("each kind of wait has its own limit, and none keeps out reads, heartbeats 
     const service = { name: "web", check: { ttl: "1h", status: "passing" } };
     const isServed = async (): Promise<void> => {
       await b.rows("SELECT * FROM catalog_health");
-      (await b.consul.put("/v1/agent/service/register", service)).required();
-      (await b.consul.put("/v1/agent/check/pass/service:web")).required();
-      (await b.api.post("/v1/services/heartbeat", { id: "web" })).required();
+      (await b.consul("PUT", "/v1/agent/service/register", service)).required();
+      (await b.consul("PUT", "/v1/agent/check/pass/service:web")).required();
+      (await b.post("/v1/services/heartbeat", { id: "web" })).required();
     };
     const write = (table: string, id: number, query = "") =>
       b.write([`INSERT INTO ${table} (id) VALUES (${id})`], query);
     const readAfter = (actor: string, version: number) =>
-      b.api.post("/v1/queries?wait_timeout=60", "SELECT 1", {
+      b.post("/v1/queries?wait_timeout=60", "SELECT 1", {
         headers: { "x-patina-min-version": `${actor}:${version}` },
       });
 

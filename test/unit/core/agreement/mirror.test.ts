@@ -110,7 +110,7 @@ test("a malformed reserved key names no group", () => {
     expect(parseGroup(JSON.stringify({ ...group, ...wrong }))).toBeNull();
 });
 
-test("a claimed prefix is not yet agreed, but older releases guard it", () => {
+test("a claimed prefix is not yet agreed, but is stored among the prefixes", () => {
   const text = withClaim(withClaim(JSON.stringify(group), "b/"), "c/");
   expect([parseGroup(text), claimsOf(text), withClaim(text, "b/")]).toEqual([
     group,

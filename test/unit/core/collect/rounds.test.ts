@@ -1,11 +1,12 @@
 import { describe, expect, test } from "vitest";
+import { isTooOld } from "../../../../core/collect/older-members.ts";
 import { address } from "../../../../core/base/ids.ts";
 import type { AbsentMember } from "../../../../core/node/event.ts";
 import type { ReplicaConfig } from "../../../../core/node/config.ts";
 import type { Collection } from "../../../../core/node/collection.ts";
 import { audienceOf } from "../../../../core/wait/audience.ts";
 import { type CollectMessage, encodeCollect } from "../../../../core/wire/collect-messages.ts";
-import { Cluster, type ClusterOptions, startMs } from "../node/cluster.ts";
+import { Cluster, type ClusterOptions, identityOf, startMs } from "../node/cluster.ts";
 
 const forgetAfterMs = 60_000;
 const forgets = (config: ReplicaConfig): ReplicaConfig => ({
@@ -495,8 +496,8 @@ describe("who missed a round", () => {
     cluster.run(3000);
     cluster.handle(0, { type: "collect" });
     cluster.run(25_000);
-    // It is a member, and answers nothing before it is rebuilt.
-    expect(whys(cluster).at(-1)).toBe("n2 has not answered");
+    // It is a member, and refuses until it is rebuilt.
+    expect(whys(cluster).at(-1)).toBe("n2 refused: it has missed a purge, and is not rebuilt yet");
   });
 });
 
@@ -561,4 +562,55 @@ describe("a retired member", () => {
     cluster.run(60_000);
     expect(tryRound(cluster)).toMatch(/is down/);
   });
+});
+
+describe("a member of the last release", () => {
+  const erasesAfterRound = (cluster: Cluster): boolean => {
+    cluster.handle(0, { type: "collect" });
+    cluster.run(500);
+    expect(whys(cluster).at(-1)).toBeNull();
+    return cluster.node(0).store.collection.erases === true;
+  };
+
+  test("CT32: rounds erase once it is upgraded, and go on doing so", () => {
+    const cluster = withTombstone({ nodes: 3, older: [2] });
+    expect(erasesAfterRound(cluster)).toBe(false);
+    const older = cluster.node(2).identity;
+    for (const identity of [identityOf(2), older]) {
+      cluster.node(2).identity = identity;
+      cluster.restart(2);
+      cluster.run(5000);
+      expect(erasesAfterRound(cluster)).toBe(true);
+    }
+    expect(
+      [older, identityOf(1)].map((one) => isTooOld(one, cluster.node(0).replica.collection)),
+    ).toEqual([true, false]);
+  });
+
+  test.each([
+    [[2], false],
+    [[], true],
+  ])("CT32: it counts while it is absent, until it is retired (older: %j)", (older, erases) => {
+    const cluster = withTombstone({ nodes: 4, older, absent: [3] });
+    cluster.node(2).down = true;
+    cluster.run(20_000);
+    // This node knows of the absent one only from its peers.
+    cluster.join(3, 0);
+    cluster.run(2 * forgetAfterMs);
+    expect(erasesAfterRound(cluster)).toBe(erases);
+    expect(cluster.node(3).store.collection.erases === true).toBe(erases);
+    cluster.handle(0, { type: "retire", address: address("n2") });
+    expect(erasesAfterRound(cluster)).toBe(true);
+  });
+});
+
+test("CT10, CT15: the last member of a cluster that signs its versions purges once the others are retired", () => {
+  const cluster = withTombstone({ nodes: 3, config: doubts });
+  for (const n of [1, 2]) cluster.node(n).down = true;
+  cluster.run(2 * forgetAfterMs);
+  cluster.handle(0, { type: "collect" });
+  for (const n of [1, 2]) cluster.handle(0, { type: "retire", address: address(`n${n}`) });
+  cluster.handle(0, { type: "collect" });
+  cluster.run(200);
+  expect(whys(cluster)).toEqual(["too few members are present", null]);
 });

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { encodeCollect } from "../../../../core/wire/collect-messages.ts";
 import { Cluster, startMs } from "../node/cluster.ts";
 
 const forgetAfterMs = 60_000;
@@ -100,13 +99,4 @@ test("CT14: a round records when the oldest of its members began", () => {
   expect(cluster.nodes.map(({ store }) => store.collection.beganMs)).toEqual(
     Array(3).fill(startMs),
   );
-});
-
-test("CT14: a member of release 0.2.0, which reports no history, is believed", () => {
-  const cluster = apart({ old: 2, young: 1 });
-  const { era, membership } = cluster.node(2).replica;
-  const standing = { asks: true, fresh: false, era, agreed: 0, closing: 0, about: 0 };
-  const bytes = encodeCollect({ type: "standing", ...standing });
-  cluster.handle(0, { type: "message", from: membership.identity.address, plane: "sync", bytes });
-  expect(cluster.node(0).replica.outdated).toBe(true);
 });

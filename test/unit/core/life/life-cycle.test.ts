@@ -161,13 +161,6 @@ describe("arrival", () => {
     expect(membership.joining).toBe(false);
   });
 
-  test("RD06: a peer of an older release counts as complete", () => {
-    const fleet = new Fleet(1);
-    fleet.node(0).replica.peerHoldings.condition = null;
-    fleet.arrive(1, [0]);
-    expect(fleet.pass(2000)[1]).toBe("joining ready");
-  });
-
   test.each([
     ["no seeds", "", 0],
     ["a common list", "012 012 012", 2],

@@ -125,12 +125,10 @@ test("LN07: empty nodes yield one after the other, except one that has given a k
   expect([a, b, c].map((node) => node.hasReserve || node.isComplete)).toEqual([true, false, false]);
 });
 
-test("LN06: a member of release 0.4.0 is heard, and admitted again after its upgrade", () => {
+test("LN01: a member with the lineage that release 0.4.0 stored is admitted by its marks", () => {
   const a = new Node("a").write("exclusive");
   const b = new Node("b", "a").pull(a);
-  const { marks, history, role, expects } = b.lineage.greeting(a.self);
-  expect(a.lineage.admit(b.self, { marks, history, role, expects })).toBe(true);
-  expect(a.lineage.hears(b.self)).toBe(true);
+  const { marks } = b.lineage.greeting(a.self);
   b.saved = { stage: "member", marks, unmetSeeds: [], foundedAt: null };
   expect(b.restart("a").dial(a)).toBe(true);
   expect(a.hasReserve && b.hasReserve).toBe(true);

@@ -10,7 +10,7 @@ import { Reach } from "../../../../core/turn/reach.ts";
 import { answerMs } from "../../../../core/turn/patience.ts";
 import { ReplicaView } from "../../../../core/turn/replica-view.ts";
 import { turnTickMs } from "../../../../core/turn/turn.ts";
-import { decodeHost, encodeHost, locksId } from "../../../../core/wire/host-messages.ts";
+import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import type { LockMessage } from "../../../../core/wire/lock-messages.ts";
 import type { Head } from "../../../../core/wire/turn-messages.ts";
 import { Fleet, isReady, type Script } from "../../../../sim/fleet/fleet.ts";
@@ -252,7 +252,7 @@ export class LockingFleet implements Check {
       if (own.asked.get(to)?.question !== question)
         own.asked.set(to, { question, firstMs: sentMs, agreedMs: null });
     }
-    const sent = decodeHost(encodeHost({ kind: "locks", id: locksId, message }));
+    const sent = decodeHost(encodeHost({ kind: "locks", message }));
     this.sent++;
     this.#fleet.send(node, to, "locks", (receiver) => {
       const peer = this.#processes.get(receiver);

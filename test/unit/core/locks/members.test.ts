@@ -45,16 +45,6 @@ function nodeWith(state: TurnMember["state"] | null, own?: () => OwnHeads): Lock
 const kindsOf = (effects: readonly LockEffect[]) =>
   effects.map((one) => (one.type === "send" ? one.message.kind : one.type));
 
-test("LK02: a member of an older release is not waited for, and is seldom asked until it is upgraded", () => {
-  const locks = nodeWith("up");
-  expect(kindsOf(locks.acquire(at(0), wish(1)))).toEqual(["ask"]);
-  expect(kindsOf(locks.message(at(1), peer, null))).toEqual(["decided"]);
-  expect(kindsOf(locks.acquire(at(2), wish(2)))).toEqual(["decided"]);
-  expect(kindsOf(locks.acquire(at(20_000), wish(3)))).toEqual(["ask", "decided"]);
-  locks.message(at(20_001), peer, ask);
-  expect(kindsOf(locks.acquire(at(20_002), wish(4)))).toEqual(["ask"]);
-});
-
 test.each([null, "down", "stopped"] as const)(
   "LK02: a node that has asked is asked in turn, although it is listed as %s",
   (state) => {

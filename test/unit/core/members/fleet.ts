@@ -9,7 +9,6 @@ export const listedMs = 20_000;
 export class Fleet extends Cluster {
   constructor(options: ClusterOptions) {
     super({
-      namedLives: () => "reads",
       config: (config) => ({
         ...config,
         swim: { ...config.swim, downRetentionMs: listedMs, leftRetentionMs: listedMs },

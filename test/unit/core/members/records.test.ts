@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { address } from "../../../../core/base/ids.ts";
 import { endKeptMs, Ends } from "../../../../core/members/ends.ts";
+import { placeholderOf } from "../../../../core/swim/whereabouts.ts";
 import { endable, isSuperseded } from "../../../../core/members/exclusions.ts";
 import type { Absence } from "../../../../core/members/record.ts";
-import { endsForOlder } from "../../../../core/legacy/older-ends.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import { identityOf, startMs } from "../node/cluster.ts";
 import { Fleet, forgetAfterMs, listedMs, strangers } from "./fleet.ts";
@@ -108,25 +108,12 @@ test("MR02: nodes that agree send as little about 5,000 ends as about one, and a
   expect(many?.joining).toBeLessThan(5000 * 60);
 });
 
-test("MR02: an older release gets the latest ends unasked, and what it passes on is no news", () => {
-  const fleet = new Fleet({ nodes: 2, namedLives: (n) => (n === 0 ? "reads" : undefined) });
-  fleet.stop(0)(1, strangers(3));
-  fleet.run(5000);
-  expect(fleet.sentOf("retired").find(({ to }) => to === 1)?.effect.bytes.length).toBeGreaterThan(
-    99,
-  );
-  const bare = endsForOlder(strangers(1000)).map((end) => ({
-    ...end,
-    name: undefined,
-    nodeId: undefined,
-  }));
-  expect([bare.length, bare[0]?.address, bare[1]?.address]).toEqual([
-    256,
-    "gone-999",
-    "gone-999/gone-999",
-  ]);
+test("MR02: an end that release 0.5.0 has stored twice, without its name, counts once", () => {
+  const bare = strangers(128)
+    .flatMap((end) => [end, { ...end, address: placeholderOf(end.address, end.name as string) }])
+    .map((end) => ({ ...end, name: undefined, nodeId: undefined }));
   const [named, told] = [new Ends(), new Ends()];
-  for (const end of strangers(1000).slice(-128)) named.add(end);
+  for (const end of strangers(128)) named.add(end);
   expect(bare.filter((end) => named.add(end) !== null)).toEqual([]);
   for (const end of bare) told.add(end);
   expect([told.size, told.digests(4)]).toEqual([128, named.digests(4)]);

@@ -46,8 +46,8 @@ export interface ClusterOptions {
   readonly beganMs?: (n: number) => number;
   /** Where each node stands; all in one place when left out. */
   readonly regionOf?: (n: number) => string;
-  /** What each node says about named lives; nothing when left out, like release 0.5.0. */
-  readonly namedLives?: (n: number) => Identity["namedLives"];
+  /** Numbers of nodes that say they run the last release. */
+  readonly older?: readonly number[];
 }
 
 export class ClusterNode {
@@ -66,9 +66,12 @@ export class ClusterNode {
   constructor(n: number, config: ReplicaConfig, options: ClusterOptions) {
     const { seed = "cluster", chunkBytes = 32 * 1024 } = options;
     this.n = n;
-    const namedLives = options.namedLives?.(n);
     const region = options.regionOf?.(n) ?? "";
-    this.identity = { ...identityOf(n), region, ...(namedLives && { namedLives }) };
+    this.identity = {
+      ...identityOf(n),
+      region,
+      ...(options.older?.includes(n) && { protocol: 1 }),
+    };
     this.store = new MemoryStore({ actor: this.identity.actor, schema, chunkBytes });
     options.fill?.(this.store, n);
     this.boot = (epoch) =>
@@ -78,6 +81,7 @@ export class ClusterNode {
         holdings: this.store.holdings(),
         staged: this.store.gate.staged(),
         summary: this.store.summary(),
+        collection: this.store.collection,
         beganMs: options.beganMs?.(n) ?? 0,
         config,
         rng: createRng(seed).fork(`node/${n}`),

@@ -61,7 +61,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     expect(other.summary()).toEqual(store.summary());
     const eight = other.commit(4000, [["update", "visits", { k: "a" }, { n: 8 }]]);
     const chunks = eight.type === "committed" ? eight.chunks : [];
-    expect(traceChanges(chunks)).toEqual([["visits", ["a"], 1, [["n", { add: 1 }]]]]);
+    expect(traceChanges(chunks)).toEqual([["visits", ["a"], 1, [["n", { add: 1 }]], former]]);
   });
 
   test("AU05: has nothing to write again where nothing was written", () => {

@@ -2,11 +2,11 @@ import { describe, expect, test } from "vitest";
 import { type ActorId, actorId } from "../../../../core/base/ids.ts";
 import type { Op, Store } from "../../../../core/node/store.ts";
 import { carryOver } from "../../../../core/rejoin/carry-over.ts";
-import { receiptFor } from "../../../../core/rejoin/receipts.ts";
 import { findUnseen } from "../../../../core/rejoin/unseen.ts";
 import { writeUnseen } from "../../../../core/rejoin/write-unseen.ts";
 import { SqliteStore } from "../../../../runtime/engine/store/sqlite-store.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
+import { firstRows } from "../../../support/unnamed-inserts.ts";
 
 const schema = [
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT, n INTEGER)",
@@ -35,14 +35,19 @@ function sync(from: Store, to: Store): void {
   to.receive(9000, chunks, overwritten);
 }
 
-describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
+const kinds = (["memory", "sqlite"] as const).flatMap((kind) =>
+  firstRows.map(([lives, inserting]) => ({ kind, lives, inserting })),
+);
+
+describe.each(kinds)("a $kind store with $lives first rows", ({ kind, inserting }) => {
   /** Two that had the same once, then went apart. */
   function parted(): { behind: Store; snapshot: Store & { renew(actor: ActorId): void } } {
     const [behind, snapshot] = [stores[kind](old), stores[kind](others)];
-    for (const k of ["gone", "both", "mine", "theirs"]) {
-      write(behind, 1000, ["insert", "kv", { k, v: "first", n: 0 }]);
-    }
-    write(behind, 1000, ["insert", "visits", { k: "a", n: 5, v: "x" }]);
+    inserting(() => {
+      for (const k of ["gone", "both", "mine", "theirs"])
+        write(behind, 1000, ["insert", "kv", { k, v: "first", n: 0 }]);
+      write(behind, 1000, ["insert", "visits", { k: "a", n: 5, v: "x" }]);
+    });
     sync(behind, snapshot);
     return { behind, snapshot };
   }
@@ -90,7 +95,14 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
       write(snapshot, 2000, ["delete", "kv", { k: "gone" }]);
       if (forgets) {
         const stable = snapshot.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
-        snapshot.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
+        snapshot.keepCollection({
+          era: 1,
+          stable,
+          members: [],
+          free: true,
+          erases: true,
+          agreed: null,
+        });
         while (snapshot.forgetDead(100));
       }
       // All columns, as an insert has them.
@@ -104,14 +116,17 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     const { behind, snapshot } = parted();
     for (const store of [behind, snapshot]) write(store, 2000, ["delete", "kv", { k: "gone" }]);
     const stable = snapshot.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
-    snapshot.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
+    snapshot.keepCollection({
+      era: 1,
+      stable,
+      members: [],
+      free: true,
+      erases: true,
+      agreed: null,
+    });
     while (snapshot.forgetDead(100));
     write(snapshot, 3000, ["insert", "kv", { k: "gone", v: "fresh", n: 1 }]);
-    snapshot.renew(fresh);
-    expect(writeUnseen(findUnseen(behind, snapshot, 9000))).toMatchObject({
-      versions: [],
-      leftOut: [{ action: "delete", reason: "newer row" }],
-    });
+    expect([...again(behind, snapshot).rows("kv")]).toContainEqual(["gone", "fresh", 1]);
   });
 
   test("CT06: increments are left out, and other writes of the same version are carried over", () => {
@@ -141,86 +156,76 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     expect(snapshot.holdings()).toEqual(behind.holdings());
   });
 
-  function purge(store: Store, era: number, hasAbsentees: boolean): void {
+  function purge(store: Store, era: number): void {
     const stable = store.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
-    store.keepCollection({ era, stable, members: [], free: true, agreed: null, hasAbsentees });
+    store.keepCollection({
+      era,
+      stable,
+      members: [],
+      free: true,
+      erases: true,
+      agreed: null,
+    });
     while (store.forgetDead(100));
   }
 
   const keysOf = (store: Store) => [...store.rows("kv")].map(([k]) => k);
 
-  test.each([true, false])(
-    "CT16: deletes hold after both sides have purged (records kept: %s)",
-    (keeps) => {
-      const { behind, snapshot } = parted();
-      write(snapshot, 1500, ["insert", "kv", { k: "grant", v: "old", n: 0 }]);
-      sync(snapshot, behind);
-      for (const k of ["mine", "grant"]) write(behind, 2000, ["delete", "kv", { k }]);
-      write(
-        snapshot,
-        2000,
-        ["delete", "kv", { k: "theirs" }],
-        ["update", "kv", { k: "mine" }, { n: 1 }],
-      );
-      write(snapshot, 2000, ["insert", "kv", { k: "new", v: "new", n: 0 }]);
-      write(behind, 3000, ["update", "kv", { k: "theirs" }, { v: "whole", n: 1 }]);
-      purge(behind, 1, keeps);
-      purge(snapshot, 2, keeps);
-      snapshot.renew(fresh);
-      const { leftOut } = writeUnseen(findUnseen(behind, snapshot, 9000));
-      expect(keysOf(snapshot)).toEqual(["both", "gone", "new"]);
-      expect(leftOut.map(({ key, action }) => [action, key.get("k")])).toEqual([
-        ["write", "theirs"],
-      ]);
-    },
-  );
+  test("CT16, CT24: deletes hold after both sides have purged", () => {
+    const { behind, snapshot } = parted();
+    inserting(() => write(snapshot, 1500, ["insert", "kv", { k: "grant", v: "old", n: 0 }]));
+    sync(snapshot, behind);
+    for (const k of ["mine", "grant"]) write(behind, 2000, ["delete", "kv", { k }]);
+    write(
+      snapshot,
+      2000,
+      ["delete", "kv", { k: "theirs" }],
+      ["update", "kv", { k: "mine" }, { n: 1 }],
+    );
+    write(snapshot, 2000, ["insert", "kv", { k: "new", v: "new", n: 0 }]);
+    write(behind, 3000, ["update", "kv", { k: "theirs" }, { v: "whole", n: 1 }]);
+    purge(behind, 1);
+    purge(snapshot, 2);
+    snapshot.renew(fresh);
+    const { leftOut } = writeUnseen(findUnseen(behind, snapshot, 9000));
+    expect(keysOf(snapshot)).toEqual(["both", "gone", "new"]);
+    expect(leftOut.map(({ key, action }) => [action, key.get("k")])).toEqual([["write", "theirs"]]);
+  });
 
-  test("CT16: a purged delete of a row that the others have overwritten is listed", () => {
+  test("CT16: a purged delete ends a row that the others have overwritten", () => {
     const { behind, snapshot } = parted();
     write(behind, 2000, ["delete", "kv", { k: "both" }]);
     write(snapshot, 3000, ["update", "kv", { k: "both" }, { v: "whole", n: 1 }]);
-    purge(behind, 1, true);
+    purge(behind, 1);
     behind.checkpoint();
-    purge(snapshot, 2, true);
+    purge(snapshot, 2);
     snapshot.renew(fresh);
-    expect(writeUnseen(findUnseen(behind, snapshot, 9000)).leftOut).toMatchObject([
-      { action: "delete", key: new Map([["k", "both"]]) },
-    ]);
-    expect(keysOf(snapshot)).toContain("both");
+    expect(writeUnseen(findUnseen(behind, snapshot, 9000)).leftOut).toEqual([]);
+    expect(keysOf(snapshot)).not.toContain("both");
   });
 
-  test("CT16: a purged delete is listed if only a receipt remains of the insert (seed sweep/6648)", () => {
+  test("CT12, CT16: a purged delete holds if only a receipt remains of the insert", () => {
     const backup = stores[kind](actorId("d".repeat(32)));
-    write(backup, 1000, ["insert", "kv", { k: "grant", v: "admin", n: 0 }]);
+    inserting(() => write(backup, 1000, ["insert", "kv", { k: "grant", v: "admin", n: 0 }]));
     const behind = stores[kind](actorId("e".repeat(32)));
-    behind.receive(2000, [], [receiptFor({ actor: backup.actor, from: 1, to: 1 })]);
-    purge(behind, 1, true);
+    writeUnseen(findUnseen(backup, behind, 2000));
+    write(behind, 3000, ["delete", "kv", { k: "grant" }]);
+    purge(behind, 1);
     backup.renew(fresh);
-    expect(writeUnseen(findUnseen(behind, backup, 9000)).leftOut).toMatchObject([
-      { action: "delete", key: new Map([["k", "grant"]]) },
-    ]);
+    writeUnseen(findUnseen(behind, backup, 9000));
+    expect(keysOf(backup)).toEqual([]);
   });
 
-  test("CT06: a tombstone is kept although a purge has dropped the record of the row's arrival", () => {
+  test("CT06: a tombstone is kept although the snapshot lacks the insert", () => {
     const { behind, snapshot } = parted();
     const third = stores[kind](actorId("d".repeat(32)));
     write(third, 2000, ["insert", "kv", { k: "grant", v: "admin", n: 0 }]);
     sync(third, behind);
-    purge(behind, 1, false);
+    purge(behind, 1);
     write(behind, 3000, ["delete", "kv", { k: "grant" }]);
-    purge(snapshot, 2, false);
+    purge(snapshot, 2);
     sync(third, again(behind, snapshot));
     expect(keysOf(snapshot)).not.toContain("grant");
-  });
-
-  test("CT06: an insert does not bring back a row that the others had from its update, and deleted", () => {
-    const { behind, snapshot } = parted();
-    write(behind, 2000, ["insert", "kv", { k: "grant", v: "reader", n: 0 }]);
-    const update = behind.commit(2001, [["update", "kv", { k: "grant" }, { v: "admin" }]]);
-    snapshot.receive(2002, update.type === "committed" ? update.chunks : [], []);
-    write(snapshot, 3000, ["delete", "kv", { k: "grant" }]);
-    purge(snapshot, 1, true);
-    expect(keysOf(again(behind, snapshot))).not.toContain("grant");
   });
 
   test("CT12: a row that an earlier rebuild wrote again does not return to a side that had the original", () => {
@@ -230,7 +235,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     write(behind, 2000, ["insert", "kv", { k: "grant", v: "admin", n: 0 }]);
     sync(behind, snapshot);
     write(snapshot, 3000, ["delete", "kv", { k: "grant" }]);
-    purge(snapshot, 1, true);
+    purge(snapshot, 1);
     writeUnseen(findUnseen(behind, third, 4000));
     expect(keysOf(third)).toContain("grant");
     expect(keysOf(again(third, snapshot))).not.toContain("grant");

@@ -56,12 +56,6 @@ test("SQ02: the first claim needs a seed's answer, and most of the seeds", () =>
   expect(new Cluster().claims("abc", { seeds: 3 })).toBe(true);
 });
 
-test("SQ02: an older release blocks nothing, even at the lowest address", () => {
-  const cluster = new Cluster();
-  cluster.older = "ac";
-  expect(cluster.claims("abcd")).toBe(true);
-});
-
 test("SQ02: of two claims to one range, a voter grants only the first", () => {
   const node = new Cluster("ab").nodes.get("b") as Allocator;
   const vote = (id: number, hash: number) => {

@@ -4,7 +4,7 @@ import type { Interval } from "../../../../core/base/interval-set.ts";
 import { Allocator, type AllocatorInput } from "../../../../core/sequence/allocator.ts";
 import type { MemberView } from "../../../../core/sequence/peers.ts";
 import { Ranges } from "../../../../core/sequence/ranges.ts";
-import { decodeHost, encodeHost, rangesId } from "../../../../core/wire/host-messages.ts";
+import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 
 export const max = 2 ** 31 - 1;
@@ -18,7 +18,6 @@ export class Cluster {
   readonly windowsOf = new Map<string, Interval[]>();
   /** The lists of the nodes that differ from the others about who has been forgotten. */
   readonly forgottenBy = new Map<string, Address[]>();
-  older = "";
   /** Who never hears that a claim was won. */
   deaf = "";
   /** Who does nothing, although the others list them as running. */
@@ -41,7 +40,7 @@ export class Cluster {
     const mail = new Map(side.map((name) => [name, [] as AllocatorInput["heard"][number][]]));
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; this.nowMs += 10) {
       for (const [self, inbox] of mail) {
-        if (this.older.includes(self) || this.unanswering.includes(self)) continue;
+        if (this.unanswering.includes(self)) continue;
         if (inbox.length === 0 && (due.get(self) ?? 0) > this.nowMs) continue;
         const up = side.filter((one) => one !== self);
         const view = {
@@ -62,10 +61,9 @@ export class Cluster {
         due.set(self, this.nowMs + (out.delayMs ?? Infinity));
         for (const [to, message] of out.sends) {
           this.sent++;
-          const got = decodeHost(encodeHost({ kind: "ranges", id: rangesId, message }));
+          const got = decodeHost(encodeHost({ kind: "ranges", message }));
           if (message.kind === "won" && this.deaf.includes(to)) continue;
-          if (this.older.includes(to)) inbox.push([to, null]);
-          else if (got?.kind === "ranges") mail.get(to)?.push([self, got.message]);
+          if (got?.kind === "ranges") mail.get(to)?.push([self, got.message]);
         }
       }
     }

@@ -30,17 +30,17 @@ test("ST02: when all nodes stall at once, their bulletins share messages", () =>
   expect(fleet.messages).toBeLessThan((200 * 200) / 2);
 });
 
-test("ST02, ST03, ST04: despite losses and nodes of an older release, all end with each node's last word", () => {
+test("ST02, ST03, ST04: despite losses and nodes that hear nothing, all end with each node's last word", () => {
   for (let seed = 0; seed < Number(process.env["STALL_SEEDS"] ?? 10); seed++) {
     const rng = createRng(`script ${seed}`);
     const fleet = new StallingFleet(24, 1 + (seed % 5), String(seed));
-    const older = 6;
-    for (const node of fleet.nodes.slice(0, older)) node.isDeaf = true;
+    const deaf = 6;
+    for (const node of fleet.nodes.slice(0, deaf)) node.isDeaf = true;
     fleet.loss = 0.2;
     const causes = new Map<number, string | undefined>();
     const unstored = new Map<number, string | undefined>();
     for (let step = 0; step < 60; step++, fleet.run(10 * rng.below(80))) {
-      const n = older + rng.below(6);
+      const n = deaf + rng.below(6);
       const cause = pick(rng, ["busy", "failing", null] as const);
       const version = pick(rng, [null, 0]);
       fleet.stall(n, cause);
@@ -50,8 +50,8 @@ test("ST02, ST03, ST04: despite losses and nodes of an older release, all end wi
     }
     fleet.run(60_000);
     for (const [n, cause] of causes) {
-      expect(new Set(fleet.causesOf(n).slice(older)), `seed ${seed}`).toEqual(new Set([cause]));
-      const healthy = fleet.valuesOf(n, "check").filter((_, i) => i >= older && !causes.get(i));
+      expect(new Set(fleet.causesOf(n).slice(deaf)), `seed ${seed}`).toEqual(new Set([cause]));
+      const healthy = fleet.valuesOf(n, "check").filter((_, i) => i >= deaf && !causes.get(i));
       expect(new Set(healthy), `seed ${seed}`).toEqual(new Set([unstored.get(n)]));
     }
   }
@@ -145,7 +145,7 @@ test("ST05: the next able member writes at once, and each step doubles the deput
   expect(steps).toEqual([0, 1, 2, 2, 3, 3, 3, Infinity]);
 });
 
-test("ST02: any bytes are decoded or refused, and the channel's older decoder ignores them", () => {
+test("ST02: any bytes are decoded or refused, and the channel's other decoder ignores them", () => {
   const bytes = fc.uint8Array({ max: 5, maxLength: 40, size: "max" });
   fc.assert(
     fc.property(fc.constantFrom(50, 51), bytes, (kind, rest) => {

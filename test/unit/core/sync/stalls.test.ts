@@ -160,8 +160,9 @@ test("OR07: a gap that an earlier release has left, and that nobody can fill, is
 
 test("OR07: a peer's gap is not taken over while its author is alive", () => {
   const cluster = new Cluster({ nodes: 3 });
-  // As a node of 0.4.0 has none.
-  Reflect.deleteProperty(cluster.node(1).store, "gate");
+  // Versions are applied as they come, which leaves a gap such as a file of release 0.4.0 can have.
+  cluster.node(1).store.gate.receive = (store, wallMs, { chunks, overwritten }) =>
+    store.receive(wallMs, chunks, overwritten);
   cluster.loses = ({ from, effect }) =>
     from === 0 &&
     (effect.kind === "push" ? peekPush(effect.bytes)?.version === 1 : effect.plane === "sync");

@@ -4,7 +4,7 @@ import type { Now } from "../../../../core/node/event.ts";
 import { obstacleTo } from "../../../../core/turn/majority.ts";
 import type { HeldTurn, TurnEffect, TurnMember, TurnView } from "../../../../core/turn/port.ts";
 import { Turn, turnTickMs } from "../../../../core/turn/turn.ts";
-import { decodeHost, encodeHost, turnId } from "../../../../core/wire/host-messages.ts";
+import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import type { Head, Rolls } from "../../../../core/wire/turn-messages.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 
@@ -147,7 +147,7 @@ export class ChangingFleet {
 
   #send(from: Host, { to, message }: Extract<TurnEffect, { type: "send" }>): void {
     const peer = this.hosts[Number(to)]!;
-    const bytes = encodeHost({ kind: "turn", id: turnId, message });
+    const bytes = encodeHost({ kind: "turn", message });
     const sent = decodeHost(bytes);
     this.sentBytes += bytes.length;
     this.#later(peer, (turn) =>

@@ -7,7 +7,7 @@ import { obstacleTo } from "../../../../core/turn/majority.ts";
 import { type HeldTurn, leaseMs, type TurnEffect } from "../../../../core/turn/port.ts";
 import { ReplicaView } from "../../../../core/turn/replica-view.ts";
 import { Turn, turnTickMs } from "../../../../core/turn/turn.ts";
-import { decodeHost, encodeHost, turnId } from "../../../../core/wire/host-messages.ts";
+import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import type { Head, Rolls } from "../../../../core/wire/turn-messages.ts";
 import { Fleet, isReady, type Script } from "../../../../sim/fleet/fleet.ts";
 import type { Check } from "../../../../sim/host/check.ts";
@@ -216,7 +216,7 @@ export class MigratingFleet implements Check {
       this.#saved.set(node, turn.rolls);
       this.#step(process, (now) => turn.saved(now, effect, this.#migrationsAt(process)));
     } else if (effect.type === "send") {
-      const sent = decodeHost(encodeHost({ kind: "turn", id: turnId, message: effect.message }));
+      const sent = decodeHost(encodeHost({ kind: "turn", message: effect.message }));
       this.#fleet.send(node, effect.to, "turn", (receiver) => {
         const peer = this.#processes.get(receiver);
         if (peer !== undefined && sent?.kind === "turn")

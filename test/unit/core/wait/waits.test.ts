@@ -183,7 +183,8 @@ describe("a wait for peers", () => {
     expect(a.results).toEqual([]);
     b.moved();
     b.tell(a);
-    for (const from of [1, 7]) a.hear(from, { kind: "applied", id });
+    for (const from of [1, 7])
+      a.hear(from, { kind: "applied", id, past: { actor: actorOf(1), version: 0 } });
     expect(a.results).toEqual([]);
     c.moved();
     c.tell(a);
@@ -245,7 +246,12 @@ describe("a wait for peers", () => {
       a.waits.timer(cluster.nowMs + ms, id, a.out);
     }
     expect(seen).toEqual(counts);
-    a.waits.message(cluster.nowMs, a.asked.at(-1) as Address, { kind: "applied", id }, a.out);
+    a.waits.message(
+      cluster.nowMs,
+      a.asked.at(-1) as Address,
+      { kind: "applied", id, past: { actor: actorOf(1), version: 0 } },
+      a.out,
+    );
     expect(a.results).toEqual([{ wanted: 1, applied: 1 }]);
   });
 
@@ -413,15 +419,6 @@ describe("a decision", () => {
     expect(a.results).toEqual([]);
     cluster.run(100);
     a.moved();
-    expect(a.results).toEqual([{ wanted: 1, applied: 1 }]);
-  });
-
-  test("WT05, WT06: of older releases, an answer counts if it names the peer's writes", () => {
-    const { a } = written([2]);
-    const id = a.begin("decided");
-    a.hear(1, { kind: "applied", id });
-    expect(a.results).toEqual([]);
-    a.hear(1, { kind: "applied", id, past: { actor: actorOf(1), version: 0 } });
     expect(a.results).toEqual([{ wanted: 1, applied: 1 }]);
   });
 

@@ -47,7 +47,7 @@ test("the manual names scenarios and scripts that exist", () => {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
     scripts: Record<string, string>;
   };
-  const named = [...manual.matchAll(/npm run (?!NAME)([\w:]+)/g)].map(([, name = ""]) => name);
+  const named = [...manual.matchAll(/npm run (?!NAME)([\w:-]+)/g)].map(([, name = ""]) => name);
   expect(named.filter((name) => scripts[name] === undefined)).toEqual([]);
 });
 

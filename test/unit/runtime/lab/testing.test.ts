@@ -4,10 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as fc from "fast-check";
-import { afterAll, expect, test, vi } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { defineScenario, refusal, runScenario } from "../../../../packaging/exports/sim.ts";
 import {
+  type Answer,
   assertCluster,
+  type Call,
   clusterProperty,
   clusters,
   faults,
@@ -41,6 +43,7 @@ async function runExample(name: string, numRuns: number): Promise<void> {
     "";
   expect(text.split("\n").length).toBeLessThanOrEqual(name === "seats.test.ts" ? 20 : 30);
   const program = text
+    .replace("clusterProperty({", "$& shrinkMs: 600_000,")
     .replace('"patina/testing"', JSON.stringify(join(root, "packaging/exports/testing.ts")))
     .replace('"fast-check"', JSON.stringify(import.meta.resolve("fast-check")))
     .replace(
@@ -102,6 +105,7 @@ test("every cluster and list of faults that is drawn is a valid scenario, and al
     .flatMap((file) => defineScenario(file).faults)
     .map((fault) => (fault.kind === "crash" ? fault.disk : fault.kind));
   expect([...new Set(seen)].sort()).toEqual([
+    "call",
     "clock",
     "kept",
     "link",
@@ -112,6 +116,54 @@ test("every cluster and list of faults that is drawn is a valid scenario, and al
     "resume",
     "torn",
   ]);
+});
+
+test("a default case is only as long as its longest fault needs, and maxFaults counts all kinds", () => {
+  const drawn = fc.sample(clusters(), { numRuns: 200, seed: 1 }).map(defineScenario);
+  expect(new Set(drawn.map(({ durationMs }) => durationMs))).toEqual(
+    new Set([3000, 10_000, 40_000]),
+  );
+  for (const { faults: all } of fc.sample(clusters({ maxFaults: 1 }), { numRuns: 100, seed: 1 }))
+    expect(all?.filter(({ kind }) => kind !== "restart" && kind !== "resume").length).toBeLessThan(
+      2,
+    );
+});
+
+const wallet = {
+  schema: "CREATE TABLE wallet (id INTEGER PRIMARY KEY, cents INTEGER COUNTER NOT NULL DEFAULT 0)",
+  setup: ["INSERT INTO wallet (id) VALUES (1)"],
+  trace,
+};
+const credit = "UPDATE wallet SET cents = cents + 1";
+
+test.each<[string, (answer: Answer, call: Call) => boolean]>([
+  ["an answer that is lost after the commit", (_, { committed }) => committed === true],
+  ["a request that is lost", (_, { committed }) => committed === false],
+  ["a wait that runs out", ({ status }) => status === 202],
+])("a few default cases have %s", async (_name, is) => {
+  using _quiet = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  const done = assertCluster(
+    {
+      ...wallet,
+      transactions: fc.constant({ sql: credit, wait: "decided" }),
+      always: { never: ({ history }) => !history.some((one) => one.answer && is(one.answer, one)) },
+    },
+    { seed: 1, numRuns: 20, endOnFailure: true },
+  );
+  await expect(done).rejects.toThrow("always:never");
+});
+
+test("a test that passes lists the outcomes that it never saw", async () => {
+  using told = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  const faults = [{ kind: "call", on: "answer", action: "drop", forMs: 0 }] as const;
+  const transactions = fc.constant<Transaction>(function* (client) {
+    while (!(yield* client.execute(0, credit, [], { wait: "all" })).ok) yield* client.sleep(10);
+  });
+  const cluster = { nodes: 2, durationMs: 300, start: "warm", faults } as const;
+  await assertCluster({ ...wallet, transactions, cluster }, once);
+  expect(told.mock.calls.join()).toBe(
+    "The test has passed, but no case had:\n  a write of unknown outcome that had not committed\n  a wait that ran out (202)\n",
+  );
 });
 
 test.each<Transaction>([
@@ -323,4 +375,22 @@ test("simulated nodes give distinct SERIAL keys", () => {
     { ...once, numRuns: 5 },
   );
   expect(rows).toBeGreaterThan(3);
+});
+
+test("the first failure is told before it is shrunk, and shrinking ends in time", async () => {
+  const told = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  onTestFinished(() => told.mockRestore());
+  let cases = 0;
+  const property = clusterProperty({
+    schema: "CREATE TABLE item (id INTEGER PRIMARY KEY)",
+    state: () => void cases++,
+    transactions: fc.nat().map((id) => `INSERT OR IGNORE INTO item VALUES (${id})`),
+    finally: { "my-property": () => false },
+    shrinkMs: 0,
+  });
+  for (const times of [1, 2]) {
+    expect(fc.check(property, { seed: 1 })).toMatchObject({ failed: true, numShrinks: 0 });
+    expect([cases, told.mock.calls.length]).toEqual([times, times]);
+  }
+  expect(told.mock.lastCall?.[0]).toMatch(/my-property[^]*patina replay/);
 });

@@ -11,7 +11,15 @@ import { olderMemberProblems } from "../../../../runtime/node/problems/members.t
 import { NodeProblems } from "../../../../runtime/node/problems/node-problems.ts";
 import { Probe } from "../../../../runtime/node/problems/probe.ts";
 
-const db = { conflicts: 0, quarantined: 0, walBytes: 0 };
+const db = {
+  conflicts: 0,
+  quarantined: 0,
+  walBytes: 0,
+  failed: 0,
+  leftOut: 0,
+  waiting: [],
+  unacceptedWrites: [],
+};
 const healthy = {
   addr: "n0",
   storeFailing: null,
@@ -20,6 +28,9 @@ const healthy = {
   p99Lag: 0,
   counters: {},
   queues: [],
+  stalledPeers: [],
+  canaries: [],
+  sequences: [],
   db,
   schema: { tables: [] },
 };
@@ -162,9 +173,9 @@ test("callers share one question, and get the last answer while the next one han
   expect(ask).toHaveBeenCalledTimes(2);
 });
 
-test("CR39: members that cannot read the cluster's writes are named", () => {
+test("members that cannot be rebuilt are named", () => {
   expect([...olderMemberProblems([])]).toEqual([]);
   expect([...olderMemberProblems(["b", "a"])]).toMatchObject([
-    { code: "member_too_old", message: expect.stringContaining("members a, b run release 0.5.0") },
+    { code: "member_too_old", message: expect.stringContaining("members a, b run release 0.6.0") },
   ]);
 });

@@ -630,6 +630,7 @@ describe("mistakes", () => {
         },
       },
     };
+    let isLast = false;
     // Only the piece of work with the metric is under a limit that a slow machine could reach.
     const made = createRun(scenarioOf(), {
       seed: 1,
@@ -640,5 +641,20 @@ describe("mistakes", () => {
     isLast = true;
     expect(() => made.step(Infinity)).toThrow(/^(metrics\.spin|the module): has blocked the run/);
   });
-  let isLast = false;
+
+  test("slow handlers do not share one time limit", () => {
+    const slow = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+    const protocol: SimModule["protocol"] = (node) => ({
+      start: () => node.n === 0 && node.send(1, { kind: "hello", left: 300 }),
+      message: (from, { left }) =>
+        void (slow(), left > 0 && node.send(from, { kind: "hello", left: left - 1 })),
+    });
+    let batches = 0;
+    const guard: ReturnType<typeof guardFor> = (work, running) => (
+      batches++, guardFor(0)(work, running)
+    );
+    const scenario = defineScenario({ nodes: 2, durationMs: 5000 });
+    createRun(scenario, { seed: 1, use: { protocol }, guard }).step(Infinity);
+    expect(batches).toBeGreaterThan(7);
+  });
 });

@@ -383,6 +383,41 @@ test.each([
   expect(lab.until(1000).arrivalsMs).toEqual([arrivalMs]);
 });
 
+const losing = (loss: number) => ({ loss, cut: false, delayUs: null });
+
+test("SI06: loss ends with its fault, and later messages wait for the one that it took", () => {
+  const lab = new Lab();
+  lab.network.cuts.link(1, 0, 1, losing(1));
+  lab.send(0, 1, true);
+  lab.until(100).network.cuts.lift(1);
+  lab.send(0, 1, true);
+  // The attempts are at 45 and 135 ms.
+  expect(lab.until(150).log).toEqual(["145 recv 1", "145 recv 2"]);
+});
+
+test("SI06: loss that begins later takes the retransmissions, and breaks the connection if it lasts", () => {
+  const lab = new Lab({ loss: 0.5 });
+  for (let i = 0; i < 20; i++) lab.send(0, 1, true);
+  lab.network.cuts.link(1, 0, 1, losing(1));
+  lab.until(30_000);
+  expect(lab.count("recv")).toBe(lab.log.filter((line) => line.startsWith("10 recv")).length);
+  expect([lab.count("recv") + lab.count("drop"), lab.count("unreachable")]).toEqual([20, 1]);
+});
+
+test("SI06: under changing loss, each stream message arrives once and in order, or is dropped", () => {
+  const [lab, rng] = [new Lab({ loss: 0.2 }), createRng("bursts")];
+  for (let i = 0; i < 3000; i++) {
+    if (i % 20 === 0) lab.network.cuts.lift(1);
+    if (i % 20 === 0 && rng.below(2) === 0) lab.network.cuts.link(1, 0, 1, losing(rng.unit()));
+    lab.until(lab.ms + rng.below(100)).send(0, 1, true);
+  }
+  const { log } = lab.until(lab.ms + 60_000);
+  const order = log.flatMap((line) => /recv (\d+)/.exec(line)?.slice(1).map(Number) ?? []);
+  expect(order).toEqual([...new Set(order)].sort((a, b) => a - b));
+  expect(order.length + lab.count("drop")).toBe(3000);
+  expect(order.length).toBeGreaterThan(2500);
+});
+
 test("SI06: retransmissions and round-trip reports go by the delays of link faults, both ways", () => {
   const lab = new Lab();
   const slow = (us: number, loss: number) => ({

@@ -3,7 +3,6 @@ import type { RunOptions } from "../../../../sim/run/run.ts";
 import { createRun, runScenario } from "../../../../sim/run/run.ts";
 import { parseScenario } from "../../../../sim/scenario/parse.ts";
 import type { Scenario } from "../../../../sim/scenario/scenario.ts";
-import { memoryStores } from "../../../../sim/store/memory-disk.ts";
 import { faultyStores } from "../faulty-stores.ts";
 
 function scenario(json: object): Scenario {
@@ -304,12 +303,4 @@ test("SI16: a fill writes a row for each number, and the dump shows them in key 
       ],
     });
   }
-});
-
-test("a scenario that needs a missing store method fails and names it", () => {
-  const stores = memoryStores();
-  const storeFactory = { name: stores.name, disk: (node: number) => stores.disk(node) };
-  const run = (json: object) => runScenario(scenario(json), { seed: "s", storeFactory });
-  expect(run({ collect: { everyMs: 400 } }).violations[0]?.detail).toContain("needs copy()");
-  expect(() => run({ faults: [{ kind: "join", atMs: 100, copyOf: 0 }] })).toThrow("needs copy()");
 });

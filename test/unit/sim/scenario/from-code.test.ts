@@ -93,6 +93,7 @@ test.each([
   [{ module: {} }, 'did you mean "use"?'],
   [{ params: {} }, "params: unknown option; it belongs in the scenario"],
   [{ storefactory: {} }, 'did you mean "storeFactory"?'],
+  [{ experiment: "a" }, "experiment: unknown option"],
   [{ seed: {} }, "seed: must be text"],
 ])("the options %j are refused", (options, said) => {
   expect(() => runScenario(defineScenario(small), { seed: 1, ...(options as object) })).toThrow(
@@ -124,17 +125,11 @@ describe("a scenario that was not parsed", () => {
 
   test.each([
     [{ durationMS: 4 }, 'did you mean "durationMs"?'],
+    [{ experiment: "a" }, "experiment: unknown key"],
     [{ nodes: 0 }, "nodes: 0 is out of range"],
     [{ faults: [{ kind: "crsh" }] }, 'did you mean "crash"?'],
   ])("is refused with %j", (more, said) => {
     expect(() => run({ ...scenario, ...more })).toThrow(said);
-  });
-
-  test("runs as in earlier releases with extra keys, or a fault after its end", () => {
-    const late = defineScenario({ ...small, faults: [{ kind: "crash", atMs: 400, node: 0 }] });
-    const options = { seed: 1, experiment: "a" };
-    const shorter = { ...late, durationMs: 100, experiment: "a" };
-    expect(runScenario(shorter, options).ok).toBe(true);
   });
 });
 

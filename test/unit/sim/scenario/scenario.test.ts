@@ -180,6 +180,18 @@ test("SI13: omitted keys take their defaults", () => {
   expect(schema[0]).toContain("CREATE TABLE kv");
 });
 
+test("SI13: the order of a file's keys does not change the order of the parsed ones", () => {
+  const hostile = { ratePerSec: 1, node: 0, toMs: 2, atMs: 1, kind: "hostile" };
+  const parsed = parseScenario({ salt: 1, faults: [hostile], signed: true, ...small }, "x.json");
+  if (!parsed.ok) throw new Error(parsed.error);
+  expect(Object.keys(parsed.scenario).join(" ")).toBe(
+    "name summary nodes durationMs schema network clocks workload faults expect profile broadcast start signed salt seed",
+  );
+  expect(Object.keys(parsed.scenario.faults[0] ?? {}).join(" ")).toBe(
+    "kind atMs toMs node ratePerSec",
+  );
+});
+
 test("SI13: a resolved scenario is a scenario file, and reads back as itself", () => {
   for (const builtIn of builtIns) {
     const scenario = buildScenario(builtIn);

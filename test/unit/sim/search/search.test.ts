@@ -103,3 +103,16 @@ test("the default strategy does not keep a node in a loop of restarts", () => {
   expect(starts).toBeGreaterThan(300);
   expect(starts).toBeLessThan(800);
 });
+
+test("FB13: without clients, the nemesis has no fault in force for 1.8 s after every 3 s", () => {
+  const { workload: _, tolerates: __, ...use } = raft;
+  const ends = ["1", "2", "3", "4"].flatMap((seed) => {
+    const lines: string[] = [];
+    runScenario(swarmScenario(seed), { seed, use, trace: (line) => void lines.push(line) });
+    const notes = lines.map((line) => JSON.parse(line)).filter((one) => one.client === "trigger");
+    return notes.map(({ t, text }) => ((t / 1000) % 4800) + +(/for (\d+) ms/.exec(text)?.[1] ?? 0));
+  });
+  expect(ends.length).toBeGreaterThan(10);
+  // A fault may begin up to 100 ms after its step.
+  expect(Math.max(...ends)).toBeLessThanOrEqual(3101);
+});

@@ -9,6 +9,7 @@ import { reduceList } from "../../../../sim/shrink/reduce.ts";
 import { shrink } from "../../../../sim/shrink/shrink.ts";
 import { withoutNode } from "../../../../sim/shrink/without-node.ts";
 import { faultyStores, forgetsDeletes } from "../faulty-stores.ts";
+import type { Chunk } from "../../../../core/node/store.ts";
 
 test("SI26: a list is reduced to those that matter, whichever they are", () => {
   fc.assert(
@@ -26,8 +27,8 @@ function nemesis(): Scenario {
   return buildScenario(builtIn, 4);
 }
 
-const isDelete = (chunk: { payload: Uint8Array }): boolean =>
-  decodeChanges(chunk.payload).some((row) => row.causalLength % 2 === 0);
+const isDelete = (chunk: Chunk): boolean =>
+  decodeChanges(chunk.payload, chunk).some((row) => row.causalLength % 2 === 0);
 
 test("SI26: a store that forgets deletes is shown by a few writes on two nodes", () => {
   const storeFactory = forgetsDeletes(isDelete);

@@ -1,6 +1,6 @@
 /** What a run opens on: the sides of a cut, the drift, the meeting; and what a module adds. */
 import { describe, expect, test } from "vitest";
-import { seriesCsv } from "../../../../visualizer/app/csv.ts";
+import { csvOf, seriesTable } from "../../../../visualizer/app/csv.ts";
 import { Loaded } from "../../../../visualizer/app/loaded.ts";
 import { freshState, hasView } from "../../../../visualizer/app/navigation.ts";
 import { initialState } from "../../../../visualizer/app/state.ts";
@@ -128,7 +128,7 @@ describe("the story", () => {
 
   test("as CSV has a row for each step, with the lag of each node and the traffic", () => {
     const loaded = load(header(), ...apart, send(5 * s, 1, 0, 1), end(9 * s));
-    const [head = "", ...rows] = seriesCsv(loaded, 0, 9 * s)
+    const [head = "", ...rows] = csvOf(seriesTable(loaded, 0, 9 * s))
       .trimEnd()
       .split("\n");
     const cells = rows[500]?.split(",");

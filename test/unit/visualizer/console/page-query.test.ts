@@ -34,6 +34,7 @@ const table: Table = {
   writable: true,
   without_rowid: false,
   aside: 0,
+  references: [],
   columns: [
     column("shelf", "TEXT", 2),
     column("n", "INTEGER", 1),

@@ -23,6 +23,7 @@ import type { Trace } from "../../../../visualizer/model/trace.ts";
 import { buildIndex } from "../../../../visualizer/model/trace-index.ts";
 import { explain } from "../../../../visualizer/model/words/explain.ts";
 import { actors, header, lines, readTrace } from "../read.ts";
+import { withUnnamedInserts } from "../../../support/unnamed-inserts.ts";
 
 const schema = [
   "CREATE TABLE t (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '?', hi INTEGER MAX, lo INTEGER MIN, c INTEGER COUNTER NOT NULL DEFAULT 0)",
@@ -72,12 +73,11 @@ interface History {
   readonly digests: readonly ReadonlyMap<string, string>[];
 }
 
-/** @param naming the nodes that name lives from the start; the others follow when they receive a named one */
+/** @param naming the nodes that name their inserts; the others write as an earlier release could */
 function play(steps: readonly Step[], naming: readonly number[] = []): History {
   const stores = [0, 1, 2].map(
     (n) => new MemoryStore({ actor: actorId(actors[n] as string), schema }),
   );
-  for (const n of naming) stores[n]?.nameLives(true);
   const merged = new MemoryStore({ actor: actorId(actors[4] as string), schema });
   const events: Record<string, unknown>[] = [];
   const truth: { readonly t: Rows; readonly link: Rows }[][] = [];
@@ -89,7 +89,8 @@ function play(steps: readonly Step[], naming: readonly number[] = []): History {
   for (const [i, one] of steps.entries()) {
     if (one.do === "commit") {
       const { node } = one;
-      const outcome = (stores[node] as MemoryStore).commit(1000 + i, [one.op]);
+      const commit = () => (stores[node] as MemoryStore).commit(1000 + i, [one.op]);
+      const outcome = naming.includes(node) ? commit() : withUnnamedInserts(commit);
       const first = outcome.type === "committed" ? outcome.chunks[0] : undefined;
       if (outcome.type !== "committed" || first === undefined) continue;
       const { actor, version, hlc } = first;

@@ -64,7 +64,7 @@ describe("timeline", () => {
     expect(bandsAt(timeline, 20).map(({ kind }) => kind)).toEqual(["slow"]);
     expect(bandsAt(timeline, 50).map(({ kind }) => kind)).toEqual(["slow"]);
     expect(timeline.bands[0]?.text).toBe("partition: n0 | n1 n2");
-    expect(timeline.bands[1]?.text).toBe("slow n1 factor 20");
+    expect(timeline.bands[1]?.text).toBe("n1 is sick: 20 times slower");
   });
 
   test("a node is crashed, paused, gone or not there yet for as long as it is", () => {

@@ -87,14 +87,13 @@ describe("simulated traces", () => {
     run.step(Infinity);
     const builder = new TraceBuilder();
     const told: (number | null)[] = [];
-    const summary = runInPage(
+    const traceHash = runInPage(
       { type: "run", scenario: "split-heal", seed: "7", nodes: null },
       builder,
       (share) => told.push(share),
     );
     builder.end();
-    expect(summary.traceHash).toBe(run.result().traceHash);
-    expect(summary.ok).toBe(true);
+    expect(traceHash).toBe(run.result().traceHash);
     expect(builder.problem).toBeNull();
     expect(told.length).toBeGreaterThan(10);
     const carried = runInPage(
@@ -107,7 +106,7 @@ describe("simulated traces", () => {
       new TraceBuilder(),
       () => {},
     );
-    expect(carried.traceHash).toBe(summary.traceHash);
+    expect(carried).toBe(traceHash);
   });
 
   test("a scenario that is unknown or not valid is refused in one line", () => {

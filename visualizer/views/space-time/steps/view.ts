@@ -1,5 +1,6 @@
 /** The space-time view with one column for each step, however little or much time lies between two steps. */
 import type { Ctx, Size } from "../../../draw/ctx.ts";
+import { type Figure, type FigureWidth, figureWidths, stacked } from "../../../draw/figure.ts";
 import { drawLegend, type LegendItem, legendRow, legendRows } from "../../../draw/legend.ts";
 import { font } from "../../../draw/palette.ts";
 import { Kind } from "../../../model/kinds.ts";
@@ -10,12 +11,16 @@ import { attachGestures } from "../../time-gestures.ts";
 import type { Actions, Scene } from "../../view.ts";
 import { distanceTo } from "../pick.ts";
 import { tipLines } from "../view.ts";
+import { minTextZoom } from "./cards.ts";
+import type { StepGeometry } from "./geometry.ts";
 import { stepLegend, stepOmissions } from "./legend.ts";
 import { noticeRow, noticeY } from "./notices.ts";
 import { drawPicture, layOut, type Picture } from "./picture.ts";
 
 const legendLines = 2;
 const reachPx = 6;
+/** The least zoom at which text is 7 points high in print. */
+const figureZoom = 1.001;
 
 export class StepsView extends CanvasView {
   #picture: Picture | null = null;
@@ -48,6 +53,7 @@ export class StepsView extends CanvasView {
   protected drawBase(ctx: Ctx, size: Size, scene: Scene): void {
     const below = scene.inPrint ? 0 : legendLines * legendRow + 4;
     const picture = layOut(ctx, size, scene, below);
+    if (!scene.inPrint) this.#keepReadable(scene, picture.g);
     drawPicture(ctx, size, scene, picture);
     if (scene.inPrint) return;
     this.#picture = picture;
@@ -66,6 +72,30 @@ export class StepsView extends CanvasView {
     ctx.font = font(11, 600);
     ctx.fillStyle = scene.palette.ink;
     ctx.fillText(hint, 10, size.height - below + 1.5 * legendRow);
+  }
+
+  /** If the view has lost so much width that its cards would turn into dots, it shows fewer steps instead. */
+  #keepReadable({ state }: Scene, g: StepGeometry): void {
+    const before = this.#picture?.g;
+    if (before?.axis !== g.axis || before.start !== g.start || before.end !== g.end) return;
+    if (before.zoom < minTextZoom || g.zoom >= minTextZoom) return;
+    const length = (g.right - g.left) / before.zoom;
+    const centre = g.axis.columnOf(state.event)?.place ?? g.end;
+    const end = Math.min(g.end, Math.max(g.start + length, centre + length / 2));
+    this.actions.zoom(...g.axis.window(end - length, end));
+  }
+
+  /** A figure is narrower than the page. If the page shows the states, the figure takes as many rows as they need. */
+  protected override figureOf(scene: Scene, kind: FigureWidth): Figure {
+    const g = this.#picture?.g;
+    if (g === undefined || g.zoom < minTextZoom) return super.figureOf(scene, kind);
+    const room = (figureWidths[kind] - g.left - 8) / figureZoom;
+    const rows = splitIntoRows(g, room).map(([start, end]) => {
+      const [from, to] = g.axis.window(start, end);
+      return super.figureOf({ ...scene, state: { ...scene.state, from, to } }, kind);
+    });
+    const omissions = this.figureOmissions(this.size, { ...scene, inPrint: true });
+    return { ...stacked(rows), omissions };
   }
 
   protected override figureHeight(_width: number, { loaded }: Scene): number {
@@ -183,4 +213,18 @@ export class StepsView extends CanvasView {
 /** A figure's legend is needed before the figure has a context in which to measure text. */
 function figureLayout(size: Size, scene: Scene): Picture {
   return layOut(h("canvas", {}).getContext("2d") as Ctx, size, scene, 0);
+}
+
+/** Windows of the length `room` that cover the view's. Each ends between two columns, so that no card is cut. */
+function splitIntoRows({ axis, start, end }: StepGeometry, room: number): [number, number][] {
+  const places = axis.columns.map(({ place }) => place);
+  const gaps = places.slice(1).map((place, i) => (place + (places[i] as number)) / 2);
+  const rows: [number, number][] = [];
+  let from = start;
+  while (end - from > room) {
+    const to = gaps.findLast((gap) => gap > from && gap <= from + room) ?? from + room;
+    rows.push([from, to]);
+    from = to;
+  }
+  return [...rows, [from, end]];
 }

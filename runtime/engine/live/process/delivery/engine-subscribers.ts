@@ -4,6 +4,7 @@
  * subscriber that is slower than its group drops out of it, and continues alone.
  */
 import { assert } from "../../../../../core/base/assert.ts";
+import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { LiveRoom } from "../../../config/memory.ts";
 import type { LiveStart } from "../../../service/live.ts";
 import { ServiceError } from "../../../service/node-service.ts";
@@ -149,12 +150,10 @@ export class EngineSubscribers {
   /** @param after the change to continue after; null to start with the rows. */
   #openGroup(live: Subscription, after: number | null): Group {
     const key = `${live.n} ${after}`;
-    const group = this.#open.get(key) ?? {
+    return getOrAdd(this.#open, key, () => ({
       ...groupAt(live, after === null ? null : { after }),
       key,
-    };
-    this.#open.set(key, group);
-    return group;
+    }));
   }
 
   #serveIn(group: Group, ms: number): void {

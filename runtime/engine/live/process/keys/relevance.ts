@@ -2,6 +2,7 @@
  * Finds the queries that a write may affect, and the keys that each must re-run. Queries that differ only in a constant,
  * as in `WHERE app = ?`, share their paths, and are found by that constant. So a write costs the same however many there are.
  */
+import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { encodeNullableKey } from "../../../../base/sqlite/nullable-key.ts";
@@ -92,8 +93,7 @@ export class Relevance<T extends QueryDependencies> {
   #follow({ paths }: Interest<T>, query: T, { path, source, values }: FollowedPath): () => void {
     const id = JSON.stringify(path);
     const needsOnlyKey = path.steps[0].columns.every((name) => path.writtenKey.includes(name));
-    const shared = paths.get(id) ?? { path, needsOnlyKey, followers: new Map() };
-    paths.set(id, shared);
+    const shared = getOrAdd(paths, id, () => ({ path, needsOnlyKey, followers: new Map() }));
     const { followers } = shared;
     const follower = { query, source };
     const selected = path.filter === null ? [""] : values;
@@ -117,9 +117,7 @@ export class Relevance<T extends QueryDependencies> {
   }
 
   #interestIn(table: string): Interest<T> {
-    let interest = this.#byTable.get(table);
-    if (interest === undefined) this.#byTable.set(table, (interest = new Interest()));
-    return interest;
+    return getOrAdd(this.#byTable, table, () => new Interest());
   }
 
   /** The tables that any query reads, in lower case; null for all tables. */

@@ -1,4 +1,5 @@
 /** The schema of a snapshot, as far as live queries need it. */
+import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { affinityOf } from "../../../../../core/crdt/affinity.ts";
 import type { Affinity } from "../../../../../core/crdt/schema.ts";
@@ -79,9 +80,7 @@ export class LiveSchema {
 
   /** @param name a lower-case name. @returns null if there is no such table, or it is virtual. */
   table(name: string): LiveTable | null {
-    let table = this.#tables.get(name);
-    if (table === undefined) this.#tables.set(name, (table = this.#readTable(name)));
-    return table;
+    return getOrAdd(this.#tables, name, () => this.#readTable(name));
   }
 
   #readTable(name: string): LiveTable | null {

@@ -1,5 +1,6 @@
 /** A sorted list in chunks, so that inserting or removing a row does not move all later rows. */
 import { assert } from "../../../../../core/base/assert.ts";
+import { countBefore } from "../../../../../core/base/bisect.ts";
 import type { LiveRow } from "../../../../client/wire/live-row.ts";
 
 /** Whether a row sorts before the one that is looked for. */
@@ -62,9 +63,9 @@ export class SortedRows {
   /** After the last row, if all are before. */
   #find(isBefore: IsBefore): [chunk: number, at: number] {
     const chunks = this.#chunks;
-    const earlier = countWhile(chunks, (rows) => isBefore(rows.at(-1) as LiveRow));
+    const earlier = countBefore(chunks, (rows) => isBefore(rows.at(-1) as LiveRow));
     const chunk = Math.max(0, Math.min(earlier, chunks.length - 1));
-    return [chunk, countWhile(chunks[chunk] ?? [], isBefore)];
+    return [chunk, countBefore(chunks[chunk] ?? [], isBefore)];
   }
 
   #position(chunk: number, at: number): number {
@@ -72,15 +73,4 @@ export class SortedRows {
     for (let i = 0; i < chunk; i++) position += (this.#chunks[i] as LiveRow[]).length;
     return position;
   }
-}
-
-/** The number of leading items that pass the test, found by bisection. No later one may pass it. */
-function countWhile<T>(items: readonly T[], test: (item: T) => boolean): number {
-  let [low, high] = [0, items.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (test(items[middle] as T)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

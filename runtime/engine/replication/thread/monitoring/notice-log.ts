@@ -60,6 +60,7 @@ export function logNotice(notice: Notice, reports: Reports, listed: Set<string>)
     case "forgotten":
       listed.delete(notice.about);
       break;
+    case "tooOld":
     case "silence":
     case "schema":
     case "need":

@@ -1,5 +1,5 @@
 /** Runs `core/lineage` for the transport's handshakes, and stores its state. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { Greeting, History } from "../../../../../core/lineage/greeting.ts";
@@ -14,8 +14,9 @@ import { voterFileOf } from "../../../agreement/lazy-host.ts";
 import { isOtherAuthorityReason, isStrangerReason } from "../../../transport/control.ts";
 import type { NetOptions } from "../../net-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
+import { OldNodes } from "./old-nodes.ts";
 import type { Claim } from "../../../../../core/sequence/claims.ts";
-import { workingFileMode } from "../../../store/file/private-files.ts";
+import { replaceFile } from "../../../store/file/sync.ts";
 
 const retryMs = 1000;
 const drainPollMs = 10;
@@ -33,6 +34,7 @@ export class Admission {
   /** As last reported by the writer process. */
   history: History = "none";
   claims: readonly Claim[] = [];
+  readonly oldNodes = new OldNodes();
   readonly #parts: NodeParts;
   readonly #gossip: NetOptions["gossip"];
   readonly #voterFile: string;
@@ -95,11 +97,18 @@ export class Admission {
   /** See `Lineage.admit`. */
   admit(from: Address, greeting: Greeting | null): boolean {
     for (const peer of [from, hostOf(from)]) this.#untrusted.delete(peer);
-    if (this.lineage === null) return false;
+    if (this.lineage === null || greeting === null) return false;
     const isAdmitted = this.lineage.admit(from, greeting);
     if (isAdmitted) this.#strangers.delete(from);
     else this.#strangers.set(from, performance.now());
     return isAdmitted;
+  }
+
+  /** Call when a connected node has introduced itself with a release that is too old. */
+  metTooOld(peer: Address, name: string): void {
+    this.#parts.transport?.turnAway?.(peer, (instance) =>
+      this.oldNodes.refuse(performance.now(), peer, instance, name),
+    );
   }
 
   /** Call with the reason whenever a connection that this node has dialled is refused, by either side. */
@@ -129,11 +138,9 @@ export class Admission {
     if (!existsSync(this.#voterFile)) return;
     try {
       const { marks, origins = [] } = this.#saved;
-      writeFileSync(
-        this.#voterMarks,
-        [...marks, ...origins.map((id) => `origin ${id}`)].join("\n"),
-        { mode: workingFileMode },
-      );
+      const text = [...marks, ...origins.map((id) => `origin ${id}`)].join("\n");
+      const path = this.#voterMarks;
+      if (!existsSync(path) || readFileSync(path, "utf8") !== text) replaceFile(path, text);
     } catch (error) {
       this.#warn((error as Error).message);
     }

@@ -1,10 +1,10 @@
 /** Runs `core/clock/peer-clocks.ts`, and reports when this machine's clock is far off, and when it no longer is. */
 import type { Address } from "../../../../../core/base/ids.ts";
 import { type ClockOffset, PeerClocks } from "../../../../../core/clock/peer-clocks.ts";
-import type { Now } from "../../../../../core/node/event.ts";
 import { decodeClockMessage, encodeClockMessage } from "../../../../../core/wire/clock-messages.ts";
 import { clockOffRemedy, clockOffText } from "../../../observe/clock-text.ts";
 import type { NodeParts } from "../net-requests.ts";
+import { readClocks } from "../../../../base/process/clock.ts";
 
 export class ClockHost {
   readonly #reports: NodeParts["reports"];
@@ -53,8 +53,4 @@ export class ClockHost {
     else if (before === null)
       this.#reports.log("warn", `${clockOffText(offSeconds)}: ${clockOffRemedy}`);
   }
-}
-
-function readClocks(): Now {
-  return { monoMs: performance.now(), wallMs: Date.now() };
 }

@@ -5,15 +5,18 @@
  * whether the members refuse this node, or have been reseeded without it.
  */
 import { open, rename } from "node:fs/promises";
+import { dirname } from "node:path";
 import { readFileSync } from "node:fs";
 import * as v from "valibot";
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { AbsentMember, RetiredMember } from "../../../../../core/node/event.ts";
 import type { FormerMember } from "../../../../../core/members/record.ts";
 import type { ReseedNotice } from "../../../../../core/life/missed-reseed.ts";
+import { protocolVersion } from "../../../../../core/swim/protocol-version.ts";
 import { maxRemembered, sampleMembers } from "../../../../../core/swim/remembered-members.ts";
 import type { Rolls } from "../../../../../core/wire/turn-messages.ts";
 import { parseHostPort } from "../../../transport/address.ts";
+import { syncFolderLater } from "../../../store/file/sync.ts";
 
 /**
  * Peers last seen this long before the newest entry are dropped. Not measured from now: a fleet may be off for a week.
@@ -34,6 +37,7 @@ const absentMembers = v.array(
     region: v.string(),
     name: v.optional(v.string()),
     hasMoved: v.optional(v.boolean()),
+    protocol: v.optional(v.number()),
     era: v.number(),
     awayMs: v.pipe(v.number(), v.minValue(0)),
   }),
@@ -46,6 +50,7 @@ const formerMembers = v.array(
     region: v.optional(v.string()),
     nodeId: v.string(),
     epoch: v.number(),
+    protocol: v.optional(v.number()),
   }),
 );
 
@@ -207,7 +212,7 @@ export class KnownPeers {
     ]);
     if (content === this.#written) return;
     this.#written = content;
-    const text = `${JSON.stringify({ cluster_id: clusterId, seen: Object.fromEntries(this.#seen), absent: this.#absent, members, retired, shared, excluded, reseed, rolls })}\n`;
+    const text = `${JSON.stringify({ cluster_id: clusterId, protocol: protocolVersion, seen: Object.fromEntries(this.#seen), absent: this.#absent, members, retired, shared, excluded, reseed, rolls })}\n`;
     const { addresses } = this;
     this.#writing = this.#writing
       .then(async () => {
@@ -248,6 +253,7 @@ function read(
     if (text.length > maxBytes) return { seen, absent: [], members: [], retired: [] };
     const file = JSON.parse(text) as {
       cluster_id?: unknown;
+      protocol?: unknown;
       seen?: unknown;
       absent?: unknown;
       members?: unknown;
@@ -264,10 +270,14 @@ function read(
         seen.set(address as Address, ms);
       }
     }
+    // A member without a version has that of the release that wrote the file. Release 0.6.0 does not say so.
+    const protocol = v.parse(count, file.protocol ?? 1);
+    const withProtocol = <T extends object>(one: T): T =>
+      protocol === protocolVersion ? one : { protocol, ...one };
     return {
       seen: latest(seen),
-      absent: v.parse(absentMembers, file.absent ?? []) as AbsentMember[],
-      members: v.parse(formerMembers, file.members ?? []) as FormerMember[],
+      absent: v.parse(absentMembers, file.absent ?? []).map(withProtocol) as AbsentMember[],
+      members: v.parse(formerMembers, file.members ?? []).map(withProtocol) as FormerMember[],
       retired: v.parse(retiredMembers, file.retired ?? []) as RetiredMember[],
       shared: v.parse(count, file.shared ?? 0),
       excluded: v.parse(v.optional(exclusion), file.excluded),
@@ -280,7 +290,7 @@ function read(
   }
 }
 
-/** Writes atomically: a reader finds the whole old text or the whole new one, even after a crash. */
+/** Writes atomically and durably: a reader finds the whole old text or the whole new one, even after a crash. */
 async function replace(path: string, text: string): Promise<void> {
   const fresh = `${path}.new`;
   const file = await open(fresh, "w", 0o600);
@@ -291,4 +301,5 @@ async function replace(path: string, text: string): Promise<void> {
     await file.close();
   }
   await rename(fresh, path);
+  await syncFolderLater(dirname(path));
 }

@@ -1,5 +1,5 @@
 /**
- * Asks peers for their schema or their live queries, and answers such questions. Older releases ignore them, so every
+ * Asks peers for their schema or their live queries, and answers such questions. A peer limits its answers, so every
  * question has a timeout.
  */
 import type { Address } from "../../../../../core/base/ids.ts";

@@ -2,7 +2,6 @@
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { AllocatorInput } from "../../../../../core/sequence/allocator.ts";
 import type { MemberView } from "../../../../../core/sequence/peers.ts";
-import { encodeHost, rangesId } from "../../../../../core/wire/host-messages.ts";
 import type { RangeMessage } from "../../../../../core/wire/range-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
 import { handOverMs } from "../../../../../core/sequence/succession.ts";
@@ -21,6 +20,7 @@ export class RangeRelay {
   /** As the writer last reported it. */
   mandate: Mandate | null = null;
   readonly #parts: NodeParts;
+  readonly #send: (to: Address, message: RangeMessage) => void;
   readonly #heard: AllocatorInput["heard"][number][] = [];
   #away: readonly Address[] = [];
   #timer: NodeJS.Timeout | undefined;
@@ -30,14 +30,15 @@ export class RangeRelay {
   #left: (() => void) | null = null;
   #hasLeft = false;
 
-  constructor(parts: NodeParts) {
+  constructor(parts: NodeParts, send: (to: Address, message: RangeMessage) => void) {
+    this.#send = send;
     this.#parts = parts;
   }
 
-  heard(from: Address, message: RangeMessage | null): void {
+  heard(from: Address, message: RangeMessage): void {
     if (this.#heard.length >= maxHeard) return;
     this.#heard.push([from, message]);
-    if (message?.kind === "claim") this.#standIn(from, message);
+    if (message.kind === "claim") this.#standIn(from, message);
     this.wake();
   }
 
@@ -48,11 +49,6 @@ export class RangeRelay {
     if (answer === null) return;
     this.#heard.push([from, answer.reminder]);
     this.#send(from, answer.vote);
-  }
-
-  #send(to: Address, message: RangeMessage): void {
-    const bytes = encodeHost({ kind: "ranges", id: rangesId, message });
-    this.#parts.transport?.send(to, "host", true, bytes);
   }
 
   membersChanged(): void {

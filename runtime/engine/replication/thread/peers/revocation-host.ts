@@ -2,7 +2,6 @@
 import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
-import { isUp } from "../../../../../core/life/copies.ts";
 import { Revocations } from "../../../../../core/revoke/revocations.ts";
 import {
   isCleanUnder,
@@ -38,6 +37,7 @@ import type { TransportTls } from "../../../transport/transport.ts";
 import type { NodeParts } from "../net-requests.ts";
 import type { ReplicaHost, SnapshotNeed } from "../replica-host.ts";
 import type { Authority } from "../../../security/authority.ts";
+import { readClocks } from "../../../../base/process/clock.ts";
 
 /** Overflow policy: further peers are not noted, which only affects the checks of the command. */
 const maxRemembered = 65_536;
@@ -59,8 +59,6 @@ export class RevocationHost {
   readonly #machine: Revocations;
   readonly #unsaved = new Set<string>();
   #saving = Promise.resolve();
-  /** The peers whose release knows no revocations. */
-  readonly #older = new Set<Address>();
   /** The names in peers' certificates. The name in the list of members is only a setting, and may differ. */
   readonly #certified = new Set<string>();
   #wasTainted = false;
@@ -122,11 +120,6 @@ export class RevocationHost {
     return this.#wasTainted || states.includes("suspect") || states.includes("down");
   }
 
-  met(peer: Address, isOlder: boolean): void {
-    if (isOlder && this.#older.size < maxRemembered) this.#older.add(peer);
-    else this.#older.delete(peer);
-  }
-
   /** @returns whether the message was about revocations @throws WireError */
   heard(from: Address, bytes: Uint8Array): boolean {
     const message = decodeRevocationMessage(bytes);
@@ -161,14 +154,9 @@ export class RevocationHost {
     const isCut = known !== undefined && known.generation > 0;
     if (isCut && (request.keep_writes !== true || isCleanUnder(machine, known)))
       return { ...answer, statement: null };
-    const older = silent.filter((one) => isUp(one) && this.#older.has(one.address));
-    const halfDone = `the connections of ${name} are refused, but its writes are not yet`;
-    if (older.length > 0 && !force)
-      return `${halfDone}: an older release runs on ${older.map((one) => one.name).join(", ")}; upgrade and repeat the command, or use --force to stop replicating with those members until then`;
     if (lacking > 0 && !force)
-      return `${halfDone}: this node is still fetching ${lacking} of its versions; repeat the command, or use --force to undo them`;
-    const now = { monoMs: performance.now(), wallMs: Date.now() };
-    const statement = encodeStatement(nextStatement(machine, now, name));
+      return `the connections of ${name} are refused, but its writes are not yet: this node is still fetching ${lacking} of its versions; repeat the command, or use --force to undo them`;
+    const statement = encodeStatement(nextStatement(machine, readClocks(), name));
     return { ...answer, statement: Buffer.from(statement).toString("base64") };
   }
 
@@ -215,7 +203,7 @@ export class RevocationHost {
 
   async #survey(name: string): Promise<Surveyed> {
     if (!this.has(name)) return { silent: [], lacking: 0 };
-    for (const polls = survey(this.#machine, name, this.#older); ; await sleep(surveyEveryMs)) {
+    for (const polls = survey(this.#machine, name); ; await sleep(surveyEveryMs)) {
       const { done, value } = polls.next();
       if (done === true) return value;
     }

@@ -1,40 +1,41 @@
 /** Connects the snapshot sender and receiver to the node: its transport, its replica and its main thread. */
 import type { Address } from "../../../../../core/base/ids.ts";
+import { isTooOld } from "../../../../../core/collect/older-members.ts";
 import { noSnapshot } from "../../../../../core/snapshot/transfer.ts";
 import { encodeHost, type HostMessage } from "../../../../../core/wire/host-messages.ts";
-import type { PeerSnapshot } from "../../net-messages.ts";
+import type { NetOptions, PeerSnapshot } from "../../net-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
 import type { SnapshotNeed } from "../replica-host.ts";
 import { SnapshotSender } from "./sender.ts";
 import { SnapshotReceiver } from "./receiver.ts";
 import type { TransferHost } from "./transfer.ts";
+import { UnconfirmedSnapshots } from "./unconfirmed.ts";
+import type { Sender } from "../../../../../core/snapshot/confirmation.ts";
+import type { Unused } from "../../../writer/rebuild/verify-snapshot.ts";
 import { assert } from "../../../../../core/base/assert.ts";
 
 export class SnapshotExchange {
   readonly #parts: NodeParts;
   readonly #rtts: ReadonlyMap<Address, number>;
-  readonly #hasNamedLives: () => Promise<boolean>;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   /** Callbacks for the copies that the main thread is making, by path. */
   readonly #copies = new Map<string, (why: string | null) => void>();
+  readonly #unconfirmed: UnconfirmedSnapshots;
   #need: SnapshotNeed | null = null;
+  /** The snapshot that the main thread is verifying. */
+  #offered: PeerSnapshot | null = null;
 
   /**
    * @param parts the node's components; its replica and transport may be set later
    * @param rtts round-trip times to peers, kept current by the caller
    */
-  constructor(
-    dbPath: string,
-    parts: NodeParts,
-    rtts: ReadonlyMap<Address, number>,
-    hasNamedLives: () => Promise<boolean>,
-  ) {
-    this.#hasNamedLives = hasNamedLives;
+  constructor({ db, gossip }: NetOptions, parts: NodeParts, rtts: ReadonlyMap<Address, number>) {
     this.#parts = parts;
     this.#rtts = rtts;
+    this.#unconfirmed = new UnconfirmedSnapshots(gossip.reseedId !== null);
     const host: TransferHost = {
-      dbPath,
+      dbPath: db.path,
       nowMs: () => performance.now(),
       send: (to, message) => parts.transport?.send(to, "host", true, encodeHost(message)),
       log: (level, message, fields) => parts.reports.rareLog(level, message, fields),
@@ -47,20 +48,36 @@ export class SnapshotExchange {
     this.#receiver = new SnapshotReceiver({
       ...host,
       progress: (what) => this.#report(what, null),
-      taken: (from, path, digest) => {
-        assert(this.#need !== null, "a snapshot is fetched only when one is needed");
-        const snapshot = { from, path, era: this.#need.era, digest };
-        this.#report(`verifying the snapshot received from ${from}`, snapshot);
+      nameOf: (peer) => this.#unconfirmed.names.get(peer) ?? "",
+      taken: (from, path, digest, name) => {
+        // The download was overtaken by the decision to believe an earlier snapshot.
+        if (this.#offered !== null) this.#receiver.wantAnother();
+        else this.#offer({ from, name, path }, digest);
       },
     });
   }
 
-  /** @returns whether the message was about snapshots. */
-  heard(from: Address, message: HostMessage): boolean {
-    if (message.kind === "askSnapshot") void this.#asked(from, message.id, message.from);
+  /**
+   * @param name the name in the sender's certificate
+   * @returns whether the message was about snapshots
+   */
+  heard(from: Address, name: string | null, message: HostMessage): boolean {
+    if (message.kind === "snapshotPart" && name !== null && this.#receiver.expects(from))
+      this.#unconfirmed.names.set(from, name);
+    if (message.kind === "askSnapshot") this.#asked(from, message.id, message.from);
     else if (message.kind === "snapshotPart") void this.#receiver.heard(from, message);
     else return false;
     return true;
+  }
+
+  #asked(peer: Address, id: number, from: number): void {
+    const { host, reports, transport } = this.#parts;
+    const member = host?.replica.membership.identityOf(peer);
+    if (member === undefined || !host || !isTooOld(member, host.replica.collection))
+      return void this.#sender.asked(peer, id, from);
+    const why = "a member of an older release cannot be rebuilt from this node; upgrade it";
+    reports.rareLog("warn", why, { member: member.name });
+    transport?.send(peer, "host", true, encodeHost(noSnapshot));
   }
 
   /** Starts fetching a peer's snapshot, from which this node must be rebuilt. */
@@ -69,9 +86,15 @@ export class SnapshotExchange {
     this.tick();
   }
 
-  /** Rejects the received snapshot. */
-  refuse(why: string): void {
-    this.#receiver.refuse(why);
+  /** Call if the received snapshot is not installed. @param path where its file is now, if it is kept */
+  unused(verdict: Unused, path: string): void {
+    assert(this.#offered !== null, "the main thread reports only on a snapshot that it was given");
+    const { received } = this.#offered;
+    this.#unconfirmed.heard(received, verdict, path);
+    this.#offered = null;
+    if (verdict.type === "refused") this.#receiver.refuse(verdict.why, received.from);
+    else this.#receiver.wantAnother();
+    this.tick();
   }
 
   /** Call when the requested copy is ready, or with `why` if it failed. */
@@ -86,27 +109,47 @@ export class SnapshotExchange {
     void this.#sender.tick();
     const replica = this.#parts.host?.replica;
     if (this.#need === null || replica === undefined) return this.#receiver.idle();
+    if (this.#offered !== null) return;
+    const step = this.#unconfirmed.next(replica);
+    if (step.type === "believe") return this.#offer(step.kept, null);
+    const isSecond = step.type === "confirm";
+    if (isSecond && step.ask.length === 0)
+      this.#report(this.#unconfirmed.whyWaiting(replica, step.absent), null);
     const members = replica.membership;
     const purpose = `${replica.actor} ${this.#need.era}`;
     const { region } = members.identity;
     const isNear = (peer: Address): boolean => members.identityOf(peer)?.region === region;
-    const peers = this.#need.peers.filter((peer) => members.stateOf(peer) !== "left");
+    const ahead = this.#need.peers.filter((peer) => members.stateOf(peer) !== "left");
+    const peers = isSecond ? step.ask : ahead;
     const sick = peers.filter(
       (peer) => members.stateOf(peer) !== "alive" || this.#parts.stalls?.announcedBy(peer),
     );
-    this.#receiver.want(nearestFirst(peers, isNear, this.#rtts), purpose, sick);
+    // Members that have not reported the purge may be joining too.
+    const ordered = nearestFirst(peers, isNear, this.#rtts).toSorted(
+      (a, b) => Number(ahead.includes(b)) - Number(ahead.includes(a)),
+    );
+    this.#receiver.want(ordered, purpose, sick, isSecond);
+  }
+
+  /** Hands a snapshot to the main thread. @param digest null if it was checked before */
+  #offer(snapshot: Sender & { readonly path: string }, digest: string | null): void {
+    const replica = this.#parts.host?.replica;
+    assert(this.#need !== null, "a snapshot is fetched only when one is needed");
+    assert(replica !== undefined, "a node that needs a snapshot has started");
+    const { era } = this.#need;
+    const expected = {
+      era,
+      // After a revocation the era rests on one member's report.
+      leastEra: replica.outdated ? era : replica.era,
+      ownEra: replica.era,
+      region: replica.membership.identity.region,
+    };
+    this.#offered = { ...this.#unconfirmed.describe(replica, snapshot), expected, digest };
+    this.#report(`verifying the snapshot received from ${snapshot.from}`, this.#offered);
   }
 
   close(): Promise<void> {
     return this.#sender.close();
-  }
-
-  /** A node of 0.5.0 cannot open a database with named lives, and would fetch one copy after another. */
-  async #asked(peer: Address, id: number, from: number): Promise<void> {
-    const isOlder = this.#parts.host?.replica.naming?.olderMembers().includes(peer) === true;
-    if (isOlder && (await this.#hasNamedLives()))
-      this.#parts.transport?.send(peer, "host", true, encodeHost(noSnapshot));
-    else await this.#sender.asked(peer, id, from);
   }
 
   #report(what: string, snapshot: PeerSnapshot | null): void {

@@ -20,8 +20,10 @@ const unneededMs = 600_000;
 export interface ReceiverHost extends TransferHost {
   /** Reports progress in readable form. */
   readonly progress: (what: string) => void;
+  /** The name in the certificate of a peer that has sent a part. */
+  readonly nameOf: (peer: Address) => string;
   /** Called when the snapshot is complete in this file. @param digest the sender's checksum, in hex */
-  readonly taken: (from: Address, path: string, digest: string) => void;
+  readonly taken: (from: Address, path: string, digest: string, name: string) => void;
 }
 
 export class SnapshotReceiver {
@@ -54,11 +56,25 @@ export class SnapshotReceiver {
    * @param givers the peers to ask, best first
    * @param purpose see `DownloadNote`
    */
-  want(givers: readonly Address[], purpose = "", sick: readonly Address[] = []): void {
+  want(
+    givers: readonly Address[],
+    purpose = "",
+    sick: readonly Address[] = [],
+    isSecond = false,
+  ): void {
     this.#purpose = purpose;
     if (this.#earlier?.purpose === purpose) this.#resume(this.#earlier);
     this.#earlier = null;
-    void this.#run((nowMs, out) => this.#receiver.want(nowMs, givers, out, sick));
+    void this.#run((nowMs, out) => this.#receiver.want(nowMs, givers, out, sick, isSecond));
+  }
+
+  expects(from: Address): boolean {
+    return this.#receiver.expects(from);
+  }
+
+  /** Call when the completed snapshot is not enough, through no fault of its sender. */
+  wantAnother(): void {
+    this.#receiver.wantAnother();
   }
 
   heard(from: Address, part: SnapshotPart): Promise<void> {
@@ -73,18 +89,18 @@ export class SnapshotReceiver {
   }
 
   /** Rejects the completed snapshot, so that another peer is asked. */
-  refuse(why: string): void {
-    void this.#run((nowMs, out) => this.#receiver.refuse(nowMs, why, out));
+  refuse(why: string, from?: Address): void {
+    void this.#run((nowMs, out) => this.#receiver.refuse(nowMs, why, out, from));
   }
 
-  #resume({ from, id, digest }: DownloadNote): void {
+  #resume({ from, id, digest, name = "" }: DownloadNote): void {
     const host = this.#host;
     const path = digest === undefined ? this.#partial : `${host.dbPath}.snapshot`;
     if (!existsSync(path)) return;
     const { size } = statSync(path);
     host.log("info", "resuming with the snapshot from before the restart", { from, bytes: size });
     this.#receiver.resume(host.nowMs(), from, id, digest === undefined ? size : null);
-    if (digest !== undefined) host.taken(from, path, digest);
+    if (digest !== undefined) host.taken(from, path, digest, name);
   }
 
   async #discard(): Promise<void> {
@@ -108,8 +124,9 @@ export class SnapshotReceiver {
         const path = `${host.dbPath}.snapshot`;
         await rename(partial, path);
         const digest = Buffer.from(effect.digest).toString("hex");
-        await writeDownloadNote(host.dbPath, { purpose, from: effect.from, id: 0, digest });
-        host.taken(effect.from, path, digest);
+        const name = host.nameOf(effect.from);
+        await writeDownloadNote(host.dbPath, { purpose, from: effect.from, id: 0, digest, name });
+        host.taken(effect.from, path, digest, name);
       } else if (effect.type === "discard") await this.#discard();
       else if (effect.type === "progress") host.progress(effect.what);
       else sendEffect(host, effect);

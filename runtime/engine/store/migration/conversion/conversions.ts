@@ -1,6 +1,6 @@
 /**
  * The record of what a migration has done to existing rows, from which a node that was absent does the same to its own
- * writes (`late-writes.ts`). Each record is a row of the cluster's schema table. Older releases ignore it.
+ * writes (`late-writes.ts`). Each record is a row of the cluster's schema table.
  */
 import * as v from "valibot";
 import { keywordAt, wordsOf } from "../../../../../core/sql/token-lists.ts";
@@ -54,7 +54,7 @@ const recordForm = v.object({
   steps: v.array(stepForm),
   /** By author, the version up to which the migration saw all writes. */
   held: v.record(v.string(), v.number()),
-  /** See `recentCells`. */
+  /** See `RecentCells`. */
   recent: v.record(v.string(), v.number()),
   /** See `droppedTotals`. Earlier releases record none. */
   totals: v.optional(
@@ -132,9 +132,15 @@ export function readConversion(engine: Engine, id: string): Conversion | null {
   const [row] = readRows(engine, plan, [[conversionKind, "", id]]) as [Row];
   const at = plan.rules.position("sql") as number;
   const origin = row.origins[at];
-  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), recordForm), row.values[at]);
-  if (!parsed.success || !(origin instanceof LogOrigin)) return null;
-  return { ...parsed.output, id, logId: origin.id };
+  const record = parseRecord(row.values[at]);
+  return record !== null && origin instanceof LogOrigin
+    ? { ...record, id, logId: origin.id }
+    : null;
+}
+
+export function parseRecord(text: unknown): Omit<Conversion, "id" | "logId"> | null {
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), recordForm), text);
+  return parsed.success ? parsed.output : null;
 }
 
 /** Null if the text defines no replicated table. */

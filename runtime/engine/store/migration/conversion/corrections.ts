@@ -9,7 +9,7 @@ import type { RowChange } from "../../../../../core/wire/changes.ts";
 import { compareHlc, type Hlc } from "../../../../../core/clock/hlc.ts";
 import { birthOf, endOf, isSameLife, nameOfLife } from "../../../../../core/crdt/life.ts";
 import { slotOf } from "../../../../../core/crdt/slots.ts";
-import type { VersionSet } from "../../../../../core/sync/version-set.ts";
+import { VersionSet } from "../../../../../core/sync/version-set.ts";
 import type { TablePlan } from "../../tables/table-plan.ts";
 import type { Row } from "../../../../../core/crdt/row.ts";
 import {
@@ -20,10 +20,9 @@ import {
 import type { Engine } from "../../database/engine.ts";
 import { LateRow, type PreparedStep } from "./late-row.ts";
 import type { Conversion } from "./conversions.ts";
-import { readWrites, type UnseenWrite } from "./unseen-writes.ts";
+import { readWrites, type UnseenWrite, writesByRow } from "./unseen-writes.ts";
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import { rowNameOf } from "../../../../../core/rejoin/unseen-rows.ts";
-import type { OwnInserts } from "../../../../../core/node/store.ts";
 import { isCopyStamp, yieldingStamp } from "../../../../../core/crdt/copy-stamp.ts";
 import { copiedCell, readRows, storedIn } from "../copy-writer.ts";
 import type { Origin } from "../../../../../core/crdt/origin.ts";
@@ -75,16 +74,15 @@ export class Corrections {
     const versions = this.#results.map(({ actor, version }) => {
       return { actor: actor as ActorId, from: version, to: version };
     });
-    this.#migrated = readWrites(engine, versions, (change) => rows.has(rowNameOf(change)));
+    const tables = new Set(steps.flatMap(({ table, next }) => [table, next ?? table]).map(idOf));
+    const isLate = (change: RowChange): boolean => rows.has(rowNameOf(change));
+    this.#migrated = writesByRow(readWrites(engine, versions, tables, [], isLate));
   }
 
-  /**
-   * @param all the writes to one row in the `unseen` versions
-   * @param inserts null if the node has no record of its inserts into the common slot
-   */
-  add(all: readonly UnseenWrite[], unseen: VersionSet, inserts: OwnInserts | null): void {
+  /** @param all the writes to one row in the `unseen` versions */
+  add(all: readonly UnseenWrite[], unseen: VersionSet): void {
     const { change } = all.at(-1) as UnseenWrite;
-    const { table, key, causalLength } = change;
+    const { table, causalLength } = change;
     const made = all.filter((one) => isSameLife(one.change, change));
     const writes = made.map((one) => this.#withoutLostCells(one));
     const hasLost = writes.some(
@@ -96,9 +94,10 @@ export class Corrections {
       causalLength % 2 === 1 &&
       !hasLost &&
       ((birth && unseen.has(birth.actor, birth.version)) ??
-        inserts?.has(table, key, causalLength) ??
-        present?.row.origins.every((origin) => origin === null || isOf(writes, origin)) ??
-        false);
+        // Only an earlier release inserted rows without a name.
+        (unseen.common(VersionSet.of(this.#engine.baseline.ranges)).count > 0 &&
+          present?.row.origins.every((origin) => origin === null || isOf(writes, origin)) ===
+            true));
     const row = new LateRow(writes, isInsert, (column) => this.#formerValue(present, column));
     for (const step of this.#steps) row.take(step);
     if (row.late.length === 0) return;
@@ -156,13 +155,7 @@ export class Corrections {
   ): NamedValues | null {
     const { inserter, causalLength } = change;
     if (slotOf(row, inserter)?.causalLength !== causalLength) {
-      const migrated = this.#migrated.get(rowNameOf(change)) ?? [];
-      if (
-        migrated.some(
-          ({ change: one }) => one.inserter === inserter && one.causalLength > causalLength,
-        )
-      )
-        late.loss = "not converted";
+      if (this.#mayHaveDeleted(change)) late.loss = "not converted";
       return null;
     }
     const { schema: table, rules } = plan;
@@ -207,6 +200,24 @@ export class Corrections {
         row.origins[at] ? [[name, row.values[at] ?? null] as const] : [],
       ),
     );
+  }
+
+  /** Whether a migration has ended the life. Once its version is stripped, only its steps tell that it may have. */
+  #mayHaveDeleted(change: RowChange): boolean {
+    const { inserter, causalLength } = change;
+    const ends = ({ change: one }: UnseenWrite): boolean =>
+      one.inserter === inserter && one.causalLength > causalLength;
+    if (this.#migrated.get(rowNameOf(change))?.some(ends) === true) return true;
+    const { stable } = this.#engine.collected.purged;
+    return this.#steps.some(({ conversion: { wrote }, step, table, columns }) => {
+      if (wrote === null || !stable.has(wrote.actor as ActorId, wrote.version)) return false;
+      const keys = table.keyColumns.map((at) => idOf(table.columns[at] as ColumnSchema));
+      const deletes =
+        columns === null
+          ? step.kind === "written"
+          : columns.isDelete || keys.some((id) => columns.assigned.includes(id));
+      return deletes && idOf(table) === change.table;
+    });
   }
 
   /** Whether the value is another absent member's correction, or comes from a step that cannot be repeated. */

@@ -194,8 +194,6 @@ export class LateRow {
     }
     // `late-rows.ts` carries the values of a column that is recreated alone.
     if (idOf(next) === this.table) return;
-    // It cannot follow a row through several keys.
-    if (this.#isRecreated) this.loss = "not converted";
     this.table = idOf(next);
     this.values = new Map(renamed(this.values, moved));
     this.#key = new Map(renamed(this.#key, moved));

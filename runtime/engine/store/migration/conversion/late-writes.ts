@@ -14,8 +14,8 @@ import {
 } from "./conversions.ts";
 import { isTable } from "../../tables/rowid-clocks.ts";
 import { VersionSet } from "../../../../../core/sync/version-set.ts";
-import { readCarriedWrites, readWrites, unseenVersions } from "./unseen-writes.ts";
-import { readOwnInserts } from "../../database/own-inserts.ts";
+import { readSavedWrites } from "./saved-writes.ts";
+import { readCarriedWrites, readWrites, unseenVersions, writesByRow } from "./unseen-writes.ts";
 import { ScratchTable } from "./scratch-table.ts";
 import { type Correction, Corrections } from "./corrections.ts";
 import type { PreparedStep } from "./late-row.ts";
@@ -71,7 +71,9 @@ export class LateWrites {
     const ids = conversionIds(engine).filter((id) => !this.#seen.has(id));
     const conversions = ids
       .filter((id) => !id.startsWith(engine.identity.actor) && !this.#isSettled(id))
-      .flatMap((id) => readConversion(engine, id) ?? []);
+      .flatMap((id) => readConversion(engine, id) ?? [])
+      // A purge strips a record only after this has dealt with it.
+      .filter(({ logId }) => engine.stamps.find(logId) === null);
     const outcome = this.#correct(wallMs, conversions, null);
     // The disk may be full; retries after the next command.
     if (outcome?.type === "failed") return outcome;
@@ -84,11 +86,11 @@ export class LateWrites {
   settleRebuilt(wallMs: number, former: Engine): CommitOutcome | null {
     const engine = this.#engine;
     // The snapshot's sender converts its writes itself, and this node those that it has brought unchanged (CT24).
-    engine.inserts.disinherit();
+    engine.formerActors.forgetClosed();
     for (const log of former.actors.logs) {
       const carried = engine.actors.find(log.actor);
       const head = Math.min(former.ownHeadOf(log), carried?.head ?? 0);
-      if (carried !== undefined && head > 0) engine.inserts.inherit(carried.n, head);
+      if (carried !== undefined && head > 0) engine.formerActors.add(carried.n, head);
     }
     const known = new Set(conversionIds(former));
     const ids = conversionIds(engine);
@@ -125,19 +127,19 @@ export class LateWrites {
     const unseen = versions.ranges();
     if (unseen.length === 0) return null;
     const tables = tablesOf(conversions.flatMap(({ steps }) => steps));
-    const isWanted = ({ table }: RowChange): boolean => tables.has(table);
     const isRebuilt = former !== null;
-    const rows = isRebuilt
-      ? readCarriedWrites([engine, former], unseen, isWanted)
-      : readWrites(engine, unseen, isWanted);
+    const rows = writesByRow(
+      isRebuilt
+        ? readCarriedWrites(engine, former, unseen, tables)
+        : readWrites(engine, unseen, tables, readSavedWrites(engine)),
+    );
     if (rows.size === 0) return null;
     engine.foldNow();
-    const inserts = isRebuilt ? null : readOwnInserts(engine, unseen);
     const scratches = new Map<string, ScratchTable>();
     try {
       const steps = this.#prepare(conversions, scratches);
       const corrections = new Corrections(engine, wallMs, steps, rows);
-      for (const writes of rows.values()) corrections.add(writes, versions, inserts);
+      for (const writes of rows.values()) corrections.add(writes, versions);
       // A rebuild has listed the writes to what is gone.
       corrections.leftOut = isRebuilt
         ? corrections.leftOut.filter(({ reason, source }) => reason === notConverted && !source)

@@ -3,39 +3,116 @@
  * member tells that its own write had lost before the migration.
  */
 import { hashText } from "../../../../../core/base/hash.ts";
+import { Row } from "../../../../../core/crdt/row.ts";
+import { type ColumnSchema, idOf } from "../../../../../core/crdt/schema.ts";
 import { rowNameOf } from "../../../../../core/rejoin/unseen-rows.ts";
 import { decodeChanges, type RowChange } from "../../../../../core/wire/changes.ts";
+import { unpackCell } from "../../clocks/clock-cell.ts";
 import type { Engine } from "../../database/engine.ts";
 import type { ActorLog } from "../../log/actor-table.ts";
 import type { LoggedVersion } from "../../log/version-log.ts";
+import { allRows } from "../../merge/key-range.ts";
+import type { TablePlan } from "../../tables/table-plan.ts";
 
 /** Overflow policy of both: older cells are not recorded, and lose to a late write. */
 const maxCells = 5000;
 const maxReadBytes = 4 * 1024 * 1024;
 
-export function cellName(change: RowChange, column: string): string {
-  const { hi, lo } = hashText(`${rowNameOf(change)} ${column}`);
+export function cellName(row: Pick<RowChange, "table" | "key">, column: string): string {
+  const { hi, lo } = hashText(`${rowNameOf(row)} ${column}`);
   return `${(hi >>> 0).toString(36)}.${(lo >>> 0).toString(36)}`;
 }
 
-/**
- * When the cells of these tables were last written, by `cellName`.
- * @param upTo the last version of this node to read
- */
-export function recentCells(
-  engine: Engine,
-  tables: ReadonlySet<string>,
-  upTo: number,
-): Record<string, number> {
-  const writtenMs = new Map<string, number>();
-  for (const [change, ms] of latestChanges(engine, upTo)) {
-    if (writtenMs.size >= maxCells) break;
-    for (const { column } of tables.has(change.table) ? change.cells : []) {
-      const name = cellName(change, column);
-      writtenMs.set(name, Math.max(ms, writtenMs.get(name) ?? 0));
+/** Collects them for one migration. The log has the latest; of stripped versions only the clocks tell. */
+export class RecentCells {
+  readonly #engine: Engine;
+  /** The last version of this node before the migration. */
+  readonly #formerHead: number;
+  /** From the clocks, by table. */
+  readonly #stable = new Map<string, LatestCells>();
+
+  constructor(engine: Engine) {
+    this.#engine = engine;
+    this.#formerHead = engine.own.head;
+  }
+
+  /** Runs a commit of the migration, and notes the clocks that it replaces. */
+  watch<T>(commit: () => T): T {
+    const engine = this.#engine;
+    engine.onReplacedClock = (plan, key, cell) => {
+      const row = new Row(plan.rules, "", key);
+      unpackCell(plan, cell, row, engine.origins);
+      this.#note(plan, row);
+    };
+    try {
+      return commit();
+    } finally {
+      engine.onReplacedClock = null;
     }
   }
-  return Object.fromEntries(writtenMs);
+
+  /** When the cells of these tables were last written, by `cellName`. */
+  of(tables: ReadonlySet<string>): Record<string, number> {
+    const engine = this.#engine;
+    const latest = new LatestCells();
+    for (const [change, ms] of latestChanges(engine, this.#formerHead)) {
+      if (latest.size >= maxCells) return latest.record();
+      for (const { column } of tables.has(change.table) ? change.cells : [])
+        latest.add(cellName(change, column), ms);
+    }
+    if (!engine.collected.any) return latest.record();
+    engine.foldNow();
+    for (const id of tables) {
+      const plan = engine.byId.get(id);
+      if (plan !== undefined) this.#noteAll(plan);
+      for (const [name, ms] of Object.entries(this.#stable.get(id)?.record() ?? {}))
+        latest.add(name, ms);
+    }
+    return latest.record();
+  }
+
+  #noteAll(plan: TablePlan): void {
+    for (const rows of allRows(this.#engine, plan, false))
+      for (const row of rows) this.#note(plan, row);
+  }
+
+  #note({ id, rules }: TablePlan, row: Row): void {
+    const latest = this.#stable.get(id) ?? new LatestCells();
+    this.#stable.set(id, latest);
+    for (const [at, origin] of row.origins.entries()) {
+      if (origin === null || origin.hlc.ms < latest.leastMs) continue;
+      if (!this.#engine.collected.isStable(origin)) continue;
+      const column = idOf(rules.dataColumns[at] as ColumnSchema);
+      latest.add(cellName({ table: id, key: row.key }, column), origin.hlc.ms);
+    }
+  }
+}
+
+/** The `maxCells` cells that were written last, of any number. */
+class LatestCells {
+  #writtenMs = new Map<string, number>();
+  /** An earlier cell cannot be among them. */
+  leastMs = 0;
+
+  get size(): number {
+    return this.#writtenMs.size;
+  }
+
+  add(name: string, ms: number): void {
+    this.#writtenMs.set(name, Math.max(ms, this.#writtenMs.get(name) ?? 0));
+    if (this.size >= 2 * maxCells) this.#trim();
+  }
+
+  record(): Record<string, number> {
+    if (this.size > maxCells) this.#trim();
+    return Object.fromEntries(this.#writtenMs);
+  }
+
+  #trim(): void {
+    const kept = [...this.#writtenMs].sort(([, a], [, b]) => b - a).slice(0, maxCells);
+    this.#writtenMs = new Map(kept);
+    this.leastMs = 1 + (kept.at(-1)?.[1] ?? 0);
+  }
 }
 
 /** The log from its end. */

@@ -14,6 +14,7 @@ export interface StatementColumns {
   readonly read: readonly string[];
   /** Apart from the condition by which a front end locks rows. */
   readonly hasWhere: boolean;
+  readonly isDelete: boolean;
 }
 
 /** @param definition the table's CREATE TABLE */
@@ -42,6 +43,7 @@ export function statementColumns(sql: string, definition: string): StatementColu
   return {
     assigned: columns.filter(({ name }) => assigned.has(foldCase(name))).map(idOf),
     read: columns.filter(({ name }) => readsAll || read.has(foldCase(name))).map(idOf),
+    isDelete: keywordAt(tokens, 0) === "DELETE",
     hasWhere: where.length > (callAt(where, 0) === "PG_MAY_CHOOSE" ? stepOver(where, 1) : 0),
   };
 }

@@ -1,4 +1,4 @@
-/** Reads from the log what this node wrote that a conversion did not see. */
+/** Reads what this node wrote that a conversion did not see: from the log, or from the rows if a purge has stripped it. */
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import { compareHlc } from "../../../../../core/clock/hlc.ts";
 import type { LoggedVersion } from "../../log/version-log.ts";
@@ -6,6 +6,8 @@ import { decodeChanges, type RowChange } from "../../../../../core/wire/changes.
 import type { Conversion } from "./conversions.ts";
 import type { Engine } from "../../database/engine.ts";
 import type { VersionRange } from "../../../../../core/node/store.ts";
+import { VersionSet } from "../../../../../core/sync/version-set.ts";
+import { strippedChanges } from "../../merge/stripped-changes.ts";
 import type { ActorLog } from "../../log/actor-table.ts";
 import { rowNameOf } from "../../../../../core/rejoin/unseen-rows.ts";
 
@@ -28,7 +30,12 @@ export function unseenVersions(engine: Engine, conversion: Conversion): VersionR
     const { actor, head, n } = log;
     const from = 1 + (conversion.held[actor] ?? 0);
     if (from > head || (region.has(actor) && conversion.region !== region.name)) return [];
-    const to = lastBefore(engine, { n, head: engine.ownHeadOf(log) }, from, conversion.logId);
+    const to = lastBefore(
+      engine,
+      { n, actor, head: engine.ownHeadOf(log) },
+      from,
+      conversion.logId,
+    );
     return to < from ? [] : { actor, from, to };
   });
 }
@@ -36,10 +43,11 @@ export function unseenVersions(engine: Engine, conversion: Conversion): VersionR
 /** A binary search, since a node that starts may have written for years since. */
 function lastBefore(
   engine: Engine,
-  { n, head }: Pick<ActorLog, "n" | "head">,
+  { n, actor, head }: Pick<ActorLog, "n" | "actor" | "head">,
   from: number,
   logId: number,
 ): number {
+  if (logId === Infinity) return head;
   let low = from - 1;
   let high = head;
   while (low < high) {
@@ -47,15 +55,30 @@ function lastBefore(
     if ((engine.log.highest(n, low + 1, middle)?.id ?? 0) < logId) low = middle;
     else high = middle - 1;
   }
-  return low;
+  if (low < from || !engine.collected.purged.stable.has(actor, from)) return low;
+  // The search does not see where stripped versions stand.
+  let last = engine.log.highest(n, from, low)?.version ?? 0;
+  for (const one of engine.stamps.all(logId))
+    if (one.actor === n && one.version <= low) last = Math.max(last, one.version);
+  return last;
 }
 
-/** The writes of these versions to the rows that pass the test: by `rowNameOf`, oldest first. */
+/** Names what one version wrote to one row. */
+export function writeNameOf({ actor, logged, change }: UnseenWrite): string {
+  return `${actor}/${logged.version}/${rowNameOf(change)}`;
+}
+
+/**
+ * The writes of these versions to these tables, in the order of the log.
+ * @param saved writes of stripped versions that the rows may no longer show
+ */
 export function readWrites(
   engine: Engine,
   versions: readonly VersionRange[],
-  isWanted: (change: RowChange) => boolean,
-): Map<string, UnseenWrite[]> {
+  tables: ReadonlySet<string>,
+  saved: readonly UnseenWrite[] = [],
+  isWanted: (change: RowChange) => boolean = () => true,
+): UnseenWrite[] {
   const writes: UnseenWrite[] = [];
   for (const { actor, from, to } of versions) {
     const author = engine.actors.find(actor);
@@ -64,34 +87,68 @@ export function readWrites(
     for (let logged = upTo(to); logged !== null; logged = upTo(logged.version - 1)) {
       for (let index = 0; index < logged.count; index++) {
         const chunk = engine.log.chunk(author, logged, index);
-        const changes = decodeChanges(chunk.payload, chunk);
-        for (const change of changes.filter(isWanted)) writes.push({ actor, logged, change });
+        for (const change of decodeChanges(chunk.payload, chunk))
+          if (tables.has(change.table) && isWanted(change)) writes.push({ actor, logged, change });
       }
     }
   }
-  writes.sort((a, b) => a.logged.id - b.logged.id);
-  return Map.groupBy(writes, ({ change }) => rowNameOf(change));
+  const set = VersionSet.of(versions);
+  const stripped = preferring(
+    saved.filter(({ actor, logged, change }) => {
+      return set.has(actor, logged.version) && tables.has(change.table) && isWanted(change);
+    }),
+    readStrippedWrites(engine, versions, tables, isWanted),
+  );
+  return [...writes, ...stripped].sort((a, b) => a.logged.id - b.logged.id);
+}
+
+/** What the rows of these tables show of those of the versions that are stripped. */
+export function readStrippedWrites(
+  engine: Engine,
+  versions: readonly VersionRange[],
+  tables: ReadonlySet<string>,
+  isWanted: (change: RowChange) => boolean = () => true,
+): UnseenWrite[] {
+  const stable = VersionSet.of(versions).common(engine.collected.purged.stable);
+  if (stable.count === 0) return [];
+  engine.foldNow();
+  const writes: UnseenWrite[] = [];
+  for (const plan of [...tables].flatMap((id) => engine.byId.get(id) ?? [])) {
+    const changes = strippedChanges(engine, plan, (one) => stable.has(one.actor, one.version));
+    for (const [{ id, actor, version, hlc }, change] of changes)
+      if (isWanted(change)) writes.push({ actor, logged: { id, version, hlc, count: 0 }, change });
+  }
+  return writes;
 }
 
 /**
  * As `readWrites`, on a node that is being rebuilt. Each file may lack some: the snapshot those that a migration has
- * overwritten, and the former database those whose content a purge has dropped.
+ * overwritten, and the former database those that were overwritten there.
  */
 export function readCarriedWrites(
-  files: readonly [snapshot: Engine, former: Engine],
+  snapshot: Engine,
+  former: Engine,
   versions: readonly VersionRange[],
-  isWanted: (change: RowChange) => boolean,
-): Map<string, UnseenWrite[]> {
-  const [carried, original] = files.map((file) =>
-    [...readWrites(file, versions, isWanted).values()].flat(),
-  ) as [UnseenWrite[], UnseenWrite[]];
-  const nameOf = ({ actor, logged }: UnseenWrite): string => `${actor}/${logged.version}`;
-  const kept = new Set(original.map(nameOf));
-  const writes = [...original, ...carried.filter((one) => !kept.has(nameOf(one)))];
-  writes.sort((a, b) =>
+  tables: ReadonlySet<string>,
+): UnseenWrite[] {
+  const writes = preferring(
+    readWrites(former, versions, tables),
+    readWrites(snapshot, versions, tables),
+  );
+  return writes.sort((a, b) =>
     a.actor === b.actor
       ? a.logged.version - b.logged.version
       : compareHlc(a.logged.hlc, b.logged.hlc),
   );
+}
+
+/** The first writes, and those of the others that they lack. */
+function preferring(first: readonly UnseenWrite[], others: readonly UnseenWrite[]): UnseenWrite[] {
+  const names = new Set(first.map(writeNameOf));
+  return [...first, ...others.filter((one) => !names.has(writeNameOf(one)))];
+}
+
+/** By `rowNameOf`. */
+export function writesByRow(writes: readonly UnseenWrite[]): Map<string, UnseenWrite[]> {
   return Map.groupBy(writes, ({ change }) => rowNameOf(change));
 }

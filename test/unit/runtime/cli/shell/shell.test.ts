@@ -37,6 +37,13 @@ describe("statements", () => {
     expect(await read(...[...Buffer.from(text)].map((byte) => Buffer.of(byte)))).toEqual(wanted);
     expect(await read(Buffer.from(text, "utf16le"))).toEqual(wanted);
     await expect(read(Buffer.from("a\nä\n", "latin1"))).rejects.toThrow("not UTF-8 (line 2)");
+    expect(await read(Buffer.from("-- a\rb"))).toEqual(["-- a", "b"]);
+  });
+
+  test("the lines before an invalid one are read", async () => {
+    const lines = linesOf(Readable.from([Buffer.from("a\nä\n", "latin1")]), "f");
+    expect((await lines.next()).value).toBe("a");
+    await expect(lines.next()).rejects.toThrow("line 2");
   });
 });
 

@@ -69,6 +69,20 @@ describe("backups in a folder", () => {
     return files.open("b", { path });
   };
 
+  test("CT45: a pack with blocks that only earlier backups use is shared for a week at most", async () => {
+    const [store, target] = [files.open("a", quick), place()];
+    fill(store, 0, 4000);
+    const packsOf = async ({ name }: Made): Promise<string[]> => {
+      const { bytes } = await findBackup(target, { byMs: null, name });
+      return (await readManifest(target, name, bytes)).head.packs.map((pack) => pack.name);
+    };
+    const [first] = await packsOf(await make(target));
+    sql(store, ["DELETE FROM kv WHERE k = 2000"]);
+    for (let i = 0; i < 2; i++) expect(await packsOf(await make(target))).toContain(first);
+    nowMs += 7 * 24 * 60 * minuteMs;
+    expect(await packsOf(await make(target))).not.toContain(first);
+  });
+
   test.each([
     ["packs", "drops"],
     ["packs", "cuts"],

@@ -21,20 +21,25 @@ describe("a text file", () => {
     expect(textOf(bytes)).toBe(text);
   });
 
+  test.each(["имя,город\nИван,Москва\n1,2\n", `-- ${"日本語".repeat(99)}`])(
+    "is read in UTF-16 without a mark, with few Latin letters: %#",
+    (other) => expect(textOf(Buffer.from(other, "utf16le"))).toBe(other),
+  );
+
   test("is refused in a code page, with the line", () => {
     const latin = Buffer.from(`CREATE TABLE t (a);\n${text}`, "latin1");
     expect(() => textOf(latin)).toThrow(NotTextError);
-    expect(() => textOf(latin)).toThrow("is not UTF-8 (byte 0xdf in line 2): save it as UTF-8");
+    expect(() => textOf(latin)).toThrow("is not UTF-8 (line 2): save it as UTF-8");
   });
 
   test("is refused if it is truncated within a character", () => {
     expect(() => textOf(Buffer.from("ß").subarray(0, 1))).toThrow("is not UTF-8");
-    expect(() => textOf(Buffer.from([0xff, 0xfe, 0x41]))).toThrow("is not valid UTF-16LE");
+    expect(() => textOf(Buffer.from([0xff, 0xfe, 0x41]))).toThrow("is not UTF-16LE");
   });
 
   test("has lines where they end with a carriage return alone", () => {
     expect(textOf(Buffer.from("-- a\rCREATE TABLE t (a);\r"))).toBe("-- a\nCREATE TABLE t (a);\n");
   });
 
-  test("may be empty", () => expect(textOf(new Uint8Array(0))).toBe(""));
+  test("may be empty", () => expect(textOf(Buffer.of())).toBe(""));
 });

@@ -78,7 +78,7 @@ export function beginEra(...stores: SqliteStore[]): void {
   for (const store of stores) {
     const stable = store.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
     const era = store.collection.era + 1;
-    store.keepCollection({ era, stable, members: [], free: true, agreed: null });
+    store.keepCollection({ era, stable, members: [], free: true, agreed: null, erases: true });
   }
 }
 

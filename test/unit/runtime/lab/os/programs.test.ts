@@ -1,15 +1,7 @@
 /** Small programs print the same on a simulated machine as on this one. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { expect, onTestFinished, test } from "vitest";
-import { Simulation } from "../../../../../runtime/lab/os/simulation.ts";
-import { allowAwait } from "../../../../../runtime/lab/run/allow-await.ts";
-import { createRng } from "../../../../../sim/kernel/rng.ts";
-import { Cuts } from "../../../../../sim/network/cuts.ts";
-import { createLatencyModel } from "../../../../../sim/network/latency.ts";
+import { expect, test } from "vitest";
+import { folderWith as folderWithFiles, simulate } from "./small-programs.ts";
 
 const preamble = `
   import { once } from "node:events";
@@ -18,26 +10,16 @@ const preamble = `
   export function print(text) { writeSync(1, text + " "); }`;
 
 function folderWith(files: Record<string, string>): string {
-  const folder = mkdtempSync(join(tmpdir(), "patina-program-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  writeFileSync(join(folder, "package.json"), '{"type": "module"}');
-  for (const [name, text] of Object.entries(files))
-    writeFileSync(join(folder, `${name}.js`), `${preamble}\n${text}`);
-  return folder;
+  const entries = Object.entries(files).map(([name, text]) => [
+    `${name}.js`,
+    `${preamble}\n${text}`,
+  ]);
+  return folderWithFiles(Object.fromEntries(entries));
 }
 
-function simulated(folder: string, seed = "1"): Promise<string> {
-  return allowAwait(() => {
-    const latency = createLatencyModel({ min: 1, max: 1 }, () => 0);
-    const simulation = new Simulation(createRng(seed), { cuts: new Cuts(), latency, loss: 0 });
-    let printed = "";
-    const print = (_descriptor: number, text: string) => void (printed += text);
-    const script = pathToFileURL(join(folder, "main.js"));
-    simulation.spawn(simulation.addMachine("a"), script, { args: [], env: {}, cwd: "/tmp", print });
-    simulation.run(Infinity);
-    simulation.close();
-    return printed.trim();
-  });
+/** Runs it as a part of Patina. */
+async function simulated(folder: string, seed = "1"): Promise<string> {
+  return (await simulate(folder, { seed, program: undefined })).stdout.trim();
 }
 
 test.each<[string, Record<string, string>, string]>([
@@ -122,6 +104,42 @@ test.each<[string, Record<string, string>, string]>([
       for (const name of ["a", "c"]) print(await readFile(name).catch(({ code }) => code));`,
     },
     "true false ENOENT text",
+  ],
+  [
+    "files are read and written by callback, handle and stream",
+    {
+      main: `import fs from "node:fs";
+      import { pipeline } from "node:stream/promises";
+      import { promisify } from "node:util";
+      await promisify(fs.writeFile)("a", "616263", "hex");
+      const file = await fs.promises.open("a", "r+");
+      await file.write("X");
+      await file.write(Buffer.from("-de-"), 1, 2, 3);
+      print((await file.read(Buffer.alloc(2))).buffer + "," + (await file.readFile()));
+      await file.close();
+      print(await file.stat().catch(({ code }) => code));
+      fs.mkdirSync("d/e", { recursive: true });
+      await pipeline(fs.createReadStream("a", { start: 1 }), fs.createWriteStream("d/e/b"));
+      fs.cpSync("d", "f", { recursive: true });
+      fs.symlinkSync("e/b", "f/link");
+      print(fs.readFileSync("f/link"));
+      for (const remove of [fs.rmdir, fs.unlink]) print(await promisify(remove)("d").catch(({ code }) => code));
+      print((await once(fs.createReadStream("none"), "error"))[0].code);`,
+    },
+    "bc,de EBADF bcde ENOTEMPTY EISDIR ENOENT",
+  ],
+  [
+    "node:sqlite opens a file",
+    {
+      main: `import { DatabaseSync } from "node:sqlite";
+      const db = new DatabaseSync("a.db");
+      db.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB); ATTACH 'b.db' AS other");
+      const insert = db.prepare("INSERT INTO t VALUES ($id, x'07')");
+      print(insert.run({ $id: 5 }).lastInsertRowid);
+      try { insert.run({ id: 5 }); } catch ({ code, errcode }) { print([code, errcode]); }
+      print(JSON.stringify(new DatabaseSync("a.db", { readOnly: true }).prepare("SELECT * FROM t").all()));`,
+    },
+    '5 ERR_SQLITE_ERROR,1555 [{"id":5,"b":{"0":7}}]',
   ],
 ])("%s", async (_title, files, expected) => {
   const cwd = folderWith(files);

@@ -3,7 +3,6 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   estimate,
-  groupBy,
   mean,
   quantile,
   shareInterval,
@@ -67,14 +66,10 @@ test("an outlier is far from the quartiles", () => {
   expect(estimate([10, 11, 12, 13, 14, 16]).outliers).toEqual([]);
 });
 
-test("quantiles, means and groups", () => {
+test("quantiles and means", () => {
   expect(quantile([0, 10], 0.25)).toBe(2.5);
   expect(quantile([3], 0.99)).toBe(3);
   expect(mean([1, 2, 6])).toBe(3);
-  expect([...groupBy([1, 2, 3, 4], (n) => (n % 2 === 0 ? "even" : "odd"))]).toEqual([
-    ["odd", [1, 3]],
-    ["even", [2, 4]],
-  ]);
 });
 
 test("the interval of thousands of samples is that of the normal approximation", () => {

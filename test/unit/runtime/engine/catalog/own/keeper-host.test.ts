@@ -16,6 +16,7 @@ import {
   ttlCheck,
 } from "../../../../../support/small-catalog.ts";
 import type { Silence } from "../../../../../../core/node/event.ts";
+import { alwaysReadable } from "../../../../../support/always-readable.ts";
 
 afterEach(() => void vi.useRealTimers());
 
@@ -189,7 +190,9 @@ test("CA05, CA07: a dead node is reaped without removals; what SQL wrote stays, 
 test("a joining node does not take a name whose row is merged but not reported yet", async () => {
   const { node, config, log, sql } = await smallCatalog();
   const joining = {
+    ...alwaysReadable,
     unready: "catching up" as string | null,
+    agreement: node.agreement,
     transact: node.transact.bind(node),
     members: () => [member("twin", "alive")],
     onMember: () => () => {},

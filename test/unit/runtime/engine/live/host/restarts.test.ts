@@ -1,4 +1,5 @@
 /** The process that keeps live queries ends while somebody follows one. */
+import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../../../support/live-in-thread.ts";
 import { HostSubscriber } from "../../../../../../runtime/engine/live/host/host-subscribers.ts";
@@ -78,6 +79,35 @@ test("a client gets each change once although the process exits twice", async ()
   await new Promise((resolve) => setTimeout(resolve, 50));
   expect(told).toEqual([0, 1]);
   following.stop();
+});
+
+test("CT45: erasing the log waits for a slow client, which misses nothing", async () => {
+  const { node, live } = started();
+  const [told, slow] = [[] as number[], Promise.withResolvers<void>()];
+  const sink = {
+    take: (event: LiveEvent) => {
+      if (event.type === "ready") told.push(event.change);
+      if (event.type !== "changes") return undefined;
+      told.push(...event.changes.map(({ change }) => change));
+      return slow.promise;
+    },
+    end: (why: Error): void => expect.fail(why.message),
+  };
+  await live.subscribe(request, start, sink);
+  await expect.poll(() => told).toEqual([0]);
+  for (const [i, sql] of ["INSERT INTO t VALUES (987654321)", "DELETE FROM t"].entries()) {
+    node.store.commitSql(Date.now(), [sql]);
+    await expect.poll(async () => (await live.list())[0]?.change).toBe(i + 1);
+  }
+  const stored = () => ["", "-wal"].map((end) => readFileSync(`${node.path}-other${end}`)).join();
+  const erased = live.erase();
+  await Promise.race([erased, new Promise((resolve) => setTimeout(resolve, 300))]);
+  expect(stored()).toContain("987654321");
+  slow.resolve();
+  await erased;
+  expect(told).toEqual([0, 1, 2]);
+  expect(stored()).not.toContain("987654321");
+  sink.end = () => {};
 });
 
 test("a slow subscriber requests its missed changes only once", async () => {

@@ -119,12 +119,12 @@ describe("different schemas", () => {
     }
   });
 
-  test("a peer of an older release, which sends no details, is logged as info", async () => {
+  test("a peer that sends no details is logged as info", async () => {
     const cluster = new Cluster();
     cluster.set("n2", null);
     await cluster.run(3600);
     expect(cluster.logged).toEqual([
-      "info N2 the details are unknown, because it runs an older release",
+      "info N2 the details are unknown, because it has not sent them",
     ]);
     expect(cluster.asked).toBeLessThan(200);
   });

@@ -76,9 +76,7 @@ describe("host messages", () => {
   test("round-trip; unknown kinds are ignored, and malformed ones refused", () => {
     const ask = { kind: "askApplied", id: 300, actor, version: 2 ** 40 } as const;
     expect(decodeHost(encodeHost(ask))).toEqual(ask);
-    const applied = { kind: "applied", id: 1 } as const;
-    expect(decodeHost(encodeHost(applied))).toEqual(applied);
-    const told = { ...applied, past: { actor, version: 7 } };
+    const told = { kind: "applied", id: 1, past: { actor, version: 7 } } as const;
     expect(decodeHost(encodeHost(told))).toEqual(told);
     for (const longer of [
       { ...ask, isForDecision: true },

@@ -4,13 +4,22 @@ import type { StoreClient } from "../../../../../../runtime/engine/writer/client
 
 test("an idle node keeps asking for a round while tombstones remain", async () => {
   vi.useFakeTimers();
-  const answer = { type: "upkeep", more: "no", forgettable: "shared", damage: [] };
+  const answer = {
+    type: "upkeep",
+    more: "no",
+    forgettable: "shared",
+    askedEra: 0,
+    increments: null,
+    damage: [],
+  };
   const store = { takeDirty: () => false, call: () => Promise.resolve(answer) };
   let asked = 0;
   const upkeep = new StoreUpkeep({
     store: () => store as unknown as StoreClient,
     onRound: () => {},
-    forgettable: () => asked++,
+    reported: () => asked++,
+    listed: () => {},
+    erase: async () => {},
     damaged: () => {},
   });
   onTestFinished(() => {

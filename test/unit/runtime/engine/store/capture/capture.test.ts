@@ -18,7 +18,7 @@ const schema = [
 /** Each change as `table key causal-length {cells}`. */
 function told(chunks: readonly Chunk[]): string[] {
   return chunks
-    .flatMap(({ payload }) => decodeChanges(payload))
+    .flatMap((chunk) => decodeChanges(chunk.payload, chunk))
     .map(({ table, key, causalLength, cells }) => {
       const set = cells.map(
         (cell) => `${cell.column}=${JSON.stringify("value" in cell ? cell.value : cell)}`,
@@ -50,7 +50,7 @@ describe("a version tells", () => {
     [
       "INSERT, defaults included",
       ["INSERT INTO kv (k, v) VALUES ('c', 'x')"],
-      ['kv c 1 {v="x" n=0}'],
+      ['kv c 3 {v="x" n=0}'],
     ],
     ["UPDATE of one column", ["UPDATE kv SET n = 5 WHERE k = 'a'"], ["kv a 1 {n=5}"]],
     [
@@ -92,23 +92,23 @@ describe("a version tells", () => {
     [
       "UPSERT of a new row",
       ["INSERT INTO kv VALUES ('c', 'x', 1) ON CONFLICT DO UPDATE SET v = 'y'"],
-      ['kv c 1 {v="x" n=1}'],
+      ['kv c 3 {v="x" n=1}'],
     ],
     ["DO NOTHING", ["INSERT INTO kv VALUES ('a', 'x', 1) ON CONFLICT DO NOTHING"], []],
     [
       "UPDATE of a key, and of what points to it",
       ["UPDATE kv SET k = 'z' WHERE k = 'a'"],
-      ['child 1 1 {kv="z"}', "kv a 2 {}", 'kv z 1 {v="one" n=1}'],
+      ['child 1 1 {kv="z"}', "kv a 2 {}", 'kv z 3 {v="one" n=1}'],
     ],
     [
       "keys that change places",
       ["UPDATE kv SET k = 'c' WHERE k = 'b'", "INSERT INTO kv VALUES ('b', 'new', 0)"],
-      ['kv b 3 {v="new" n=0}', 'kv c 1 {v="two" n=2}'],
+      ['kv b 3 {v="new" n=0}', 'kv c 3 {v="two" n=2}'],
     ],
     [
       "a trigger's work",
       ["UPDATE kv SET n = 10 WHERE k = 'b'"],
-      ["kv b 1 {n=10}", 'log 10 1 {what="two>two"}'],
+      ["kv b 1 {n=10}", 'log 10 3 {what="two>two"}'],
     ],
     [
       "many rows of one statement",
@@ -173,7 +173,7 @@ describe("a version tells", () => {
       expect(() => transaction.run(half)).toThrow("cannot store TEXT value");
       transaction.run("DELETE FROM s WHERE k = 3");
     });
-    expect(outcome.type === "committed" ? told(outcome.chunks) : outcome).toEqual(["s 3 2 {}"]);
+    expect(outcome.type === "committed" ? told(outcome.chunks) : outcome).toEqual(["s 3 4 {}"]);
     expect(rows(store, "s")).toEqual([
       [1, 1],
       [2, 2],
@@ -305,7 +305,7 @@ describe("an integer key", () => {
       sql(store, "INSERT INTO item VALUES (1, 'one')");
       expect(told(sql(store, `UPDATE item SET ${name} = 2, v = 'two'`))).toEqual([
         "item 1 2 {}",
-        'item 2 1 {v="two"}',
+        'item 2 3 {v="two"}',
       ]);
       expect(store.check()).toEqual([]);
     },

@@ -6,7 +6,6 @@ import { describe, expect, test } from "vitest";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../../../../../depth.ts";
 import { storeFiles } from "../files.ts";
-import { toLayout6 } from "../old-layouts.ts";
 import { fullState, rows, sql, storeMaker, sync, trySql } from "../stores.ts";
 
 const schema = ["CREATE TABLE named (k TEXT NOT NULL PRIMARY KEY, v TEXT, w INTEGER)"];
@@ -170,23 +169,6 @@ describe("clocks under rowids", () => {
     const copy = files.path("copy.db");
     again.file.backupTo(copy);
     expect(files.open("c", { path: copy }).check()).toEqual([]);
-  });
-
-  test("BK31: a database from before rowid clocks keeps its clocks where they are", () => {
-    const first = files.open("a");
-    insert(first, 1, 100);
-    sql(first, "UPDATE named SET w = 1 WHERE k = 'k5'", "DELETE FROM named WHERE k = 'k6'");
-    const state = fullState(first);
-    first.close();
-    const old = new Database(files.path("state.db"));
-    toLayout6(old);
-    old.close();
-    const store = files.open("a");
-    expect(fullState(store)).toEqual(state);
-    insert(store, 101, 200);
-    expect(store.check()).toEqual([]);
-    store.checkpoint();
-    expect(keyed()).toHaveLength(200);
   });
 
   test("CR1: with a UNIQUE index, clocks move from rowids to keys", () => {

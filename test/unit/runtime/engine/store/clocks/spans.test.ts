@@ -2,12 +2,9 @@
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { guardsOf } from "../../../../../../runtime/engine/store/capture/capture-triggers.ts";
-import { layoutVersion } from "../../../../../../runtime/engine/store/database/layout.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../../../../../depth.ts";
 import { storeFiles } from "../files.ts";
-import { toLayout4 } from "../old-layouts.ts";
 import { fullState, hex, sql, storeMaker, sync } from "../stores.ts";
 
 const schema = [
@@ -121,31 +118,6 @@ describe("clocks of neighbours", () => {
     for (const [, text] of guards) db.exec(text);
     db.close();
     expect(() => files.open("a")).toThrow("is inconsistent");
-  });
-
-  test("BK31: a database from before spans keeps what it has, and gets them", () => {
-    const first = files.open("a");
-    insert(first, 1, 100);
-    sql(first, "DELETE FROM kv WHERE k BETWEEN 20 AND 60");
-    const state = fullState(first);
-    first.close();
-    const old = new Database(files.path("state.db"));
-    toLayout4(old);
-    old.close();
-    const store = files.open("a");
-    expect(store.check()).toEqual([]);
-    expect(fullState(store)).toEqual(state);
-    insert(store, 101, 200);
-    store.checkpoint();
-    expect(spans()).toEqual([[101, 200, 3, 0]]);
-    expect(store.check()).toEqual([]);
-    expect(look("PRAGMA user_version")).toEqual([[layoutVersion]]);
-    const guards = look<[string]>(
-      "SELECT sql FROM sqlite_schema WHERE name GLOB 'patina_guard_*' ORDER BY name",
-    );
-    expect(guards.map(([text]) => text)).toEqual(
-      ["kv", "named"].flatMap(guardsOf).sort((a, b) => (a < b ? -1 : 1)),
-    );
   });
 
   test.each(["last = 9000000000000000", "last = first - 1", "step = 'x'", "c = NULL, first = 2.5"])(

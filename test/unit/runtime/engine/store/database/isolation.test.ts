@@ -7,7 +7,7 @@ import {
 import { failedVersions } from "../../../../../../runtime/engine/store/merge/quarantine.ts";
 import { RowBatch } from "../../../../../../runtime/engine/store/merge/row-batch.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
-import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
+import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/build-store.ts";
 import { storeFiles } from "../files.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../stores.ts";
 

@@ -1,11 +1,8 @@
 /** Signing at the moment of commit, credentials, and databases from before there were any. */
-import Database from "better-sqlite3";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Chunk } from "../../../../../../core/node/store.ts";
-import { layoutVersion } from "../../../../../../runtime/engine/store/database/layout.ts";
 import { suiteFolder } from "../../../../../support/folders.ts";
-import { toLayout2 } from "../old-layouts.ts";
 import { sql, storeMaker } from "../stores.ts";
 
 const schema = ["CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT)"];
@@ -54,30 +51,5 @@ describe("seals of the SQLite store", () => {
     first.close();
     const again = open("a", schema, { path });
     expect(again.credentials().map((bytes) => [...bytes])).toEqual([[11], [20]]);
-  });
-
-  test("BK31: a database from before seals gets room for them, and keeps what it has", () => {
-    const path = join(folder, "old.db");
-    const first = open("a", schema, { path, chunkBytes: 1 });
-    sql(first, "INSERT INTO kv VALUES ('a', 'x'), ('b', 'y')");
-    const chunks = sql(first, "INSERT INTO kv VALUES ('c', 'z')");
-    first.close();
-    const old = new Database(path);
-    toLayout2(old);
-    for (const table of ["patina_log", "patina_chunk", "patina_part"]) {
-      old.exec(`ALTER TABLE ${table} DROP COLUMN seal`);
-    }
-    old.exec("DROP TABLE patina_credential");
-    old.pragma("user_version = 1");
-    old.close();
-    const sealer = { seal: () => Uint8Array.of(5) };
-    const store = open("a", schema, { path, sealer });
-    expect(store.check()).toEqual([]);
-    expect(store.serve([{ actor: store.actor, from: 2, to: 2 }], 1e9).chunks).toEqual(chunks);
-    expect(sql(store, "INSERT INTO kv VALUES ('d', 'z')")[0]?.seal).toEqual(Uint8Array.of(5));
-    store.close();
-    const now = new Database(path, { readonly: true });
-    expect(now.pragma("user_version", { simple: true })).toBe(layoutVersion);
-    now.close();
   });
 });

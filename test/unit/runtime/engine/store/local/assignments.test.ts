@@ -46,7 +46,6 @@ test.each(Object.entries(tables))(
     const stores = ["a", "b", "c"].map((name) => open(name, [definition, others]));
     // Row 1 has several lives. Where `u` is unique, rows 3 and 4 conflict, so that one stands aside.
     for (const [i, store] of stores.entries()) {
-      store.nameLives(true);
       sql(
         store,
         `INSERT INTO t (id, a, b, u) VALUES (1, 'on', 'on', 1), (${i + 2}, 'on', 'on', ${i === 0 ? 2 : 3})`,

@@ -15,6 +15,7 @@ import type {
 } from "../../../../../../runtime/front/postgres/sql/statement.ts";
 import { Translator } from "../../../../../../runtime/front/postgres/sql/translator.ts";
 import { ask, fullState, sql, storeMaker, sync, t0, trySql } from "../stores.ts";
+import { withUnnamedInserts } from "../../../../../support/unnamed-inserts.ts";
 
 const open = storeMaker();
 const schema = `
@@ -205,15 +206,15 @@ test.each([false, true])(
   "CR28: a reset in the transaction that inserts the row is its initial value (named lives: %s)",
   (isNamed) => {
     const stores = ["a", "b"].map((letter) => open(letter, [schema]));
-    for (const store of stores) {
-      store.nameLives(isNamed);
+    const write = (store: (typeof stores)[number]) =>
       sql(
         store,
         "INSERT OR IGNORE INTO hits VALUES ('k', 0, 0, 0)",
         set("n = counter_reset(100), win = 1 WHERE win < 1"),
         set("n = n - 1"),
       );
-    }
+    if (isNamed) stores.forEach(write);
+    else withUnnamedInserts(() => stores.forEach(write));
     expect(merged(stores)).toBe(98);
   },
 );

@@ -2,10 +2,8 @@
 import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
 import type { Chunk } from "../../../../../../core/node/store.ts";
-import { layoutVersion } from "../../../../../../runtime/engine/store/database/layout.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { storeFiles } from "../files.ts";
-import { toLayout2 } from "../old-layouts.ts";
 import { fullState, sql, storeMaker, sync } from "../stores.ts";
 
 const schema = ["CREATE TABLE kv (k INTEGER NOT NULL PRIMARY KEY, v TEXT)"];
@@ -156,31 +154,6 @@ describe("small versions of the log", () => {
     );
     expect(served(again, 3, 4).chunks.length).toBe(2);
     expect(() => served(again, 1, 1)).toThrow(/damaged/);
-  });
-
-  test("BK31: a database from before packs keeps what it has, and packs what comes", () => {
-    const first = files.open("a");
-    const chunks = fill(first, 6);
-    sql(first, "UPDATE kv SET v = 'newer' WHERE k < 3");
-    sql(first, "DELETE FROM kv WHERE k = 6");
-    const state = fullState(first);
-    first.close();
-    const old = new Database(files.path("state.db"));
-    toLayout2(old);
-    old.close();
-    const store = files.open("a", { versionsPerPack: 2 });
-    expect(fullState(store)).toEqual(state);
-    expect(store.check()).toEqual([]);
-    expect(served(store, 1, 5).chunks).toEqual(chunks.slice(0, 5));
-    fill(store, 4, 7);
-    store.checkpoint();
-    expect(served(store, 6, 6).overwritten.length).toBe(1);
-    expect(counted(files.path("state.db"), "patina_pack")).toBe(2);
-    expect(store.check()).toEqual([]);
-    store.close();
-    const now = new Database(files.path("state.db"), { readonly: true });
-    expect(now.pragma("user_version", { simple: true })).toBe(layoutVersion);
-    now.close();
   });
 
   test("BK27: counts of any size are kept", () => {

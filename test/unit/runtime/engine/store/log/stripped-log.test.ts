@@ -5,7 +5,7 @@ import { nothingCollected } from "../../../../../../core/node/collection.ts";
 import { VersionSet } from "../../../../../../core/sync/version-set.ts";
 import { deep } from "../../../../../depth.ts";
 import { storeFiles } from "../files.ts";
-import { sql } from "../stores.ts";
+import { collect, sql } from "../stores.ts";
 
 describe("a store", () => {
   const files = storeFiles(["CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)"]);
@@ -23,7 +23,13 @@ describe("a store", () => {
         if (one === "delete") sql(store, ["DELETE FROM t WHERE abs(id) % 3 = 0"]);
         else if (one === "round") {
           const stable = VersionSet.heldIn(store.holdings()).ranges();
-          store.keepCollection({ ...nothingCollected, era: i + 1, stable, free: true });
+          store.keepCollection({
+            ...nothingCollected,
+            era: i + 1,
+            stable,
+            free: true,
+            erases: true,
+          });
           while (store.forgetDead(100));
         } else {
           for (let n = 0; n < one.count; n++)
@@ -35,5 +41,27 @@ describe("a store", () => {
       store.close();
     });
     fc.assert(property, { numRuns: deep(40) });
+  });
+
+  test("CT33: takes over the versions that an earlier release has stripped, and raises the layout", () => {
+    const path = files.path("released.db");
+    const open = () => files.open("a", { path, synchronous: "off" });
+    let store = open();
+    for (const id of [1, 2]) sql(store, ["INSERT INTO t VALUES (?, ?)", id, "x".repeat(20_000)]);
+    store.fold();
+    store.engine.db.exec(
+      `UPDATE patina_log SET version = 0, count = 0, sum = version, effects = NULL, payload = NULL WHERE version = 1`,
+    );
+    const state = () => [
+      store.strippedVersions().map(({ version }) => version),
+      store.engine.db.pragma("user_version", { simple: true }),
+      store.engine.statements.pluck("SELECT count(*) FROM patina_log").get(),
+    ];
+    expect(state()).toEqual([[1], 10, 2]);
+    collect(store);
+    store.close();
+    store = open();
+    expect([state(), store.check()]).toEqual([[[1, 2], 11, 0], []]);
+    store.close();
   });
 });

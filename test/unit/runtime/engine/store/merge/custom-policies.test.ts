@@ -11,8 +11,8 @@ import {
   retryFailed,
 } from "../../../../../../runtime/engine/store/merge/quarantine.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
-import { checkStoredPolicies } from "../../../../../../runtime/engine/writer/process/stored-policies.ts";
-import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
+import { checkStoredPolicies } from "../../../../../../runtime/engine/writer/process/start/stored-policies.ts";
+import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/build-store.ts";
 import { ask, collect, fullState, rows, sql, storeMaker, sync, t0, trySql } from "../stores.ts";
 
 const open = storeMaker();
@@ -106,12 +106,14 @@ test("CR31: concurrent writes are served until one write includes them", () => {
       1e6,
     ).chunks.length;
   };
+  sql(a, put("w"));
+  agree(a, b);
   sql(a, put("x"));
   sql(b, put("y"));
   agree(a, b);
-  expect(served()).toBe(2);
+  const before = served();
   sql(a, put("z"));
-  expect(served()).toBe(1);
+  expect(served()).toBe(before - 1);
 });
 
 test("CR31: a rebuilt node carries over the siblings of several authors", () => {

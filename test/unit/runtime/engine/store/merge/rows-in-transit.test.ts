@@ -3,7 +3,7 @@
  * until their values arrive. The work is measured as the number of rows that SQLite writes.
  */
 import { describe, expect, test } from "vitest";
-import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
+import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/build-store.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import { deliver } from "../../../../../contract/authors.ts";

@@ -77,8 +77,9 @@ test("SC12: a full-text index has each copied row once", () => {
   expect(meet("SELECT k FROM words('red') JOIN t ON t.rowid = words.rowid")).toEqual([["a"]]);
 });
 
-test("SC12: the same change on both sides of a partition counts no value twice, and undoes no write", () => {
-  for (const next of [keyed("id", `v TEXT, ${counter}`), keyed("k", `v TEXT, ${counter}`)]) {
+test("SC12: the same change on both sides of a partition counts no value twice, and a delete ends its own side's copy", () => {
+  for (const key of ["id", "k"]) {
+    const next = keyed(key, `v TEXT, ${counter}`);
     const { a, b, meet } = pair(keyed("id", "v TEXT, n INTEGER"), [
       "INSERT INTO t VALUES (1, 'a', 'old', 1000), (2, 'b', 'old', 0)",
     ]);
@@ -87,8 +88,77 @@ test("SC12: the same change on both sides of a partition counts no value twice, 
     sql(a.sqlite, "UPDATE t SET n = n + 1, v = 'new'", "DELETE FROM t WHERE id > 1");
     apply(b, next);
     sql(b.sqlite, "UPDATE t SET n = n + 10");
-    expect(meet()).toEqual([[1, "a", "new", 1011]]);
+    expect(meet()).toEqual([[1, "a", "new", 1011], ...(key === "k" ? [[2, "b", "old", 10]] : [])]);
+    sql(a.sqlite, "DELETE FROM t");
+    expect(meet()).toEqual([]);
   }
+});
+
+test.each([0, 1])(
+  "SC12: a recreated column counts once in a row with two lives, and outlasts either (%i)",
+  (deleter) => {
+    const plain = keyed("id", "n INTEGER");
+    const { a, b, meet } = pair(plain, []);
+    const third = open("c");
+    const inserter = [a, b][deleter] as NodeStore;
+    for (const { sqlite } of [a, b]) sql(sqlite, "INSERT INTO t VALUES (1, 'a', 7)");
+    sync(inserter.sqlite, third.sqlite);
+    meet();
+    apply(a, keyed("id", counter));
+    expect(meet()).toEqual([[1, "a", 7]]);
+    sql(third.sqlite, "DELETE FROM t");
+    sync(third.sqlite, a.sqlite);
+    expect(meet()).toEqual([[1, "a", 7]]);
+  },
+);
+
+test("SC12: a new key and a filled column make one life of each row", () => {
+  const { a, meet } = pair(keyed("id"), ["INSERT INTO t VALUES (1, 'a', 'x')"]);
+  apply(a, keyed("k", "v TEXT, w INTEGER NOT NULL DEFAULT (abs(-4))"));
+  expect(meet()).toEqual([[1, "a", "x", 4]]);
+});
+
+test("SC11: a late write waits for the copy of its row by a node that has changed the key again", () => {
+  const { a, b, meet } = pair(keyed("id"), []);
+  const [c, d] = [open("c"), open("d")];
+  const hand = (from: NodeStore, to: NodeStore) => {
+    sync(from.sqlite, to.sqlite, Date.now());
+    to.carry();
+  };
+  hand(a, c);
+  sql(c.sqlite, "INSERT INTO t VALUES (1, 'a', 'x')");
+  hand(c, d);
+  sql(d.sqlite, "UPDATE t SET v = 'later'");
+  apply(a, keyed("k"));
+  meet();
+  apply(b, keyed("k, id"));
+  for (const [from, to] of [
+    [a, c],
+    [c, a],
+    [b, a],
+    [a, d],
+    [d, a],
+  ] as const)
+    hand(from, to);
+  expect(meet()).toEqual([[1, "a", "later"]]);
+});
+
+test("SC15: a row that is both copied and adopted counts once, and one delete ends it", () => {
+  const { a, b, meet } = pair(keyed("id", counter), []);
+  apply(a, keyed("k", counter));
+  sql(b.sqlite, "INSERT INTO t VALUES (1, 'a', 5)");
+  for (const [from, to] of [
+    [a, b],
+    [b, a],
+  ] as const) {
+    sync(from.sqlite, to.sqlite, Date.now());
+    to.carry();
+  }
+  b.adoptRows();
+  for (const { sqlite } of [a, b]) sql(sqlite, "UPDATE t SET n = n + 1");
+  expect(meet()).toEqual([[1, "a", 7]]);
+  sql(b.sqlite, "DELETE FROM t");
+  expect(meet()).toEqual([]);
 });
 
 test("SC08, SC12: an undo on both sides of a partition restores a counter once, to its old value", () => {
@@ -99,6 +169,17 @@ test("SC08, SC12: an undo on both sides of a partition restores a counter once, 
   meet();
   for (const node of [a, b]) undoNext(node);
   expect(meet()).toEqual([[1, "a", 1000, "x"]]);
+});
+
+test("SC08, SC12: a table that both sides of a partition restore has the writes of both, once", () => {
+  const { a, b, meet } = pair(keyed("id", counter), ["INSERT INTO t VALUES (1, 'a', 1000)"]);
+  apply(a, "");
+  meet("SELECT 1");
+  for (const node of [a, b]) {
+    undoNext(node);
+    sql(node.sqlite, "UPDATE t SET n = n + 1");
+  }
+  expect(meet()).toEqual([[1, "a", 1002]]);
 });
 
 test("SC08: rows that stood aside are counted, and come back", () => {

@@ -64,7 +64,7 @@ describe.each([
     ],
   ])("SC21: %s becomes %s in place, and is undone so", (before, after, insert) => {
     const { node, b, expectInPlace } = cluster(before);
-    expect(node.planSchema(files(after))).toMatchObject({ anew: [], loses: [] });
+    expect(node.planSchema(files(after))).toMatchObject({ rewrites: [], loses: [] });
     node.changeSchema(files(after));
     expectInPlace();
     expect(trySql(b, "INSERT INTO t (id) VALUES (99)", "DELETE FROM t WHERE id = 99").type).toBe(
@@ -125,8 +125,8 @@ describe.each([
     const { node, a } = cluster("v TEXT");
     sql(a, "UPDATE t SET v = NULL WHERE id = 1");
     const next = files("v TEXT NOT NULL");
-    const { anew, pause = NaN } = node.planSchema(next);
-    expect(anew).toEqual(["t"]);
+    const { rewrites, pause = NaN } = node.planSchema(next);
+    expect(rewrites).toEqual(["t"]);
     sql(a, "UPDATE t SET v = hex(zeroblob(20000)) WHERE id > 1");
     expect(node.planSchema(next).pause).toBeGreaterThan(pause);
     expect(() => node.changeSchema(next)).toThrow("1 row set aside");

@@ -77,7 +77,7 @@ function collect(...nodes: NodeStore[]): void {
   for (const { sqlite } of nodes) {
     const stable = sqlite.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
     const era = sqlite.collection.era + 1;
-    sqlite.keepCollection({ era, stable, members: [], free: true, agreed: null });
+    sqlite.keepCollection({ era, stable, members: [], free: true, erases: true, agreed: null });
     while (sqlite.forgetDead(100));
   }
 }
@@ -189,4 +189,27 @@ test("SC15: the values of a column with a new merge policy are adopted too", () 
     [1, "a", "", 4],
     [2, "b", "", 5],
   ]);
+});
+
+test.each([
+  ["merge policy", "id INTEGER PRIMARY KEY, v INTEGER MAX"],
+  ["type of the key", "id TEXT NOT NULL PRIMARY KEY, v INTEGER"],
+])("CT33: if two create a table with another %s, stripped rows are kept too", (_, columns) => {
+  const [stripped, whole] = [true, false].map((strips) => {
+    const [a, b] = [open("a"), open("b")];
+    apply(a, "CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER);");
+    sql(a.sqlite, "INSERT INTO t VALUES (1, 10), (2, 20)");
+    sql(a.sqlite, "UPDATE t SET v = 30 WHERE id = 2");
+    apply(b, `CREATE TABLE t (${columns});`);
+    if (strips) collect(a);
+    sync(b.sqlite, a.sqlite, Date.now());
+    expect(a.sqlite.check()).toEqual([]);
+    return ask(a.sqlite, "SELECT *, (SELECT sql FROM sqlite_schema WHERE name = 't') FROM t");
+  });
+  expect(whole?.[1]).toEqual([
+    expect.anything(),
+    30,
+    expect.stringContaining(columns.replace(", ", ",\n  ")),
+  ]);
+  expect(stripped).toEqual(whole);
 });

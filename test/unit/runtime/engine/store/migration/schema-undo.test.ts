@@ -210,12 +210,12 @@ describe("what begins anew", () => {
         /^s\.sql:1: table people: \(address\) is not unique/,
       );
       send([{ chunks: sql(a.sqlite, "DELETE FROM people WHERE id = 3") }]);
-      const { steps, loses, anew } = a.planSchema(files(byMail, counting));
+      const { steps, loses, rewrites } = a.planSchema(files(byMail, counting));
       expect(steps).toEqual([
         "renamed: 1 column (people.mail is address)",
         "changed: 3 columns (people.id, people.address, hit.n)",
       ]);
-      expect([loses, anew.toSorted()]).toEqual([
+      expect([loses, rewrites.toSorted()]).toEqual([
         ["column hit.n: 1 value replaced, such as NULL by 0"],
         ["hit", "people"],
       ]);

@@ -120,7 +120,14 @@ test.each(["collection before", "collection after", "a drop and its undo"])(
     const collect = (): void => {
       for (const { sqlite } of [a, b]) {
         const stable = sqlite.holdings().map(({ actor, head }) => ({ actor, from: 1, to: head }));
-        sqlite.keepCollection({ era: 1, stable, members: [], free: true, agreed: null });
+        sqlite.keepCollection({
+          era: 1,
+          stable,
+          members: [],
+          free: true,
+          erases: true,
+          agreed: null,
+        });
         while (sqlite.forgetDead(100));
       }
     };

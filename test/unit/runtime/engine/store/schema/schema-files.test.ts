@@ -231,7 +231,7 @@ describe("what a schema file can say", () => {
       ...sql(one, "INSERT INTO g (k, a, b) VALUES (1, 3, 'x')"),
       ...sql(one, "UPDATE g SET a = 4 WHERE twice = 6"),
     ];
-    const sent = chunks.flatMap(({ payload }) => decodeChanges(payload));
+    const sent = chunks.flatMap((chunk) => decodeChanges(chunk.payload, chunk));
     expect(sent.map(({ cells }) => cells.map(({ column }) => column))).toEqual([["a", "b"], ["a"]]);
     sync(one, two);
     let seen: unknown;

@@ -97,11 +97,11 @@ test("the upkeep of a second compiles nothing, and writes nothing", async () => 
   await upkeep(writer, true);
   await write(writer, insert, 2);
   const afterWrite = await upkeep(writer, true);
-  expect(afterWrite.statements).toHaveLength(5);
+  expect(afterWrite.statements).toHaveLength(7);
   expect(afterWrite).toMatchObject({ compiled: 0, pages: 0, messages: ["upkeep"] });
   expect(await upkeep(writer, false)).toEqual({
     ...afterWrite,
-    statements: ["PRAGMA freelist_count"],
+    statements: ["PRAGMA freelist_count", "PRAGMA page_count", "PRAGMA freelist_count"],
   });
 });
 

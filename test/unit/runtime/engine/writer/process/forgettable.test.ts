@@ -21,6 +21,20 @@ describe("upkeep", () => {
     expect(new Maintenance(store, files.path("state.db"), outcomes, null).forgettable).toBe(asks);
   });
 
+  test("CT34: asks for a round when the file has grown by much in an era", () => {
+    const store = files.open("a", { synchronous: "off" });
+    const outcomes = new OutcomeTable(store.engine.db, 1000);
+    const upkeep = new Maintenance(store, files.path("state.db"), outcomes, null);
+    store.engine.db.exec("CREATE TABLE filler (b BLOB)");
+    const growsBy = (megabytes: number): boolean => {
+      store.engine.db.exec(`INSERT INTO filler VALUES (zeroblob(${megabytes} << 20))`);
+      return upkeep.hasGrown();
+    };
+    expect([growsBy(16), growsBy(16)]).toEqual([false, true]);
+    store.keepCollection({ ...store.collection, era: 2 });
+    expect(upkeep.hasGrown()).toBe(false);
+  });
+
   test("RV07: keeps an overwritten version while the node is cut off, and drops it afterwards", () => {
     let seconds = 0;
     using _ = vi.spyOn(process, "hrtime").mockImplementation(() => [seconds, 0]);

@@ -109,10 +109,14 @@ test("CT29: two rebuilt nodes that list 12 and 15 of the same increments add 15"
     FileNode,
   ];
   centre.write("INSERT INTO t VALUES (1, 'first', 0), (2, 'gone', 0)");
+  // After a change of the key, a rebuild writes all again, and lists the increments.
+  const spare = "CREATE TABLE spare (a INT NOT NULL, b INT NOT NULL, PRIMARY KEY (a))";
+  centre.alter([schema, spare]);
   for (const node of [one, two]) node.pull(centre);
   two.write("UPDATE t SET n = n + 12 WHERE k = 1");
   one.pull(two);
   two.write("UPDATE t SET n = n + 3 WHERE k = 1");
+  for (const node of [one, two]) node.alter([schema, spare.replace("(a)", "(a, b)")]);
   centre.write("DELETE FROM t WHERE k = 2");
   centre.collect();
   const nodes: NodeStore[] = [];
@@ -122,7 +126,8 @@ test("CT29: two rebuilt nodes that list 12 and 15 of the same increments add 15"
     nodes.push(open("d", node.path));
   }
   const [a, b] = nodes as [NodeStore, NodeStore];
-  const amounts = nodes.map(({ sqlite }) => ask(sqlite, `SELECT "values" FROM patina_left_out`));
+  const sql = `SELECT "values" FROM patina_left_out WHERE action = 'add'`;
+  const amounts = nodes.map(({ sqlite }) => ask(sqlite, sql));
   expect(amounts.flat(2)).toEqual(['{"n":12}', '{"n":15}']);
   send(applyAll(a), b);
   applyAll(b);

@@ -27,9 +27,9 @@ describe("the plan of a schema", () => {
   test.each([
     ["another type", ["cores TEXT", "cores INTEGER"], "changed: 1 column (hosts.cores)"],
     ["a constraint", ["seen INTEGER", "seen INTEGER, UNIQUE (name)"], "changed: 1 table (hosts)"],
-  ] as const)("SC05: names a table that is made anew for %s", (_, [was, is], step) => {
+  ] as const)("SC05: names a table that is rewritten for %s", (_, [was, is], step) => {
     const next = files(hosts.replace(was, is));
-    expect(node.planSchema(next)).toMatchObject({ steps: [step], anew: ["hosts"] });
+    expect(node.planSchema(next)).toMatchObject({ steps: [step], rewrites: ["hosts"] });
     expect(() => node.changeSchema(next)).toThrow("--allow-destructive");
     expect(node.changeSchema(next, { destructive: true }).news).toEqual([step]);
   });
@@ -92,8 +92,8 @@ describe("the plan of a schema", () => {
         .replace("name", "host /* patina: was name */")
         .replace(")", ", rack TEXT, CHECK (id > 0))"),
     );
-    const { anew, steps } = node.planSchema(next);
-    expect(anew).toEqual([]);
+    const { rewrites, steps } = node.planSchema(next);
+    expect(rewrites).toEqual([]);
     expect(node.changeSchema(next).news).toEqual(steps);
   });
 
@@ -142,7 +142,7 @@ describe("the plan of a schema", () => {
         "renamed: 1 table (hosts is machines), 1 column (machines.cores is cpus)",
         "changed: 1 column (machines.cpus)",
       ],
-      anew: ["machines"],
+      rewrites: ["machines"],
     });
   });
 
@@ -191,7 +191,7 @@ describe("the plan of a schema", () => {
 
   test("SC20: a UNIQUE index needs permission only if it sets rows aside, and so does its return by an undo", () => {
     const unique = files(hosts, "CREATE UNIQUE INDEX one ON hosts (name)");
-    expect(node.planSchema(unique)).toMatchObject({ loses: [], anew: [] });
+    expect(node.planSchema(unique)).toMatchObject({ loses: [], rewrites: [] });
     node.changeSchema(unique);
     node.changeSchema(files(hosts));
     sql(node.sqlite, "INSERT INTO hosts (id, name) VALUES (2, 'h1'), (3, 'h1')");
@@ -348,7 +348,11 @@ describe("a schema that is only spelled differently", () => {
       return node;
     }) as [NodeStore, NodeStore];
     const plan = planned.planSchema(files(pair.to));
-    expect(plan).toMatchObject({ anew: [], loses: [], ...(pair.a === pair.b && { steps: [] }) });
+    expect(plan).toMatchObject({
+      rewrites: [],
+      loses: [],
+      ...(pair.a === pair.b && { steps: [] }),
+    });
     planned.changeSchema(files(pair.to));
     reloaded.migrate(files(pair.to));
     for (const { sqlite } of [planned, reloaded]) {

@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
 import { installSnapshot } from "../../../../../../runtime/engine/writer/rebuild/install-snapshot.ts";
-import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
+import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/build-store.ts";
 import { testFolder } from "../../../../../support/folders.ts";
 import { ask, sql, sync } from "../../store/stores.ts";
 import { undoNext } from "../../../../../support/undo-next.ts";

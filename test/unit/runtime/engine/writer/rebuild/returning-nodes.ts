@@ -80,7 +80,15 @@ export class FileNode {
     const region = { mark, era, stable: all.filter(({ actor }) => isOfRegion(actor, mark)) };
     const regions = [{ mark, era, members: [] }];
     const regional = region.stable.length === 0 ? {} : { region, regions };
-    this.store.keepCollection({ era, stable, members: [], free: true, agreed: null, ...regional });
+    this.store.keepCollection({
+      era,
+      stable,
+      members: [],
+      free: true,
+      erases: true,
+      agreed: null,
+      ...regional,
+    });
     while (this.store.forgetDead(100));
   }
 

@@ -90,7 +90,12 @@ test("a rebuilt node knows its own keys, not the peer's, and answers with a vers
   expect(tableOf(node).answerOf(keyed("own"))).toEqual(first);
   expect(tableOf(node).answerOf(keyed("peer"))).toBeNull();
 
-  // After a purge, the write is made anew.
+  // After a purge, and with a change of a key that the peer lacks, the write is made anew.
+  for (const key of ["a", "a, b"])
+    node.alter([
+      ...schema,
+      `CREATE TABLE t (a INT NOT NULL, b INT NOT NULL, PRIMARY KEY (${key}))`,
+    ]);
   peer.collect();
   await node.rebuildFrom(peer);
   const [author, version] = [node.store.actor, node.store.engine.own.head];

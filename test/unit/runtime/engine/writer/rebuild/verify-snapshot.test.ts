@@ -3,6 +3,7 @@ import { chmodSync, statSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { beforeAll, describe, expect, test } from "vitest";
+import { address } from "../../../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { installSnapshot } from "../../../../../../runtime/engine/writer/rebuild/install-snapshot.ts";
@@ -45,8 +46,11 @@ function open(path: string, { actor, signer, credential }: SigningNode): SqliteS
 
 const trust = (era = 7): Trust => {
   const { cert, key } = other.tls;
-  return { signing: { clusterId, cert, key }, ca: fleet.authority.cert, era };
+  const own = { leastEra: era, ownEra: 0, region: "" };
+  return { signing: { clusterId, cert, key }, ca: fleet.authority.cert, era, ...own };
 };
+
+const fromGiver = (path: string) => ({ from: address("giver"), name: "giver", path, alone: [] });
 
 /** A snapshot of the giver's database: of rows a to d, written together, b is dead and forgotten. */
 function snapshotIn(folder: string, change: (store: SqliteStore) => void = () => {}): string {
@@ -160,7 +164,7 @@ test("a rebuilt database keeps its mode, and the verified snapshot is as private
   open(path, other).close();
   chmodSync(path, 0o640);
   chmodSync(snapshot, 0o600);
-  await verifySnapshot(path, snapshot, schema, trust());
+  await verifySnapshot(path, fromGiver(snapshot), schema, trust());
   expect(statSync(snapshot).mode & 0o777).toBe(0o600);
   await installSnapshot(path, snapshot, trust().signing);
   expect(statSync(path).mode & 0o777).toBe(0o640);
@@ -177,7 +181,9 @@ describe("a snapshot from an untrusted sender", () => {
     const own = open(path, other);
     commit(own, t0 + 5, ["insert", "kv", { k: "own", n: 5 }]);
     own.close();
-    expect(await verifySnapshot(path, snapshot, schema, trust())).toEqual({ type: "proven" });
+    expect(await verifySnapshot(path, fromGiver(snapshot), schema, trust())).toEqual({
+      type: "proven",
+    });
     const begun = await installSnapshot(path, snapshot, trust().signing);
     expect(begun.written).toBe(1);
     const store = new SqliteStore({ path, actor: other.actor, schema: [kv], lock: false });
@@ -192,7 +198,7 @@ describe("a snapshot from an untrusted sender", () => {
       Buffer.from(other.credential.bytes),
     );
     expect(store.check()).toEqual([]);
-    const want = { actor: store.actor, from: 1, to: 1 };
+    const want = { actor: other.actor, from: 1, to: 1 };
     expect(store.serve([want], 1e6).chunks[0]?.seal).toBeDefined();
     commit(store, t0 + 9, ["insert", "kv", { k: "e" }]);
     expect(rows(store)).toHaveLength(5);
@@ -208,7 +214,12 @@ describe("a snapshot from an untrusted sender", () => {
     });
     // The second time, it is the snapshot of a node that has itself joined from one.
     for (let i = 0; i < 2; i++) {
-      const proof = await verifySnapshot(join(folder, "own.db"), snapshot, schema, trust());
+      const proof = await verifySnapshot(
+        join(folder, "own.db"),
+        fromGiver(snapshot),
+        schema,
+        trust(),
+      );
       expect(proof).toEqual({ type: "proven" });
       const store = openStoreFile(snapshot);
       const kept = store.credentials().map((one) => [ownerOf(clusterId, one), isNameRecord(one)]);
@@ -227,7 +238,12 @@ describe("a snapshot from an untrusted sender", () => {
       const { keyId, bytes } = other.credential;
       store.saveCredential(Buffer.from(keyId, "hex"), bytes);
     });
-    const proof = await verifySnapshot(join(folder, "own.db"), snapshot, schema, trust());
+    const proof = await verifySnapshot(
+      join(folder, "own.db"),
+      fromGiver(snapshot),
+      schema,
+      trust(),
+    );
     expect(proof).toMatchObject({
       type: "refused",
       why: expect.stringContaining(`version 1 of ${other.actor}`),
@@ -238,7 +254,7 @@ describe("a snapshot from an untrusted sender", () => {
     const folder = testFolder();
     const proof = await verifySnapshot(
       join(folder, "own.db"),
-      snapshotIn(folder),
+      fromGiver(snapshotIn(folder)),
       schema,
       trust(6),
     );
@@ -249,7 +265,12 @@ describe("a snapshot from an untrusted sender", () => {
     const folder = testFolder();
     const older = "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '')";
     const files = [{ name: "schema.sql", text: older }];
-    const proof = await verifySnapshot(join(folder, "own.db"), snapshotIn(folder), files, trust());
+    const proof = await verifySnapshot(
+      join(folder, "own.db"),
+      fromGiver(snapshotIn(folder)),
+      files,
+      trust(),
+    );
     expect(proof).toEqual({ type: "unfit", why: "no column n in table kv here" });
   });
 });

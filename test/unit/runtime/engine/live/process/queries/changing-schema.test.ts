@@ -17,6 +17,7 @@ import {
   listenTo,
 } from "../../../../../../../runtime/engine/writer/change-listeners.ts";
 import { Subscriber } from "../../../../../../search/live/subscriber.ts";
+import { alwaysReadable } from "../../../../../../support/always-readable.ts";
 
 const table = (columns = "w TEXT", key = "k", name = "b"): string =>
   `CREATE TABLE ${name} (k INT NOT NULL, i INT NOT NULL, ${columns}, PRIMARY KEY (${key}));`;
@@ -32,6 +33,7 @@ function started(schema = table()) {
   const watchers = new Set<() => void>();
   const live = new LiveProcess({
     node: {
+      ...alwaysReadable,
       onChange: (changed, wish = { tables: null }) => listeners.add(changed, wish),
       onSchema: (changed) => {
         watchers.add(changed);

@@ -16,6 +16,7 @@ import {
 } from "../../../../../../../runtime/engine/writer/change-listeners.ts";
 import { Subscriber } from "../../../../../../search/live/subscriber.ts";
 import { storeFiles } from "../../../store/files.ts";
+import { alwaysReadable } from "../../../../../../support/always-readable.ts";
 
 const schema = [
   "CREATE TABLE probe (id INTEGER PRIMARY KEY, n INT)",
@@ -43,6 +44,7 @@ describe("live queries", () => {
     );
     const live = new LiveProcess({
       node: {
+        ...alwaysReadable,
         onChange: (changed, wish = { tables: null }) => listeners.add(changed, wish),
         schema: () => ({ statements: schema, hash: "", tables: [], version: 0 }),
         onSchema: () => () => {},

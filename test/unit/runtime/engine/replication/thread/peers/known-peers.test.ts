@@ -55,6 +55,16 @@ test("RD05: the members are saved also by a node that is alone, and dropped once
   expect(opened(db).members).toEqual([]);
 });
 
+test("CT32: the members in a file of the last release run that release, also after it is saved again", async () => {
+  const db = folder();
+  const who = { address: "10.0.0.1:1", nodeId: "d1".repeat(16) };
+  const absent = [{ ...who, state: "left", region: "", era: 0, awayMs: 5 }];
+  const members = [{ ...who, epoch: 5 }];
+  writeFileSync(knownPeersPath(db), JSON.stringify({ cluster_id: 7, seen: {}, absent, members }));
+  await opened(db, [], 7, null, opened(db).members).close();
+  expect(opened(db)).toMatchObject({ absent: [{ protocol: 1 }], members: [{ protocol: 1 }] });
+});
+
 test("a few of many are kept, and those last seen a day before the latest are not", async () => {
   const db = folder();
   const many = Array.from({ length: 500 }, (_, i) => `10.0.1.${i}:1`);

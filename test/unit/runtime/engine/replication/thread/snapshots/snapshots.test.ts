@@ -58,6 +58,7 @@ class World {
     return new SnapshotReceiver({
       ...this.#host(self),
       progress: (what) => void (this.progress = what),
+      nameOf: String,
       taken: (from, path, digest) => {
         const bytes = readFileSync(path);
         this.takenFrom = from;

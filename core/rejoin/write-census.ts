@@ -1,0 +1,29 @@
+/** Writes the census with which a node that has purged apart ends the lives that it no longer knows by key (CT25). */
+import { birthOf } from "../crdt/life.ts";
+import { allStable } from "../node/collection.ts";
+import { VersionSet } from "../sync/version-set.ts";
+import { encodeCensus } from "../wire/census.ts";
+import { isAbridged } from "../wire/changes.ts";
+import { targetChunkBytes } from "../wire/limits.ts";
+import { livesIn } from "./purged-lives.ts";
+import type { Unseen } from "./unseen.ts";
+import { servedBy } from "./unseen-versions.ts";
+
+/**
+ * The node no longer knows all keys that some versions inserted, so it cannot delete those rows by name. But another node
+ * may return at the same time with the whole of such a version.
+ */
+export function writeCensus({ from, missing, fresh }: Unseen): void {
+  const versions = missing.common(VersionSet.of(allStable(from.collection)));
+  for (const { chunks } of servedBy(from, versions.ranges())) {
+    for (const { actor, version, payload } of chunks)
+      if (!isAbridged(payload)) versions.remove({ actor, from: version, to: version });
+  }
+  if (versions.count === 0) return;
+  const survivors = livesIn(from).filter((life) => {
+    const birth = birthOf(life);
+    return birth !== null && versions.has(birth.actor, birth.version);
+  });
+  const census = { versions: versions.ranges(), survivors: [...survivors] };
+  fresh.writePayloads(fresh.now, encodeCensus(census, targetChunkBytes));
+}

@@ -1,0 +1,16 @@
+/** Which versions join a store's baseline (CR39). */
+import type { PreparedChange } from "../crdt/merge.ts";
+import { schemaTable } from "./schema-rows.ts";
+
+/**
+ * Whether the change is the first that a store sees of a life without a name. Rows of the cluster's schema do not count,
+ * since they are never deleted.
+ * @param held the causal length of the row's common slot before the change
+ */
+export function beginsUnnamedLife(
+  { rules, inserter, causalLength }: PreparedChange,
+  held: number,
+): boolean {
+  if (inserter !== undefined || rules.id === schemaTable) return false;
+  return causalLength % 2 === 1 && causalLength > held;
+}

@@ -1,0 +1,96 @@
+/** Runs the schedule of purges (`core/collect/schedule.ts`) and operators' requests for one, with real clocks and the transport. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Address } from "../../../../core/base/ids.ts";
+import { type MemberErasure, PurgeInquiry } from "../../../../core/collect/inquiry.ts";
+import { PurgeSchedule } from "../../../../core/collect/schedule.ts";
+import {
+  decodePurgeMessage,
+  encodePurgeMessage,
+  type PurgeMessage,
+} from "../../../../core/collect/wire.ts";
+import { endsWithin } from "../../../base/process/ends-within.ts";
+import type { NetOptions } from "../net-messages.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+
+/** The pause between two questions to the members doubles, so that a small cluster answers soon and a large one is spared. */
+const askEvery = { leastMs: 125, mostMs: 1000 };
+
+export interface PurgeHostOptions {
+  readonly host: ReplicaHost;
+  readonly db: NetOptions["db"];
+  /** See `ReplicaOptions`. */
+  readonly beganMs: number;
+  /** See `ScheduleOptions`. */
+  readonly review: () => void;
+  send(to: Address, bytes: Uint8Array): void;
+}
+
+export class PurgeHost {
+  readonly schedule: PurgeSchedule;
+  readonly isOff: boolean;
+  readonly #options: PurgeHostOptions;
+  readonly #inquiries = new Map<number, PurgeInquiry>();
+  /** Begins at the time of the start, so that no answer to an earlier run is taken. */
+  #lastId = Date.now();
+
+  constructor(options: PurgeHostOptions) {
+    const { host, db, beganMs, review } = options;
+    this.#options = options;
+    this.isOff = db.forgetAfterMinutes === 0;
+    this.schedule = new PurgeSchedule(
+      { monoMs: performance.now(), wallMs: Date.now() },
+      {
+        replica: host.replica,
+        withinMs: db.purgeWithinMinutes * 60_000,
+        isOff: this.isOff,
+        beganMs,
+        review,
+        collect: (regional) => host.handle({ type: "collect", regional }),
+        send: this.#send,
+      },
+    );
+  }
+
+  get counters(): Record<string, number> {
+    return {
+      db_purge_timestamp_seconds: (this.schedule.purgedMs ?? 0) / 1000,
+      db_unerased_seconds: Math.floor(this.schedule.unerasedForMs(performance.now()) / 1000),
+    };
+  }
+
+  /** @returns whether this message of the `host` channel was about purges @throws WireError */
+  heard(from: Address, bytes: Uint8Array): boolean {
+    const message = decodePurgeMessage(bytes);
+    if (message?.kind === "progress") this.#inquiries.get(message.id)?.heard(from, message);
+    else if (message !== null) this.schedule.heard(performance.now(), from, message);
+    return message !== null;
+  }
+
+  /**
+   * Has all purged that the members hold. Resolves when they have erased it, or cannot, or the time is over.
+   * @param isCurrent resolves when the replica knows of all that this node has acknowledged
+   */
+  async purge(timeoutMs: number, isCurrent: Promise<void>): Promise<MemberErasure[]> {
+    const { host } = this.#options;
+    const untilMs = performance.now() + timeoutMs;
+    const mayAsk = await endsWithin(isCurrent, Math.max(timeoutMs, askEvery.mostMs));
+    const id = ++this.#lastId;
+    const options = { id, replica: host.replica, schedule: this.schedule, send: this.#send };
+    const inquiry = new PurgeInquiry(performance.now(), options);
+    // Then no member has answered.
+    if (!mayAsk) return inquiry.report(performance.now());
+    this.#inquiries.set(id, inquiry);
+    host.handle({ type: "hurry" });
+    let pauseMs = askEvery.leastMs;
+    do {
+      inquiry.ask(performance.now());
+      await sleep(pauseMs, undefined, { ref: false });
+      pauseMs = Math.min(2 * pauseMs, askEvery.mostMs);
+    } while (!inquiry.isSettled && performance.now() < untilMs);
+    this.#inquiries.delete(id);
+    return inquiry.report(performance.now());
+  }
+
+  readonly #send = (to: Address, message: PurgeMessage): void =>
+    this.#options.send(to, encodePurgeMessage(message));
+}

@@ -1,0 +1,25 @@
+/** Decides whether a stored answer may outlast a purge: it may if it says nothing that the database does not. */
+import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { quoteName } from "../../../../core/sql/quoting.ts";
+import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
+import type { Engine } from "../database/engine.ts";
+import type { AnsweredRows } from "../local/answered-rows.ts";
+
+/** Whether a table has all these rows now. Only rows with their key are looked for, since any other needs a scan. */
+export function areCurrentRows({ plans, statements }: Engine, answer: AnsweredRows): boolean {
+  if (answer.rows.length === 0) return true;
+  const names = answer.columns.map(foldCase);
+  return [...plans.values()].some(({ schema }) => {
+    const columns = schema.columns.map(({ name }) => foldCase(name));
+    const hasKey = schema.keyColumns.every((i) => names.includes(columns[i] as string));
+    if (!hasKey || !names.every((name) => columns.includes(name))) return false;
+    // The column's own collation finds the row by its index.
+    const same = names.map(quoteName).map((name) => `${name} IS ? AND ${name} IS ? COLLATE BINARY`);
+    const find = statements.get(
+      `SELECT 1 FROM ${quoteName(schema.name)} WHERE ${same.join(" AND ")}`,
+    );
+    return answer.rows.every(
+      (row) => find.get(row.map(toSqlExact).flatMap((value) => [value, value])) !== undefined,
+    );
+  });
+}

@@ -1,0 +1,191 @@
+/**
+ * Copies from another store's rows what cannot be replayed: the pieces of *stripped* versions, of which that store has only
+ * the actor, the stamp and the number. Stamps that came by repair count as such. Only values are taken over, through the
+ * checks of any merge, so the other file need not be trusted for anything else.
+ */
+import { assert } from "../../../../core/base/assert.ts";
+import { encodeKeyText, keyBytes } from "../../../../core/crdt/key.ts";
+import type { Origin } from "../../../../core/crdt/origin.ts";
+import type { Row } from "../../../../core/crdt/row.ts";
+import { mergeSlots, slotsWrittenBy } from "../../../../core/crdt/row-exchange.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import { schemaTable } from "../../../../core/schema/schema-rows.ts";
+import type { SlotState, Stamp } from "../../../../core/wire/row-state.ts";
+import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
+import type { Engine } from "../database/engine.ts";
+import { livePieces, LogOrigin } from "../log/log-origin.ts";
+import { rowidName } from "../tables/rowid-clocks.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { allRows } from "./key-range.ts";
+import { RowBatch } from "./row-batch.ts";
+
+/** The cluster's schema, the other tables that all nodes have, or the regional ones. */
+export type TableGroup = "schema" | "shared" | "regional";
+
+function groupOf({ schema }: TablePlan): TableGroup {
+  if (schema.name === schemaTable) return "schema";
+  return schema.regional === true ? "regional" : "shared";
+}
+
+/** It goes by the log id: a forged stamp may bear the number of a version that the store has, with its signature. */
+export function isStripped({ stamps, statements }: Engine, origin: Origin): boolean {
+  assert(origin instanceof LogOrigin, "the origins of a file's rows have log ids");
+  const isStamp = statements.pluck("SELECT version = 0 FROM patina_log WHERE id = ?");
+  return stamps.find(origin.id) !== null || isStamp.get(origin.id) === 1;
+}
+
+/**
+ * Call with all clocks of `from` folded.
+ * @param takes whether the pieces of this actor are copied
+ * @returns what the schema of `into` lacks for some of them, which were skipped
+ * @throws WireError
+ */
+export function copyStripped(
+  from: Engine,
+  into: Engine,
+  wallMs: number,
+  group: TableGroup,
+  takes: (origin: Origin) => boolean,
+): string[] {
+  const verdicts = new WeakMap<Origin, boolean>();
+  const isCopied = (origin: Origin): boolean => {
+    const verdict = verdicts.get(origin) ?? (isStripped(from, origin) && takes(origin));
+    verdicts.set(origin, verdict);
+    return verdict;
+  };
+  const lacking = new Set<string>();
+  const stamps = new CopiedStamps(into, wallMs);
+  for (const source of from.plans.values()) {
+    if (groupOf(source) !== group || into.gone.has(source.id)) continue;
+    const plan = into.byId.get(source.id);
+    for (const rows of inStoredOrder(from, source)) {
+      const states = rows
+        .map((row) => ({
+          row,
+          slots: slotsWrittenBy(source.rules, row, isCopied, from.collected.purged),
+        }))
+        .filter(({ slots }) => slots.length > 0);
+      if (states.length === 0) continue;
+      if (plan === undefined || groupOf(plan) !== group) lacking.add(`no table ${source.id} here`);
+      else stamps.transact(() => mergeInto(into, plan, states, stamps, lacking));
+    }
+  }
+  for (const { id, census } of group === "schema" ? [] : from.censuses.all) {
+    const origin = from.origins.get(id);
+    if (from.region.has(origin.actor) !== (group === "regional") || !isCopied(origin)) continue;
+    if (census.isSpent(origin, from.collected.purged.stable)) continue;
+    stamps.transact(() => into.censuses.add(stamps.origin(origin), from.censuses.partsOf(id)));
+  }
+  stamps.close();
+  return [...lacking];
+}
+
+function mergeInto(
+  engine: Engine,
+  plan: TablePlan,
+  states: readonly { readonly row: Row; readonly slots: readonly SlotState[] }[],
+  stamps: CopiedStamps,
+  lacking: Set<string>,
+): void {
+  const batch = new RowBatch(engine, plan);
+  engine.capture?.silence(plan);
+  batch.load(
+    states.map(({ row }) => row.key),
+    states.map(({ row }) => row.keyText),
+  );
+  // The stamps of `slotsWrittenBy` are the origins themselves.
+  const originOf = (stamp: Stamp): Origin => stamps.origin(stamp as LogOrigin);
+  const find = (text: string, key: readonly Value[]): Row => batch.row(key, text);
+  for (const { row, slots } of states) {
+    if (slots.some(({ inserter }) => inserter !== undefined)) engine.beginNames();
+    const changed = mergeSlots(plan.rules, keyBytes(row.keyText), slots, find, originOf, plan.sum);
+    if (changed === true) batch.changed(row.key, row.keyText);
+    else if (changed === null) lacking.add(whyUnfit(plan, slots));
+  }
+  batch.flush(engine.retries);
+}
+
+function whyUnfit({ id, rules }: TablePlan, slots: readonly SlotState[]): string {
+  const unknown = slots
+    .flatMap(({ cells }) => cells)
+    .find(({ column }) => rules.position(column) === undefined && !rules.gone.has(column));
+  return unknown === undefined
+    ? `a column of table ${id} has another type or merge policy here`
+    : `no column ${unknown.column} in table ${id} here`;
+}
+
+/** Batches of a table's rows. Where clocks are stored by rowid, only that order lets the copy have the same spans. */
+function* inStoredOrder(engine: Engine, plan: TablePlan): Generator<readonly Row[]> {
+  if (plan.rowids === null) return yield* allRows(engine, plan, true);
+  const select = engine.db
+    .prepare<[bigint], [bigint, ...unknown[]]>(
+      `SELECT ${rowidName}, ${plan.keyNames.join(", ")} FROM ${plan.table} WHERE ${rowidName} >= ? ORDER BY 1 LIMIT ${engine.thresholds.scanRows + 1}`,
+    )
+    .raw()
+    .safeIntegers();
+  for (let next: bigint | undefined = -(2n ** 63n); next !== undefined; ) {
+    const found = select.all(next);
+    next = found.splice(engine.thresholds.scanRows)[0]?.[0];
+    const keys = found.map(([, ...key]) => key.map(fromSqlExact));
+    const texts = keys.map((key) => encodeKeyText(key));
+    const batch = new RowBatch(engine, plan);
+    batch.load(keys, texts);
+    yield keys.map((key, i) => batch.row(key, texts[i] as string));
+    engine.origins.trim();
+  }
+  if (plan.dead === 0) return;
+  for (const rows of allRows(engine, plan, false)) yield rows.filter(({ alive }) => !alive);
+}
+
+/** Gives each stripped version one log row in the copy. There may be millions, so their log ids are kept in a table. */
+class CopiedStamps {
+  readonly #engine: Engine;
+  readonly #wallMs: number;
+  /** The origins of the current transaction, by the log ids of the source. */
+  readonly #used = new Map<number, LogOrigin>();
+
+  constructor(engine: Engine, wallMs: number) {
+    this.#engine = engine;
+    this.#wallMs = wallMs;
+    this.close();
+    engine.db.exec("CREATE TEMP TABLE patina_copied (theirs INTEGER PRIMARY KEY, ours INTEGER)");
+  }
+
+  /** Call within `transact`. */
+  origin({ id: theirs, actor, hlc, version }: LogOrigin): LogOrigin {
+    const used = this.#used.get(theirs);
+    if (used !== undefined) return used;
+    const { origins, statements } = this.#engine;
+    const id = statements.pluck("SELECT ours FROM patina_copied WHERE theirs = ?").get(theirs);
+    const origin =
+      typeof id === "number"
+        ? origins.get(id)
+        : origins.add(this.#engine.nextId(), actor, hlc, version);
+    this.#engine.observe(this.#wallMs, hlc);
+    this.#used.set(theirs, origin);
+    return origin;
+  }
+
+  transact(work: () => void): void {
+    const engine = this.#engine;
+    const { lastId } = engine;
+    engine.inTransaction(() => {
+      work();
+      const live = livePieces(engine.settle().live);
+      const note = engine.statements.get("INSERT INTO patina_copied VALUES (?, ?)");
+      for (const [theirs, origin] of this.#used) {
+        const pieces = live.get(origin.id) ?? 0;
+        if (origin.id <= lastId || pieces === 0) continue;
+        engine.log.appendStamp(origin, engine.actors.findOrAdd(origin.actor), pieces);
+        note.run(theirs, origin.id);
+      }
+      engine.indexes.mend();
+      engine.fold();
+    });
+    this.#used.clear();
+  }
+
+  close(): void {
+    this.#engine.db.exec("DROP TABLE IF EXISTS temp.patina_copied");
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * Removes the values that a purge covers from the node's files, once the store has dropped them from its tables
+ * (docs/reference/erasure.md). Other copies in the database go first, since removing them leaves free space to clear.
+ */
+import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
+import { machineMs } from "../../../base/process/clock.ts";
+import { thresholds } from "../../../base/process/thresholds.ts";
+import { storeError } from "../../../base/sqlite/store-error.ts";
+import { countLeftOut } from "../../store/database/left-out-table.ts";
+import { freePagesOf } from "../../store/database/upkeep.ts";
+import { areCurrentRows } from "../../store/erase/current-rows.ts";
+import type { Erasing } from "../../store/erase/free-space.ts";
+import {
+  eraseSavedRows,
+  forgetFormerTables,
+  keptForChanges,
+} from "../../store/erase/saved-rows.ts";
+import { awaitTemporaryFiles, keptCopies, removeOldCopies } from "../../store/erase/side-files.ts";
+import { eraseVirtualTables } from "../../store/erase/virtual-tables.ts";
+import { followRecreatedRows } from "../../store/erase/recreated-rows.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import { isTable } from "../../store/tables/rowid-clocks.ts";
+import type { EraseStep } from "./erasure.ts";
+import { HiddenCells } from "./hidden-cells.ts";
+import type { OutcomeTable } from "../process/outcome-table.ts";
+
+/** After each failure the pause doubles, since another attempt may read the whole file. */
+const pauseMs = { first: 1000, longest: 3_600_000 };
+const sliceShare = 0.05;
+const maxSliceMs = 100;
+
+export class FileErasure {
+  readonly hiddenCells: HiddenCells;
+  readonly #store: SqliteStore;
+  readonly #outcomes: OutcomeTable;
+  #steps: Erasing | null = null;
+  /** When the last slice ended, if the next could have run at once. */
+  #advancedMs: number | null = null;
+  #failure: { readonly why: string; readonly untilMs: number; readonly pauseMs: number } | null =
+    null;
+  /** The copies that the database had when its free space was last cleared. One that is dropped leaves its bytes there. */
+  #spared: readonly string[] = [];
+  /** The era that the node's other processes are asked to erase from their files, and the last that they have. */
+  askedEra = 0;
+  othersErasedEra = 0;
+  /** See `ErasureStatus`. */
+  kept: string[] = [];
+
+  constructor(store: SqliteStore, outcomes: OutcomeTable) {
+    this.hiddenCells = new HiddenCells(store);
+    this.#store = store;
+    this.#outcomes = outcomes;
+  }
+
+  /** @throws StoreError if the file is damaged */
+  step(era: number): EraseStep {
+    const failure = this.#failure;
+    if (failure !== null && machineMs() < failure.untilMs)
+      return { type: "waiting", why: failure.why };
+    try {
+      const { done, value } = this.#advance((this.#steps ??= this.#erase(era)));
+      if (done !== true) return value === null ? { type: "more" } : { type: "waiting", why: value };
+      [this.#steps, this.#failure] = [null, null];
+      return { type: this.review(0) ? "more" : "done" };
+    } catch (error) {
+      // The disk may be full, or a schema change may have dropped a table between two steps.
+      this.#steps = null;
+      const told = storeError(this.#store.engine.db.name, error);
+      if (told?.damaged === true) throw told;
+      const why = `clearing its files has failed: ${(told ?? (error as Error)).message}`;
+      const ms = failure === null ? pauseMs.first : Math.min(2 * failure.pauseMs, pauseMs.longest);
+      this.#failure = { why, untilMs: machineMs() + ms, pauseMs: ms };
+      return { type: "waiting", why };
+    }
+  }
+
+  /** Under load, upkeep gets few slices. So each takes a share of the time since the last, and a large file still ends. */
+  #advance(steps: Erasing): IteratorResult<string | null> {
+    const nowMs = machineMs();
+    const endMs = nowMs + Math.min(maxSliceMs, (nowMs - (this.#advancedMs ?? nowMs)) * sliceShare);
+    let step = steps.next();
+    // Versions are written between two slices.
+    while (step.value === null && !this.hiddenCells.isDue && machineMs() < endMs)
+      step = steps.next();
+    this.#advancedMs = step.value === null ? machineMs() : null;
+    return step;
+  }
+
+  *#erase(era: number): Erasing {
+    const store = this.#store;
+    const { engine, file } = store;
+    const { db } = engine;
+    // This also finds what the node keeps, so it runs again after a start.
+    yield* this.hiddenCells.erase();
+    // A snapshot or a restored backup has the record of another actor.
+    const isErased = "SELECT 1 FROM patina_erased WHERE actor = ? AND era >= ?";
+    if (isTable(db, "patina_erased") && db.prepare(isErased).get(store.actor, era)) return;
+    this.askedEra = era;
+    yield* this.#outcomes.eraseRows((answer) => areCurrentRows(engine, answer));
+    store.schemaChanges.forgetOldUndo(0);
+    yield* eraseSavedRows(engine, this.#changes());
+    yield* followRecreatedRows(engine, this.#changes());
+    if (store.schemaChanges.late.waiting().length === 0)
+      forgetFormerTables(engine, this.#changes());
+    yield* eraseVirtualTables(engine);
+    // Only another program's ANALYZE takes samples of the indexes.
+    if (isTable(db, "sqlite_stat4")) db.exec("DELETE FROM sqlite_stat4");
+    this.#spared = this.#copiesWithin();
+    const pages = Math.ceil(thresholds.erasedPages / 4);
+    for (let free = freePagesOf(db); free > 0 && file.vacuumSome(pages) > 0; free -= pages)
+      yield null;
+    yield* file.freeSpace.clear();
+    yield* awaitTemporaryFiles(db.name);
+    while (this.othersErasedEra < era)
+      yield "the log of live queries, which waits for slow clients, or the voter's file is not cleared yet";
+    // The next start cannot tell whether one of them was dropped.
+    if (this.#spared.length > 0) return;
+    engine.inTransaction(() => {
+      db.exec("CREATE TABLE IF NOT EXISTS patina_erased (one INTEGER PRIMARY KEY, actor, era)");
+      db.prepare("REPLACE INTO patina_erased VALUES (1, ?, ?)").run(store.actor, era);
+    });
+  }
+
+  #changes(): readonly SchemaStep[] {
+    return stepsIn(this.#store.cluster.rows());
+  }
+
+  /**
+   * Removes the copies of the database that are old by this time, and lists what is left. Call about once a minute.
+   * @returns whether the files must be cleared again
+   */
+  review(wallMs: number): boolean {
+    const { engine, purgedEra } = this.#store;
+    if (purgedEra === 0) return false;
+    const path = engine.db.name;
+    removeOldCopies(path, wallMs);
+    const within = this.#copiesWithin();
+    this.kept = [...within, ...keptCopies(path).map(withEnd), ...this.hiddenCells.kept];
+    return this.#spared.some((copy) => !within.includes(copy));
+  }
+
+  #copiesWithin(): string[] {
+    const { engine } = this.#store;
+    const copies = keptForChanges(engine, () => this.#changes()).map(withEnd);
+    if (countLeftOut(engine.statements) > 0)
+      copies.push("left-out writes, until you apply or discard them");
+    return copies;
+  }
+}
+
+function withEnd([what, untilMs]: readonly [string, number | null]): string {
+  if (untilMs === null) return `${what}, until you delete it`;
+  return `${what}, until ${new Date(untilMs).toISOString().slice(0, 16)}Z`;
+}

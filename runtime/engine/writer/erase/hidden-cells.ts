@@ -1,0 +1,150 @@
+/**
+ * Erases the cells that rows with several lives do not show (CR41). The state hash covers them, so one member overwrites
+ * them by ordinary versions, and the others wait for those (CT46).
+ */
+import { assert } from "../../../../core/base/assert.ts";
+import { stemOf } from "../../../../core/base/ids.ts";
+import { formatHlc, type Hlc } from "../../../../core/clock/hlc.ts";
+import { type Overwrite, overwritesOf } from "../../../../core/crdt/hidden-cells.ts";
+import { encodeKeyText } from "../../../../core/crdt/key.ts";
+import { nameOfLife } from "../../../../core/crdt/life.ts";
+import type { Origin } from "../../../../core/crdt/origin.ts";
+import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import { type Collection, lastRoundOf } from "../../../../core/node/collection.ts";
+import { markOf } from "../../../../core/node/region.ts";
+import type { CommitOutcome } from "../../../../core/node/store.ts";
+import type { RowChange } from "../../../../core/wire/changes.ts";
+import { machineMs } from "../../../base/process/clock.ts";
+import { CopyWriter, copiedCell, readRows } from "../../store/migration/copy-writer.ts";
+import type { SqliteStore } from "../../store/sqlite-store.ts";
+import type { Erasing } from "../../store/erase/free-space.ts";
+
+const batchRows = 256;
+/** The round's first member may be gone, so twice as many members write after each such wait. */
+const turnMs = 5000;
+const task = "overwrite the older values of concurrently inserted rows";
+
+/** Some rows of a table, by its id, and the era in which they are erased. */
+interface Batch {
+  readonly table: string;
+  readonly keys: readonly (readonly Value[])[];
+  readonly collection: Collection;
+  readonly isStable: (origin: Origin) => boolean;
+}
+
+export class HiddenCells {
+  readonly #store: SqliteStore;
+  #due: Batch | null = null;
+  /** See `ErasureStatus`. */
+  kept: readonly string[] = [];
+
+  constructor(store: SqliteStore) {
+    this.#store = store;
+  }
+
+  /** Whether `erase` waits for a call of `write`. */
+  get isDue(): boolean {
+    return this.#due !== null;
+  }
+
+  /** Keeps to the era in which it begins, so that later writes cannot hold it up. */
+  *erase(): Erasing {
+    const { collected, severalLives, byId } = this.#store.engine;
+    const [{ collection }, { stable }] = [collected, collected.purged];
+    // A cell that came by repair has no version number.
+    const isStable = ({ actor, version }: Origin) => version === 0 || stable.has(actor, version);
+    const kept: string[] = [];
+    for (const [table, listed] of severalLives) {
+      const keys = [...listed.values()];
+      const count = yield* this.#eraseRows({ table, keys, collection, isStable });
+      const name = byId.get(table)?.schema.name;
+      if (name === undefined) severalLives.delete(table);
+      if (name === undefined || count === 0) continue;
+      const rows = `${count} concurrently inserted ${count === 1 ? "row" : "rows"} of ${name}`;
+      const orElse = collection.hasAbsentees
+        ? ", or the absent members return or are forgotten"
+        : "";
+      kept.push(`older values of ${rows}, until you replace or delete the rows${orElse}`);
+    }
+    this.kept = kept;
+    // The clock tables have the old cells for as long as the new ones are only buffered.
+    this.#store.fold();
+  }
+
+  /** @returns how many of the rows keep hidden cells */
+  *#eraseRows(all: Batch): Generator<string | null, number> {
+    let [kept, waitMs] = [0, turnMs * Math.ceil(Math.log2(this.#rankFor(all) + 1))];
+    for (let at = 0; at < all.keys.length; at += batchRows) {
+      const batch = { ...all, keys: all.keys.slice(at, at + batchRows) };
+      const turnAtMs = machineMs() + waitMs;
+      const isOpen = (): boolean => this.#read(batch).some((one) => mayWrite(batch, one));
+      while (machineMs() < turnAtMs && isOpen()) yield `it waits for another member to ${task}`;
+      if (isOpen()) {
+        [this.#due, waitMs] = [batch, 0];
+        yield null;
+        while (this.isDue) yield `it has yet to ${task}`;
+      }
+      const left = this.#read(batch).filter((one) => !mayWrite(batch, one));
+      kept += new Set(left.map(({ row }) => row)).size;
+      this.#unlist(batch);
+      yield null;
+    }
+    return kept;
+  }
+
+  /** This node's position among the round's members that hold the table. One that has joined since comes last. */
+  #rankFor({ table, collection }: Batch): number {
+    const { engine, region, nodeId } = this.#store;
+    const isRegional = engine.byId.get(table)?.schema.regional === true;
+    const { members = [] } =
+      (isRegional ? lastRoundOf(collection, markOf(region)) : collection) ?? {};
+    const rank = members.findIndex((member) => stemOf(member.nodeId) === stemOf(nodeId));
+    return rank < 0 ? members.length : rank;
+  }
+
+  #read({ table, keys, isStable }: Batch): Overwrite[] {
+    const { engine } = this.#store;
+    const plan = engine.byId.get(table);
+    if (plan === undefined) return [];
+    return readRows(engine, plan, keys).flatMap((row) =>
+      overwritesOf(plan.rules, row, isStable, Date.now()),
+    );
+  }
+
+  /** A row without hidden cells needs no look until it is written again. */
+  #unlist(batch: Batch): void {
+    const listed = this.#store.engine.severalLives.get(batch.table);
+    const left = this.#read({ ...batch, isStable: () => true });
+    for (const key of batch.keys) listed?.delete(encodeKeyText(key));
+    for (const { row } of left) listed?.set(row.keyText, row.key);
+  }
+
+  /** Writes the versions that `erase` waits for. The caller must send them to the peers. */
+  write(wallMs: number): CommitOutcome {
+    const [{ engine, schemaChanges }, batch] = [this.#store, this.#due];
+    assert(batch !== null, "hidden cells are overwritten only when that is due");
+    const writer = new CopyWriter(engine, wallMs);
+    const overwrites = this.#read(batch).filter((one) => mayWrite(batch, one));
+    const versions = Map.groupBy(overwrites, ({ stamp }) => formatHlc(stamp as Hlc));
+    for (const version of versions.values()) {
+      const [{ rules, stamp }] = version as [Overwrite];
+      writer.writeAt(rules.schema, version.flatMap(changesOf), stamp as Hlc);
+    }
+    const outcome = schemaChanges.receiveOwnWith(wallMs, writer.chunks, () => {});
+    if (outcome.type === "committed") this.#due = null;
+    return outcome;
+  }
+}
+
+/** An absent member may have deleted only the life that hides a cell, which would then show again. */
+function mayWrite({ collection }: Batch, { stamp }: Overwrite): boolean {
+  return collection.hasAbsentees !== true && stamp !== null;
+}
+
+function changesOf({ rules, row, column, lives }: Overwrite): RowChange[] {
+  const cells = [
+    copiedCell(rules.dataColumns[column] as ColumnSchema, row.values[column] as Value),
+  ];
+  return lives.map((life) => ({ table: rules.id, key: row.key, ...nameOfLife(life), cells }));
+}

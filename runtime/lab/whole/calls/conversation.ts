@@ -1,0 +1,32 @@
+/** What the reader of a protocol finds in the bytes of one connection. */
+import type { Answer, Call } from "../../../../sim/module/api.ts";
+
+export interface Asked
+  extends Pick<Call, "op" | "statements" | "options" | "data" | "route" | "idempotencyKey"> {
+  /** Whether it can change anything for good, so that its outcome is unknown if the answer is lost. */
+  readonly mayCommit: boolean;
+  /** What tells it from other calls with the same text, such as the write that a `COMMIT` ends. */
+  readonly context?: string;
+}
+
+/** The login of a PostgreSQL session, or a connection that fails before its first call. */
+export const connecting: Asked = {
+  op: "request",
+  route: "connect",
+  statements: [],
+  options: { readOnly: true },
+  mayCommit: false,
+};
+
+export type Heard =
+  /** `opensStream`: further lines follow. */
+  | { readonly asked: Asked; readonly answer: Answer; readonly opensStream?: boolean }
+  | { readonly asked: Asked; readonly lines: readonly string[] }
+  | { readonly asked: Asked; readonly end: string };
+
+/** Both methods throw if the bytes are not of the protocol. */
+export interface Conversation {
+  /** Returns the calls that these bytes of the client complete. */
+  sent(bytes: Buffer): Asked[];
+  received(bytes: Buffer): Heard[];
+}

@@ -1,0 +1,24 @@
+/** What the client of agreed keys reports, before and after each request. */
+import type { ConsulAnswer, KeyRequest } from "./key-requests.ts";
+import type { Input } from "./model.ts";
+
+export interface Asked {
+  readonly sort: KeyRequest["sort"];
+  /** See `KeyRequest.input`. */
+  readonly input?: Input | null;
+  /** The key of the receipt that it writes. */
+  readonly receipt?: string;
+}
+
+export interface Answered extends ConsulAnswer {
+  /** See `KeyRequest.answered`. */
+  readonly value?: Input;
+  readonly result?: string | boolean;
+  /** The keys of all receipts, if it has listed them. */
+  readonly receipts?: readonly string[];
+}
+
+export type KeysReport = { readonly id: string } & (
+  | { readonly asked: Asked }
+  | { readonly answered: Answered }
+);

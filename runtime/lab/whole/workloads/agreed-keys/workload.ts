@@ -1,0 +1,96 @@
+/** Agreed keys through Consul's API: they are linearizable, writes last, and a write that fails has no effect. */
+import { checkLinearizable } from "../../../../../sim/history/linearizable.ts";
+import type { Operation } from "../../../../../sim/history/operation.ts";
+import { Outages } from "../../application/outages.ts";
+import type { Stage } from "../../application/stage.ts";
+import type { Judge, Origin, Workload } from "../../application/workload.ts";
+import type { HostedNode } from "../../nodes/hosted-node.ts";
+import { consulModel } from "./model.ts";
+import type { Answered, Asked, KeysReport } from "./reports.ts";
+import { startVoters, VotersProgress } from "./voters.ts";
+
+export const agreedKeys: Workload<KeysReport> = {
+  tables: [],
+  programs: { client: new URL("./keys-client.ts", import.meta.url) },
+  judge: (stage) => new KeysJudge(stage),
+};
+
+/** Each unknown outcome can double the checker's work. A history that needs more than this stays unjudged. */
+const budget = 300_000;
+
+interface Call extends Asked, Origin {
+  answer?: Answered & { readonly atMs: number };
+}
+
+class KeysJudge implements Judge<KeysReport> {
+  readonly #stage: Stage;
+  readonly #outages: Outages;
+  readonly #progress: VotersProgress;
+  readonly #calls = new Map<string, Call>();
+  /** The writes of receipts, by key, until something is wrong with them. */
+  readonly #receipts = new Map<string, Call>();
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+    this.#outages = new Outages(stage.now);
+    this.#progress = new VotersProgress(stage, this.#outages);
+  }
+
+  prepare(): Promise<void> {
+    return startVoters(this.#stage);
+  }
+
+  booted(node: HostedNode): void {
+    this.#outages.booted(node);
+    this.#progress.booted(node);
+  }
+
+  heard(report: KeysReport, from: Origin): void {
+    if ("asked" in report) {
+      const call = { ...report.asked, ...from };
+      this.#calls.set(report.id, call);
+      if (call.receipt !== undefined) this.#receipts.set(call.receipt, call);
+      return this.#progress.asked(report.id, `request for an agreed key (${call.sort})`, from);
+    }
+    const call = this.#calls.get(report.id) as Call;
+    const { outcome, status, text, receipts } = report.answered;
+    call.answer = { ...report.answered, atMs: from.atMs };
+    // A lock that is not granted yet is no error.
+    const isError = outcome !== "ok" && status !== 200 && status !== 409;
+    this.#progress.answered(report.id, isError ? `${status} ${text}` : null);
+    if (receipts !== undefined) this.#judgeReceipts(call, new Set(receipts));
+  }
+
+  round(): void {
+    this.#progress.round();
+  }
+
+  async finish(): Promise<void> {
+    const history = [...this.#calls.values()].flatMap(operationsOf);
+    const found = checkLinearizable(consulModel, history, { budget });
+    if (found.verdict === "violation")
+      this.#stage.report("agreed-keys", "not-linearizable", null, found.text);
+  }
+
+  #judgeReceipts(listing: Call, listed: ReadonlySet<string>): void {
+    for (const [key, { answer, node }] of this.#receipts) {
+      const report = (kind: string, what: string): void => {
+        this.#receipts.delete(key);
+        const text = `the write of ${key} at ${node.name} ${what}`;
+        this.#stage.report("agreed-keys", kind, listing.node, text);
+      };
+      if (answer?.outcome === "fail" && listed.has(key))
+        report("failed-write", `has taken effect, but was answered with "${answer.text}"`);
+      if (answer?.outcome === "ok" && answer.atMs < listing.atMs && !listed.has(key))
+        report("lost-write", `was acknowledged at ${answer.atMs} ms, but a later listing lacks it`);
+    }
+  }
+}
+
+/** Empty if the call tells the model nothing. */
+function operationsOf({ sort, input, node, atMs, answer }: Call, id: number): Operation[] {
+  const { outcome = "unknown", value = input ?? null, result, atMs: end = null } = answer ?? {};
+  if (value === null) return [];
+  const op = sort === "read" ? "read" : value.op;
+  return [{ id, client: node.name, op, value, result, start: atMs, end, outcome }];
+}

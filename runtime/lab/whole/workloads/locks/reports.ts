@@ -1,0 +1,34 @@
+/** What the clients of the voters' locks report. */
+
+export type LockName = "job" | "lease" | "semaphore";
+
+export type HoldEvent =
+  /** @param askedAgoMs how long ago it sent the request that has renewed its session, or an earlier one */
+  | {
+      readonly is: "granted";
+      readonly lock: LockName;
+      readonly way: string;
+      /** The fencing token. */
+      readonly token: number;
+      readonly askedAgoMs: number;
+      /** How long the lock stays taken after that request, unless it is released. */
+      readonly lastsMs: number;
+    }
+  | { readonly is: "renewed"; readonly askedAgoMs: number }
+  /** The entries that the ledger of the lock has. */
+  | { readonly is: "read"; readonly entries: readonly string[] }
+  /** Its own entry is acknowledged, by one of these nodes. */
+  | { readonly is: "wrote"; readonly at: readonly string[] }
+  /** The client, which renews by itself, still counts the lock as held. */
+  | { readonly is: "held" }
+  | { readonly is: "releasing" }
+  /** A read of the lock's key has shown another holder, or none. */
+  | { readonly is: "not shown" };
+
+export type LocksReport =
+  | ({ readonly hold: string } & HoldEvent)
+  /** A session was found to have ended, this long after its last acknowledged renewal was sent. */
+  | { readonly session: string; readonly endedAfterMs: number; readonly lastsMs: number }
+  | { readonly request: string; readonly sort: string }
+  /** @param trouble null if the request has succeeded */
+  | { readonly request: string; readonly trouble: string | null };

@@ -1,0 +1,16 @@
+/** Takes a lock again and again. */
+import { connect } from "../../../application/program.ts";
+import { keepTrying, tell } from "./jobs.ts";
+
+const client = connect();
+
+await keepTrying("locks", 4000, async () => {
+  try {
+    const lock = await client.lock("leader", { ttl: 10, wait: 1 });
+    tell({ type: "locked", token: lock.token });
+    await lock.release();
+  } catch (error) {
+    // That another host holds the lock is an answer too.
+    if (!(error as Error).message.includes("is not free")) throw error;
+  }
+});

@@ -1,0 +1,16 @@
+/** What the client of PostgreSQL's locks reports of each job. */
+
+export type Guard = "advisory" | "row" | "table" | "serializable";
+
+export type JobEvent =
+  /** @param way its first statement */
+  | { readonly is: "asked"; readonly guard: Guard; readonly way: string }
+  /** @param counted the number of entries, if the locking statement itself has shown that */
+  | { readonly is: "granted"; readonly counted?: number }
+  /** The entries of the guard's ledger. */
+  | { readonly is: "read"; readonly entries: readonly string[] }
+  /** It is about to send the statement that commits its own entry. */
+  | { readonly is: "committing" }
+  | { readonly is: "committed" };
+
+export type JobReport = { readonly job: string } & JobEvent;

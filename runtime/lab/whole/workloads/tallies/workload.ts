@@ -1,0 +1,115 @@
+/**
+ * A node is away while the others purge, or change a table's key. Since no key is used twice, the rows of a cluster that
+ * never purges are easily told: a row that anybody has deleted is gone, and any other has counted every increment.
+ */
+import { sleep } from "../../../os/builtins/timers.ts";
+import { Refusal, type Task } from "../../application/operator.ts";
+import type { Stage } from "../../application/stage.ts";
+import type { Judge, Workload } from "../../application/workload.ts";
+import { within } from "../../hosts/cluster.ts";
+import type { HostedNode } from "../../nodes/hosted-node.ts";
+import type { Action, Report } from "./tallies-client.ts";
+
+const firstIds = Array.from({ length: 20 }, (_, i) => `first-${i}`);
+/** Late rows are copied, and increments are added, some time after the nodes have met. */
+const catchUpMs = 60_000;
+/** A member can be forgotten once it counts as down. */
+const forgetWithinMs = 20_000;
+
+function tableWith(key: string): string {
+  return `CREATE TABLE tallies (id TEXT NOT NULL, zone TEXT NOT NULL DEFAULT 'z', note TEXT, n INTEGER COUNTER NOT NULL DEFAULT 0, PRIMARY KEY (${key}))`;
+}
+
+/** How many writes have changed a row for certain, and how many may have. */
+interface Range {
+  least: number;
+  most: number;
+}
+
+class TalliesJudge implements Judge<Report> {
+  readonly tasks: Record<string, Task> = {
+    "purge-apart": (node) => this.#purgeApart(node),
+    "change-key": (node) => this.#changeKey(node),
+  };
+  readonly #stage: Stage;
+  readonly #writes = new Map<string, Record<Action, Range>>();
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+    for (const id of firstIds) this.#writesTo(id).insert = { least: 1, most: 1 };
+  }
+
+  heard({ id, action, hasChanged }: Report): void {
+    const range = this.#writesTo(id)[action];
+    if (hasChanged === undefined) range.most++;
+    else if (!hasChanged) range.most--;
+    else {
+      range.least++;
+      this.#stage.now.bridge.world.writes.acked++;
+    }
+  }
+
+  async finish(): Promise<void> {
+    for (const node of this.#stage.now.sides.flat()) {
+      let wrong: string | undefined;
+      const isRight = async (): Promise<boolean> => {
+        const rows = await node.host.rows("SELECT id, n FROM tallies").catch(() => null);
+        wrong = rows === null ? "the node answers no query" : this.#whatIsWrong(rows);
+        return wrong === undefined;
+      };
+      if (await within(catchUpMs, isRight)) continue;
+      return this.#stage.report("final-rows", "tally", node, wrong as string);
+    }
+  }
+
+  #whatIsWrong(rows: readonly (readonly unknown[])[]): string | undefined {
+    const counts = new Map(rows as [string, number][]);
+    for (const [id, { insert, count, delete: deletes }] of this.#writes) {
+      const n = counts.get(id);
+      if (n === undefined) {
+        if (insert.least > 0 && deletes.most === 0)
+          return `tally ${id} is gone, and nobody deleted it`;
+      } else if (deletes.least > 0) return `tally ${id} was deleted, and is there`;
+      else if (n < count.least || n > count.most)
+        return `tally ${id} is ${n}, after ${count.least} acknowledged increments of ${count.most}`;
+    }
+    return undefined;
+  }
+
+  #writesTo(id: string): Record<Action, Range> {
+    const none = (): Range => ({ least: 0, most: 0 });
+    if (!this.#writes.has(id))
+      this.#writes.set(id, { insert: none(), count: none(), rewrite: none(), delete: none() });
+    return this.#writes.get(id) as Record<Action, Range>;
+  }
+
+  /** Forgets the members that the node does not reach, and purges without them. */
+  async #purgeApart(node: HostedNode): Promise<void> {
+    const { now, operator } = this.#stage;
+    const client = await node.host.client();
+    for (const other of now.members) {
+      const isDown = async (): Promise<boolean> =>
+        (await client.absentMembers()).some(({ name }) => name === other.name);
+      if (now.reaches(node, other)) continue;
+      if (!(await within(forgetWithinMs, () => isDown().catch(() => false)))) throw new Refusal();
+      await operator.run(node, `members forget ${other.name} --force`);
+    }
+    await sleep(this.#stage.rng.below(2000));
+    await operator.run(node, "purge");
+  }
+
+  async #changeKey(node: HostedNode): Promise<void> {
+    const { operator } = this.#stage;
+    const current = await operator.run(node, "schema show");
+    const next = current.replace(/CREATE TABLE "?tallies\b[^;]*/, tableWith("zone, id"));
+    node.host.machine.disk.write("/tmp/tallies.sql", next);
+    await operator.run(node, "schema apply /tmp/tallies.sql --allow-destructive --allow-absent");
+  }
+}
+
+export const tallies: Workload<Report> = {
+  tables: [tableWith("id")],
+  founding: [`INSERT INTO tallies (id) VALUES ${firstIds.map((id) => `('${id}')`).join()}`],
+  programs: { client: new URL("./tallies-client.ts", import.meta.url) },
+  judge: (stage) => new TalliesJudge(stage),
+};

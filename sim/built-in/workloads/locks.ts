@@ -1,0 +1,41 @@
+/** The faults under which locks and agreed keys go wrong, if they ever do. */
+import { pick } from "../../kernel/rng.ts";
+import type { Plan, WorkloadPlan } from "./plan.ts";
+
+/** A node that lags is the one that must wait for the last holder's writes. Others usually have them in time anyway. */
+const lagging = ["long-write", "hung-writer", "file-lock", "slow-writer"] as const;
+
+/** Long enough for the others to go on without the node, and over while the programs still run. */
+function pauseOne(plan: Plan): void {
+  const [node, atMs] = [plan.takeNode(), plan.time()];
+  if (node === undefined) return;
+  plan.faults.push({ kind: "pause", atMs, node }, { kind: "resume", atMs: atMs + 7500, node });
+}
+
+export const agreedKeysPlan: WorkloadPlan = {
+  share: 0.15,
+  draw(plan) {
+    // Each of these may take the leader away while a write is on its way.
+    for (let left = pick(plan.rng, [0, 1, 2, 2]); left > 0; left--)
+      plan.add(pick(plan.rng, ["partition", "partition", "link", "crash", "pause"]));
+    if (plan.rng.below(3) === 0) plan.add(pick(plan.rng, lagging));
+  },
+};
+
+export const locksPlan: WorkloadPlan = {
+  share: 0.18,
+  draw(plan) {
+    if (plan.rng.below(4) > 0) plan.add(pick(plan.rng, lagging));
+    if (plan.rng.below(2) === 0) plan.add(pick(plan.rng, ["partition", "pause", "clock"]));
+  },
+};
+
+export const sessionLocksPlan: WorkloadPlan = {
+  share: 0.18,
+  draw(plan) {
+    if (plan.rng.below(2) === 0) pauseOne(plan);
+    else plan.add(pick(plan.rng, lagging));
+  },
+};
+
+export const expressionsPlan: WorkloadPlan = { share: 0.1, draw() {} };

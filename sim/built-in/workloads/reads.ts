@@ -1,0 +1,37 @@
+import { range } from "../parts.ts";
+import type { WorkloadPlan } from "./plan.ts";
+
+/** By then a node has declared the members down that it does not reach. */
+const downAfterMs = 11_000;
+
+export const readsPlan: WorkloadPlan = {
+  share: 0.22,
+  draw(plan) {
+    const { rng, nodes, faults } = plan;
+    const node = rng.below(nodes);
+    const others = range(0, nodes).filter((other) => other !== node);
+    const groups = [[node], others];
+    const atMs = 500 + rng.below(2500);
+    const lag = rng.below(5);
+    // A node that returns gets new writes before those that it has missed.
+    if (lag < 2)
+      faults.push({ kind: "partition", atMs, groups, untilMs: atMs + 4000 + rng.below(6000) });
+    else if (lag === 2) {
+      faults.push({ kind: "partition", atMs, groups, untilMs: null });
+      plan.task("forget-in-minority", atMs + downAfterMs, node);
+    } else if (lag === 3) {
+      // An update then overtakes the insert of its row.
+      faults.push({
+        kind: "link",
+        atMs,
+        untilMs: 14_000,
+        from: others[0] as number,
+        to: node,
+        latencyMs: 400,
+      });
+    } else plan.add("slow-writer", atMs);
+    // Clients then retry under their idempotency keys.
+    const lost = { kind: "call", on: "answer", action: "drop", forMs: 0 } as const;
+    if (rng.below(2) === 0) faults.push({ ...lost, atMs, match: "INTO receipts", times: 8 });
+  },
+};

@@ -1,0 +1,26 @@
+/** One node is cut off, and misses a purge or a change of a key. The stories avoid what guarantee 11 does not cover. */
+import { pick } from "../../kernel/rng.ts";
+import { range } from "../parts.ts";
+import type { WorkloadPlan } from "./plan.ts";
+
+const cutMs = 3000;
+
+export const talliesPlan: WorkloadPlan = {
+  share: 0.14,
+  alone: true,
+  draw(plan) {
+    const { rng, nodes } = plan;
+    const away = rng.below(nodes);
+    const others = range(0, nodes).filter((n) => n !== away);
+    const [changer, purger] = [pick(rng, others), pick(rng, others)];
+    const change = pick(rng, ["none", "before", "meanwhile", "on both sides"] as const);
+    plan.durationMs = 25_000;
+    plan.faults.push({ kind: "partition", atMs: cutMs, groups: [[away], others], untilMs: null });
+    if (change !== "none") plan.task("change-key", change === "before" ? 0 : cutMs + 1000, changer);
+    // The minority must be refused.
+    if (change === "on both sides") plan.task("change-key", cutMs + 1001, away);
+    plan.task("purge-apart", cutMs + 6000, purger);
+    if ((change === "none" || change === "before") && rng.below(2) === 0)
+      plan.task("purge-apart", cutMs + 6001, away);
+  },
+};

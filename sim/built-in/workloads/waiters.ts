@@ -1,0 +1,19 @@
+/** A low limit, and things to wait for: a member, a migration and the voters. No writer is slow, so nothing else fills a queue. */
+import { range } from "../parts.ts";
+import type { WorkloadPlan } from "./plan.ts";
+
+export const waitersPlan: WorkloadPlan = {
+  share: 0.06,
+  alone: true,
+  draw(plan) {
+    const { rng, nodes } = plan;
+    const away = rng.below(nodes);
+    const others = range(0, nodes).filter((n) => n !== away);
+    plan.settings["api.max_concurrent"] = 6;
+    plan.task("voters", 0, 0);
+    plan.faults.push(
+      { kind: "idle-migration", atMs: 1000 + rng.below(2000), node: rng.below(nodes) },
+      { kind: "partition", atMs: 4000 + rng.below(4000), groups: [[away], others], untilMs: null },
+    );
+  },
+};

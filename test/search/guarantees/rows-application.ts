@@ -1,0 +1,196 @@
+/** Convergence, purges and sick hosts. */
+import type { Row } from "./row.ts";
+
+const lookups = ["SQL", "live queries", "DNS", "Consul"];
+const cannotStore = ["full-disk", "hung-writer", "long-write", "file-lock"];
+
+export const applicationRows: readonly Row[] = [
+  {
+    guarantee: "G3",
+    judge: "equal-tables",
+    kinds: ["same-writes", "queries"],
+    workloads: ["seats"],
+    interfaces: ["client", "PostgreSQL"],
+    bugs: [
+      {
+        name: "merge-drops-a-concurrent-insert",
+        file: "runtime/engine/store/merge/row-batch.ts",
+        find: "if (merged === null) return 0;",
+        replace:
+          "if (merged === null || (row.alive && !slotOf(row, change.inserter)?.alive && change.causalLength % 2 === 1)) return 0;",
+        fault: "of two concurrent inserts, a node keeps the one that it got first",
+      },
+    ],
+  },
+  {
+    guarantee: "G4",
+    judge: "converge",
+    kinds: ["versions"],
+    workloads: [],
+    interfaces: ["client"],
+    bugs: [
+      {
+        name: "sync-serves-no-foreign-version",
+        file: "runtime/engine/store/merge/serve.ts",
+        find: "find: (actor) => engine.actors.find(actor),",
+        replace:
+          "find: (actor) => (actor === engine.identity.actor ? engine.actors.find(actor) : undefined),",
+        fault: "a node serves only its own versions, so those of a lost host or disk do not spread",
+        with: ["crash", "join"],
+      },
+    ],
+  },
+  {
+    guarantee: "G11",
+    judge: "final-rows",
+    workloads: ["tallies"],
+    interfaces: ["client", "command line"],
+    bugs: [
+      {
+        name: "lone-node-names-no-insert",
+        file: "runtime/engine/store/log/life-names.ts",
+        find: "return table === schemaTable ? null : version;",
+        replace: "return table === schemaTable || this.#actors.size < 2 ? null : version;",
+        fault: "rows that were inserted before a second node joined have no named life",
+      },
+      {
+        name: "copies-have-no-name",
+        file: "runtime/engine/store/migration/copy-writer.ts",
+        find: "const born = lifeBornIn({ actor, version });",
+        replace: "const born = {};",
+        fault: "the rows that a new key copies have no named life",
+        with: ["change-key"],
+      },
+      {
+        name: "minority-changes-a-key",
+        file: "runtime/node/node-schema.ts",
+        find: 'held, "minority");\n  if (obstacle === null) return;',
+        replace: 'held, "minority");\n  if (obstacle === null || held.isCutOff) return;',
+        fault: "both sides of a partition change a key, and each copies every row",
+        with: ["change-key"],
+      },
+      {
+        name: "late-write-revives-a-purged-row",
+        file: "runtime/engine/store/migration/late-lives.ts",
+        find: "if (life.inserter !== undefined) return includesInsert(held, life);",
+        replace: "if (life.inserter !== undefined) return false;",
+        fault:
+          "after a new key, a late write is taken for that of a row which the cluster never had",
+        with: ["change-key"],
+      },
+      {
+        name: "purge-frees-a-former-table",
+        file: "runtime/engine/store/erase/saved-rows.ts",
+        find: " || collection.hasRetired === true",
+        replace: "",
+        fault:
+          "a purge frees the old rows into which a forgotten member's late writes must be merged",
+        with: ["change-key"],
+      },
+      {
+        name: "rebuild-takes-no-late-rows",
+        file: "runtime/engine/writer/rebuild/install-snapshot.ts",
+        find: "const trusted = isTainted ? null : from.engine;",
+        replace: "const trusted = null;",
+        fault:
+          "a rebuilt node lists its writes to a table with a new key, instead of handing them over",
+        with: ["change-key"],
+      },
+    ],
+  },
+  {
+    guarantee: "S1",
+    judge: "discovery",
+    workloads: ["service"],
+    interfaces: lookups,
+    bugs: [
+      {
+        name: "ttl-is-1000-times-too-long",
+        file: "runtime/engine/catalog/checks/check-runner.ts",
+        find: "this.#expireAfter(check, probe.ttlMs);",
+        replace: "this.#expireAfter(check, probe.ttlMs * 1000);",
+        fault: "an instance whose heartbeats have stopped stays in the answers",
+        with: ["service-down"],
+      },
+      {
+        name: "notes-of-stalled-nodes-are-dropped",
+        file: "runtime/engine/catalog/unstored/notes.ts",
+        find: "else this.heard.set(member, values);",
+        replace: "",
+        fault: "a failed check counts only once it is stored",
+        with: ["service-down"],
+      },
+      {
+        name: "sql-sees-only-the-file",
+        file: "runtime/engine/catalog/unstored/overlay.ts",
+        find: "return tables.length === 0 ? null : { tables, views };",
+        replace: "return null;",
+        fault: "on a stalled node, SQL offers instances that DNS has dropped",
+        with: cannotStore,
+      },
+    ],
+  },
+  {
+    guarantee: "S2",
+    judge: "problems",
+    workloads: ["service"],
+    interfaces: ["client"],
+    bugs: [
+      {
+        name: "stalled-member-is-not-named",
+        file: "runtime/node/problems/stalls.ts",
+        find: "(stall && addr !== self ?",
+        replace: "(stall && cannotStore(stall) && addr !== self ?",
+        fault: "no problem names a member whose writer is busy",
+        with: ["long-write"],
+      },
+    ],
+  },
+  {
+    guarantee: "S2",
+    judge: "progress",
+    workloads: ["service"],
+    interfaces: ["client", "PostgreSQL"],
+    bugs: [
+      {
+        name: "hung-writer-stays",
+        file: "runtime/node/store-health.ts",
+        find: "} else if (this.#frozenMs >= this.#patienceMs) {",
+        replace: "} else if (this.#frozenMs >= 10 * this.#patienceMs) {",
+        fault: "a hung writer is replaced only after minutes",
+        with: ["hung-writer"],
+      },
+      {
+        name: "idle-session-keeps-the-turn",
+        file: "runtime/engine/service/turn/node-turn.ts",
+        find: "claim.lose(idled);",
+        replace: "",
+        fault: "a session that idles in a migration blocks the table for ever",
+        with: ["idle-migration"],
+      },
+    ],
+  },
+  {
+    guarantee: "S3",
+    judge: "progress",
+    kinds: ["kept-out", "overdue"],
+    workloads: ["waiters"],
+    interfaces: ["client", "PostgreSQL"],
+    bugs: [
+      {
+        name: "waiting-read-keeps-its-slot",
+        file: "runtime/engine/service/client-service.ts",
+        find: 'slot.moveTo("version");',
+        replace: "",
+        fault: "reads that wait for a version keep other reads out",
+      },
+      {
+        name: "waiting-write-keeps-its-slot",
+        file: "runtime/engine/service/client-service.ts",
+        find: 'slot.moveTo(numbers === null ? "migration" : "numbers",',
+        replace: 'slot.moveTo("writer",',
+        fault: "writes that wait for a migration keep writes to other tables out",
+      },
+    ],
+  },
+];
