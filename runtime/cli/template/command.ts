@@ -25,6 +25,17 @@ export const add: AddCommand = (program) => {
       repeated,
     )
     .option(
+      "--mode <[DST:]MODE>",
+      "give the file these permissions, such as 0600; may be repeated",
+      repeated,
+    )
+    .option(
+      "--command-interval <SECONDS>",
+      "the least time between two runs of a command",
+      seconds("--command-interval"),
+      1,
+    )
+    .option(
       "--command-timeout <SECONDS>",
       "kill a command or check that runs longer than this; 0 for no limit",
       seconds("--command-timeout"),

@@ -13,6 +13,20 @@ interface Spec {
 export interface Job extends Spec {
   /** Commands that must accept the new file before it replaces the old. */
   readonly checks: readonly string[];
+  /** The file's permissions; null to keep those that it has. */
+  readonly mode: number | null;
+}
+
+/** The values of `--check` and `--mode`: each `DST:VALUE`, or `VALUE` for all files. */
+export interface FileOptions {
+  readonly check?: readonly string[];
+  readonly mode?: readonly string[];
+}
+
+/** The value of an option, and the file that it is for; null for all files. */
+interface ForFile<T> {
+  readonly target: string | null;
+  readonly value: T;
 }
 
 /**
@@ -35,8 +49,8 @@ export function parseSpec(spec: string, platform = process.platform): Spec {
   return { source, target, command };
 }
 
-/** @param checks each `DST:COMMAND`, or `COMMAND` for all files. @throws CliError */
-export function jobsOf(texts: readonly string[], checks: readonly string[]): Job[] {
+/** @throws CliError */
+export function jobsOf(texts: readonly string[], { check = [], mode = [] }: FileOptions): Job[] {
   const specs = texts.map((text) => parseSpec(text));
   for (const spec of specs) checkPaths(spec);
   const targets = specs.map(({ target }) => realPath(target));
@@ -48,27 +62,38 @@ export function jobsOf(texts: readonly string[], checks: readonly string[]): Job
       `the template ${overwritten.source} would be overwritten; name another output file`,
     );
   }
-  const parsed = checks.map((check) => parseCheck(check, targets));
+  const checks = check.map((text) => parseCheck(text, targets));
+  const modes = mode.map((text) => parseMode(text, targets));
   return specs.map((spec, i) => {
-    const own = parsed.filter(({ target }) => target === null || target === targets[i]);
-    return { ...spec, checks: own.map(({ command }) => command) };
+    const own = checks.filter(({ target }) => target === null || target === targets[i]);
+    const ownMode =
+      modes.findLast(({ target }) => target === targets[i]) ??
+      modes.findLast(({ target }) => target === null);
+    return { ...spec, checks: own.map(({ value }) => value), mode: ownMode?.value ?? null };
   });
 }
 
-function parseCheck(
-  text: string,
-  targets: readonly string[],
-): { readonly target: string | null; readonly command: string } {
+function parseCheck(text: string, targets: readonly string[]): ForFile<string> {
+  const check = parseForFile("--check", text, targets);
+  if (check.value.trim() === "") throw usageError("--check: the command is empty");
+  return check;
+}
+
+function parseMode(text: string, targets: readonly string[]): ForFile<number> {
+  const { target, value } = parseForFile("--mode", text, targets);
+  if (!/^0?[0-7]{3}$/.test(value))
+    throw usageError(`--mode: ${JSON.stringify(value)} is not an octal mode, such as 0640`);
+  return { target, value: Number.parseInt(value, 8) };
+}
+
+function parseForFile(option: string, text: string, targets: readonly string[]): ForFile<string> {
   const [, file, rest = ""] =
     new RegExp(`^${pathPattern(process.platform)}:(.*)$`, "s").exec(text) ?? [];
   const target = file !== undefined && targets.includes(realPath(file)) ? realPath(file) : null;
-  // A colon within the first word separates a file from the command, and is not part of the
-  // command.
+  // A colon within the first word separates a file from the value, and is not part of the value.
   if (target === null && file !== undefined && !/[\s"'=]/.test(file))
-    throw usageError(`--check: no template writes ${file}`);
-  const command = target === null ? text : rest;
-  if (command.trim() === "") throw usageError("--check: the command is empty");
-  return { target, command };
+    throw usageError(`${option}: no template writes ${file}`);
+  return { target, value: target === null ? text : rest };
 }
 
 function checkPaths({ source, target }: Spec): void {

@@ -151,6 +151,19 @@ export function useLiquidNumbers(liquid: Engine): void {
   for (const name of ["json", "jsonify", "inspect"]) liquid.registerFilter(name, json);
 }
 
+/**
+ * Parses JSON text into values like those of rows: integers keep all their digits, and `4.0` stays a float.
+ * @param float returns the one object for this float @throws SyntaxError
+ */
+export function parseJson(text: string, float: (value: number) => WholeFloat): unknown {
+  return JSON.parse(text, (_: string, value: unknown, context?: { source?: string }) => {
+    if (typeof value !== "number") return value;
+    const source = context?.source ?? "";
+    if (!/^-?\d+$/.test(source)) return Number.isInteger(value) ? float(value) : value;
+    return Number.isSafeInteger(value) ? value : BigInt(source);
+  });
+}
+
 function json(value: unknown, space: unknown): string {
   const exact = (_: string, one: unknown): unknown =>
     typeof one === "bigint" ? rawJSON(String(one)) : one;

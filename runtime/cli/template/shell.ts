@@ -12,7 +12,7 @@ export interface ShellLimits {
 
 /** The delay between a stop request and SIGTERM, and between SIGTERM and SIGKILL. */
 const graceMs = 2000;
-const longestTimerMs = 2 ** 31 - 1;
+export const longestTimerMs = 2 ** 31 - 1;
 const isWindows = process.platform === "win32";
 
 /** The command's output goes to standard error, because standard output is for our own results. */

@@ -1,6 +1,6 @@
 /** Replaces a file that other programs may read at any time: syncs a new file to disk, then renames it into place. */
 import { randomBytes } from "node:crypto";
-import { open, readFile, rename, rm, stat } from "node:fs/promises";
+import { chmod, open, readFile, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
 import { keepOwner, linkTarget } from "../common/replaced-file.ts";
 
@@ -14,24 +14,33 @@ export async function textOfFile(path: string): Promise<string | null> {
   }
 }
 
-/** @param check is given the path of the new file, and throws to keep the old one. */
+/** Gives an existing file this mode, unless it has it. */
+export async function setMode(path: string, mode: number): Promise<void> {
+  if (((await stat(path)).mode & 0o7777) !== mode) await chmod(path, mode);
+}
+
+/**
+ * @param mode null keeps the mode of an existing file, and leaves that of a new one to the umask.
+ * @param check is given the path of the new file, and throws to keep the old one.
+ */
 export async function replaceFile(
   path: string,
   text: string,
+  mode: number | null,
   check: (fresh: string) => Promise<void>,
 ): Promise<void> {
   const target = linkTarget(path);
   const before = await stat(target).catch(() => null);
   const name = `.${basename(target)}.${randomBytes(4).toString("hex")}`;
   const fresh = resolve(dirname(target), name);
+  const wanted = mode ?? (before === null ? null : before.mode & 0o7777);
   try {
-    const file = await open(fresh, "wx", before === null ? 0o666 : 0o600);
+    // Nobody else may open the file before it has its mode.
+    const file = await open(fresh, "wx", wanted === null ? 0o666 : 0o600);
     try {
       await file.writeFile(text);
-      if (before !== null) {
-        keepOwner(before, fresh);
-        await file.chmod(before.mode & 0o7777);
-      }
+      if (before !== null) keepOwner(before, fresh);
+      if (wanted !== null) await file.chmod(wanted);
       await file.sync();
     } finally {
       await file.close();

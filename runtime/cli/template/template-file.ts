@@ -5,6 +5,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, relative, resolve, sep } from "node:path";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { type Parameters, PatinaError, type RowObject, type Value } from "../../client/client.ts";
 import { readText } from "../../engine/config/read-text.ts";
 import { systemReason } from "../common/exit-codes.ts";
@@ -19,7 +20,7 @@ import {
   type TagValues,
   type Token,
 } from "./liquid.ts";
-import { useLiquidNumbers, WholeFloat, withoutWholeFloat } from "./numbers.ts";
+import { parseJson, useLiquidNumbers, WholeFloat, withoutWholeFloat } from "./numbers.ts";
 import { isNodeAway } from "./row-source.ts";
 
 const { Drop, Hash, Liquid, LiquidError, ParseError, Tag, TokenKind } = liquidPackage;
@@ -80,6 +81,7 @@ export class TemplateFile {
     );
     useLiquidNumbers(this.#liquid);
     useLiquidFilters(this.#liquid);
+    this.#liquid.registerFilter("parse_json", (value) => this.#parsed(value));
   }
 
   /** The files read for the last rendering, including the template itself. */
@@ -102,9 +104,24 @@ export class TemplateFile {
   #shown(value: Value): Shown {
     if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
     if (typeof value !== "object" || value === null) return value;
-    const float = this.#floats.get(value.real) ?? new WholeFloat(value.real);
-    this.#floats.set(value.real, float);
-    return float;
+    return this.#float(value.real);
+  }
+
+  #float(value: number): WholeFloat {
+    return getOrAdd(this.#floats, value, () => new WholeFloat(value));
+  }
+
+  /** NULL stays NULL. So does a number, which SQLite stores as such in a column of type JSON. */
+  #parsed(value: unknown): unknown {
+    if (typeof value !== "string") return value;
+    try {
+      return parseJson(value, (number) => this.#float(number));
+    } catch {
+      // The value itself may be a secret, so it stays out of the log.
+      throw new Error(
+        "parse_json: the value is not JSON text; skip such rows with json_valid(…), and select a BLOB as json(…)",
+      );
+    }
   }
 
   #read(file: string): string {
@@ -153,7 +170,7 @@ function textOf(value: unknown): string {
   if (value === null || value === undefined) return "";
   if (Array.isArray(value)) return value.map(textOf).join("");
   if (typeof value === "object") {
-    throw new Error("cannot output an entire row: name one of its columns");
+    throw new Error("cannot output an entire row or object: name one of its parts, or add | json");
   }
   return String(value as Shown);
 }

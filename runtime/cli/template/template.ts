@@ -3,22 +3,24 @@ import { setMaxListeners } from "node:events";
 import { unwatchFile, watchFile } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
+import { pause } from "../../client/repeat.ts";
 import { type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
 import { clientPerNode, exitCodeOf, type NodeFlags } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { FollowUps } from "./follow-up.ts";
-import { type Job, jobsOf, realPath } from "./jobs.ts";
+import { type FileOptions, type Job, jobsOf, realPath } from "./jobs.ts";
 import { LiveAnswers } from "./live-answers.ts";
 import { isNodeAway, NoSourceError, RowSource } from "./row-source.ts";
 import { type Outcome, runShell, type ShellLimits } from "./shell.ts";
-import { replaceFile, textOfFile } from "./target-file.ts";
+import { replaceFile, setMode, textOfFile } from "./target-file.ts";
 import { shownPath, TemplateError, TemplateFile } from "./template-file.ts";
 
-export interface TemplateFlags extends NodeFlags {
+export interface TemplateFlags extends NodeFlags, FileOptions {
   readonly once?: true;
   /** How long to wait for further changes before rendering, in seconds. */
   readonly gather: number;
-  readonly check?: readonly string[];
+  /** The least time between two runs of a command, in seconds. */
+  readonly commandInterval: number;
   /** The timeout for commands, in seconds. */
   readonly commandTimeout: number;
   readonly allowEmpty?: true;
@@ -46,7 +48,7 @@ export async function templateCommand(
   flags: TemplateFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const jobs = jobsOf(specs, flags.check ?? []);
+  const jobs = jobsOf(specs, flags);
   const clients = clientPerNode(flags);
   const stopped = new AbortController();
   setMaxListeners(0, stopped.signal);
@@ -56,7 +58,8 @@ export async function templateCommand(
   const close = (): void => clients.forEach((client) => client.close());
   stopped.signal.addEventListener("abort", close);
   const limits = { seconds: flags.commandTimeout, stopped: stopped.signal };
-  const shared = { clients, terminal, followUps: new FollowUps(limits), limits, flags };
+  const followUps = new FollowUps(limits, flags.commandInterval * 1000);
+  const shared = { clients, terminal, followUps, limits, flags };
   try {
     if (flags.once !== true) {
       await Promise.all(jobs.map((job) => new LiveTemplate(job, shared, stopped.signal).run()));
@@ -81,12 +84,7 @@ async function renderOnce(job: Job, shared: Shared): Promise<ExitCode> {
   const untilMs = performance.now() + readyWithinMs;
   for (;;) {
     try {
-      const outcome = await followUp(
-        job,
-        await update(template, source, job, shared),
-        true,
-        shared,
-      );
+      const outcome = await followUp(job, await update(template, source, job, shared), shared);
       return outcome === null ? exitCodes.ok : exitCodes.failure;
     } catch (error) {
       if (shared.limits.stopped.aborted) return exitCodes.failure;
@@ -108,7 +106,7 @@ async function renderOnce(job: Job, shared: Shared): Promise<ExitCode> {
 async function update(
   template: TemplateFile,
   source: RowSource,
-  { target, checks }: Job,
+  { target, checks, mode }: Job,
   { flags, limits }: Shared,
 ): Promise<boolean> {
   const text = await template.render();
@@ -118,8 +116,11 @@ async function update(
   const before = await textOfFile(target);
   await source.confirm(flags.allowEmpty !== true && ![null, "", text].includes(before));
   limits.stopped.throwIfAborted();
-  if (before === text) return false;
-  await replaceFile(target, text, async (fresh) => {
+  if (before === text) {
+    if (mode !== null) await setMode(target, mode);
+    return false;
+  }
+  await replaceFile(target, text, mode, async (fresh) => {
     for (const check of checks) {
       const outcome = await runShell(check, limits, { NEW_FILE: fresh });
       if (outcome !== null) throw new Error(`the check of the new file ${outcome}: ${check}`);
@@ -142,6 +143,8 @@ class LiveTemplate {
   #lastError: string | null = null;
   #retryMs = firstRetryMs;
   #isFirst = true;
+  /** Counts the changes that called for the command, so that only the latest repeats it. */
+  #changes = 0;
 
   constructor(job: Job, shared: Shared, signal: AbortSignal) {
     this.#job = job;
@@ -173,15 +176,15 @@ class LiveTemplate {
 
   async #render(): Promise<void> {
     // Wait for further changes, except before the first rendering.
-    if (!this.#isFirst)
-      await sleep(this.#shared.flags.gather * 1000, null, { signal: this.#signal }).catch(() => {});
+    if (!this.#isFirst) await pause(this.#shared.flags.gather * 1000, this.#signal);
     this.#isDue = false;
     this.#answers.begin();
     try {
       const changed = await update(this.#template, this.#source, this.#job, this.#shared);
       this.#answers.end();
       // The file keeps being updated while the command runs.
-      void followUp(this.#job, changed, this.#isFirst, this.#shared);
+      if (changed || this.#isFirst) void this.#followUp(changed);
+      else report(this.#job, false, null, this.#shared);
       this.#isFirst = false;
       this.#lastError = null;
       this.#retryMs = firstRetryMs;
@@ -190,6 +193,20 @@ class LiveTemplate {
     } finally {
       this.#watch(this.#signal.aborted ? new Set() : this.#template.files);
     }
+  }
+
+  /** Runs the command until it succeeds. Otherwise a proxy would keep its old file until a row changes again. */
+  async #followUp(changed: boolean): Promise<void> {
+    const { command } = this.#job;
+    const change = ++this.#changes;
+    if ((await followUp(this.#job, changed, this.#shared)) === null || command === null) return;
+    for (let pauseMs = firstRetryMs; ; pauseMs = Math.min(2 * pauseMs, longestRetryMs)) {
+      await pause(pauseMs, this.#signal);
+      const isDone = await this.#shared.followUps.hasSucceeded(command);
+      if (isDone || this.#signal.aborted || change !== this.#changes) return;
+      if ((await followUp(this.#job, false, this.#shared)) === null) break;
+    }
+    if (this.#shared.flags.json !== true) this.#shared.terminal.talk(`${command}: it succeeded`);
   }
 
   #failed(error: unknown): void {
@@ -220,14 +237,19 @@ class LiveTemplate {
   }
 }
 
-/** Runs the file's command, and reports. @param always runs the command even if the file is unchanged. */
-async function followUp(
+/** Runs the file's command, and reports. */
+async function followUp(job: Job, changed: boolean, shared: Shared): Promise<Outcome> {
+  const outcome = job.command === null ? null : await shared.followUps.run(job.command);
+  report(job, changed, outcome, shared);
+  return outcome;
+}
+
+function report(
   { target, command }: Job,
   changed: boolean,
-  always: boolean,
-  { terminal, followUps, flags }: Shared,
-): Promise<Outcome> {
-  const outcome = command === null || !(changed || always) ? null : await followUps.run(command);
+  outcome: Outcome,
+  { terminal, flags }: Shared,
+): void {
   if (flags.json === true) {
     terminal.print(
       JSON.stringify({ file: target, changed, error: outcome && `${command} ${outcome}` }),
@@ -235,7 +257,6 @@ async function followUp(
   } else if (changed) terminal.talk(`${target}: written`);
   if (outcome !== null && flags.json !== true)
     terminal.complain(`patina: ${command}: it ${outcome}`);
-  return outcome;
 }
 
 function complain({ target }: Job, error: unknown, { terminal, flags }: Shared): void {

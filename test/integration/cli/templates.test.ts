@@ -113,6 +113,26 @@ test("files are rewritten when rows, templates or partials change, also after th
   expect(readdirSync(cluster.dir).filter((name) => name.startsWith("."))).toEqual([]);
 });
 
+test("a failed command is repeated until it succeeds, and files get their modes", async () => {
+  const { cluster, at, text } = await oneNode();
+  writeFileSync(at("t.liquid"), "new");
+  writeFileSync(at("same"), "new", { mode: 0o644 });
+  const failsTwice = "echo >> runs; test $(wc -l < runs) -gt 2";
+  const { said } = templates(
+    cluster,
+    "--mode=0660",
+    "--mode=same:0600",
+    `t.liquid:key:${failsTwice}`,
+    "t.liquid:same",
+  );
+  const failed = `${failsTwice} exited with code 1`;
+  await expect
+    .poll(() => said.filter(({ file }) => file === "key").map(({ error }) => error))
+    .toEqual([failed, failed, null]);
+  expect(text("runs")).toBe("\n\n\n");
+  expect(["key", "same"].map((name) => statSync(at(name)).mode & 0o777)).toEqual([0o660, 0o600]);
+});
+
 test("--once writes each file once; a broken one keeps its old text, its rights and its links", async () => {
   const { cluster, at, text, write } = await oneNode();
   await write("INSERT INTO backends (service, address, port) VALUES ('it''s', x'00ff', 1)");

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { TemplateFile } from "../../../../../runtime/cli/template/template-file.ts";
+import { examplesOf } from "../../../../integration/manual/examples.ts";
 import { testFolder } from "../../../../support/folders.ts";
 
 const rows = [
@@ -47,6 +48,15 @@ test.each([
   ["nil", ""],
   ["r | concat: r | uniq: 'id' | map: 'part' | join", "0.5 10"],
   ["r | compact: 'data' | size", "1"],
+  [
+    `'{"a":[9007199254740993,true,null,0.5]}' | parse_json | json`,
+    '{"a":[9007199254740993,true,null,0.5]}',
+  ],
+  [`'[{"w":10.0}]' | parse_json | map: 'w' | first | divided_by: 4`, "2.5"],
+  ["'[1.0, 1.0, 2]' | parse_json | uniq | join", "1 2"],
+  ["r[1].data | parse_json | default: 'none'", "none"],
+  ["r[1].id | parse_json", "2"],
+  ["'{' | parse_json", expect.stringContaining("the value is not JSON text")],
   ["1 | divided_by: 0", "division by zero"],
   ["1 | modulo: 0.0", "division by zero"],
 ])("{{ %s }} is %s", async (expression, text) => {
@@ -54,5 +64,19 @@ test.each([
   const path = join(folder, "a.liquid");
   writeFileSync(path, `{% sql r %}SELECT * FROM t{% endsql %}{{ ${expression} }}`);
   const rendering = new TemplateFile(path, () => Promise.resolve(rows)).render();
-  expect(await rendering.catch(({ message }: Error) => message.split(":1: ")[1])).toBe(text);
+  expect(await rendering.catch(({ message }: Error) => message.split(":1: ")[1])).toEqual(text);
+});
+
+test("the manual's template reads a JSON column, also one that lacks keys", async () => {
+  const path = join(testFolder(), "a.liquid");
+  const examples = examplesOf("docs/discovery/templates.md");
+  writeFileSync(path, examples.find(({ text }) => text.includes("parse_json"))?.text ?? "");
+  const machines = [
+    { id: "a", config: '{"ports":[80,443],"env":{"A":"1","B":"2"}}' },
+    { id: "b", config: '{"ports":[],"weight":0,"env":{}}' },
+  ];
+  const text = await new TemplateFile(path, () => Promise.resolve(machines)).render();
+  expect(text.trim()).toBe(
+    "a listens on 80,443 with weight 1\nA=1 B=2 \nb listens on  with weight 0",
+  );
 });

@@ -33,10 +33,32 @@ test("a check is for the file that it names, or else for all", () => {
   const at = folder();
   writeFileSync(at("t"), "");
   const specs = [`${at("t")}:${at("a")}`, `${at("t")}:${at("b")}`];
-  const jobs = jobsOf(specs, [`${at("b")}:one x:y`, "two http://x"]);
+  const jobs = jobsOf(specs, { check: [`${at("b")}:one x:y`, "two http://x"] });
   expect(jobs.map(({ checks }) => checks)).toEqual([["two http://x"], ["one x:y", "two http://x"]]);
-  expect(() => jobsOf(specs, [`${at("c")}:true`])).toThrow("no template writes");
-  expect(() => jobsOf(specs, [`${at("a")}:`])).toThrow("the command is empty");
+  expect(() => jobsOf(specs, { check: [`${at("c")}:true`] })).toThrow("no template writes");
+  expect(() => jobsOf(specs, { check: [`${at("a")}:`] })).toThrow("the command is empty");
+});
+
+test("the mode for one file overrides the mode for all, and must be octal", () => {
+  const at = folder();
+  writeFileSync(at("t"), "");
+  const modesOf = (...mode: string[]) =>
+    jobsOf([`${at("t")}:${at("a")}`, `${at("t")}:${at("b")}`], { mode }).map((job) => job.mode);
+  expect(modesOf(`${at("a")}:600`)).toEqual([0o600, null]);
+  expect(modesOf(`${at("a")}:600`, "0644")).toEqual([0o600, 0o644]);
+  for (const mode of ["", "rw", "680", "60", "4755"]) expect(() => modesOf(mode)).toThrow("octal");
+  expect(() => modesOf(`${at("c")}:600`)).toThrow("--mode: no template writes");
+});
+
+test("a command waits for the interval after its last run, and runs once for all changes meanwhile", async () => {
+  const at = folder();
+  const followUps = new FollowUps({ seconds: 0, stopped: new AbortController().signal }, 400);
+  const command = `echo run >> ${at("runs")}`;
+  await followUps.run(command);
+  const endedMs = performance.now();
+  await Promise.all([followUps.run(command), followUps.run(command)]);
+  expect(performance.now() - endedMs).toBeGreaterThan(350);
+  expect(readFileSync(at("runs"), "utf8")).toBe("run\nrun\n");
 });
 
 test("a command that takes too long is ended with its children", async () => {
@@ -51,7 +73,7 @@ test("a command that takes too long is ended with its children", async () => {
 test("a hanging command holds up only its own next run, and ends with patina, children and all", async () => {
   const at = folder();
   const stopping = new AbortController();
-  const followUps = new FollowUps({ seconds: 0, stopped: stopping.signal });
+  const followUps = new FollowUps({ seconds: 0, stopped: stopping.signal }, 0);
   const hanging = `(trap "" TERM; exec sleep 1000) & echo $! >> ${at("pids")}; wait`;
   const first = followUps.run(hanging);
   await expect.poll(() => existsSync(at("pids"))).toBe(true);
