@@ -5,6 +5,7 @@
 import type { ActorId } from "../base/ids.ts";
 import { type RangeMessage, readRangeMessage, writeRangeMessage } from "./range-messages.ts";
 import { type LockMessage, readLockMessage, writeLockMessage } from "./lock-messages.ts";
+import { maxFrameBytes } from "./limits.ts";
 import { Reader } from "./reader.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
@@ -65,6 +66,9 @@ export type HostMessage =
   /** Requests the peer's live queries that use any of these tables and views. */
   | { readonly kind: "askLive"; readonly id: number; readonly names: readonly string[] }
   | { readonly kind: "live"; readonly id: number; readonly queries: readonly LiveQuery[] }
+  /** An operator's question, and its answer. Only the hosts read the bodies. An empty answer means: I am busy. */
+  | { readonly kind: "question"; readonly id: number; readonly body: Uint8Array }
+  | { readonly kind: "answer"; readonly id: number; readonly body: Uint8Array }
   /**
    * Requests a snapshot of the peer's database from this byte offset. `id` identifies the snapshot; 0 starts a new one.
    */
@@ -93,6 +97,8 @@ export const hostKinds = {
   ranges: 14,
   turn: 15,
   locks: 16,
+  question: 17,
+  answer: 18,
 } as const;
 
 const maxSnapshotPartBytes = 1024 * 1024;
@@ -143,6 +149,8 @@ export function encodeHost(message: HostMessage): Uint8Array {
       w.string(id);
       w.string(sql);
     }
+  } else if (message.kind === "question" || message.kind === "answer") {
+    w.bytes(message.body);
   } else if (message.kind === "askSnapshot") {
     w.varint(message.from);
   } else if (message.kind === "snapshotPart") {
@@ -224,6 +232,10 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
       });
       return { kind: "live", id, queries };
     }
+    case hostKinds.question:
+      return { kind: "question", id: r.varint(), body: r.bytes(maxFrameBytes) };
+    case hostKinds.answer:
+      return { kind: "answer", id: r.varint(), body: r.bytes(maxFrameBytes) };
     case hostKinds.askSnapshot:
       return { kind: "askSnapshot", id: r.varint(), from: r.varint() };
     case hostKinds.snapshotPart: {

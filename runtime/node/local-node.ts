@@ -438,6 +438,17 @@ export class LocalNode implements NodeService {
 
   readonly awaitedMembers = this.#ofNet("awaitedMembers");
 
+  readonly askMembers: NodeService["askMembers"] = async (kind, request, options = {}) => {
+    const { askMembers } = await import("./ask-members.ts");
+    if (this.#stopping) throw stopping();
+    return await askMembers(this.#net, kind, request, options);
+  };
+
+  readonly #answerMember: CallsOfNet["answerMember"] = async (question, region) => {
+    const { answerMember } = await import("./ask-members.ts");
+    return await answerMember({ node: this, region }, question);
+  };
+
   async forgetMember(name: string, force = false): Promise<readonly string[]> {
     const answer = await this.#net.call("forgetMember", name, force);
     if (answer.type === "forgotten") return answer.addresses;
@@ -720,6 +731,7 @@ export class LocalNode implements NodeService {
     if (turnCalls.some((one) => one === name)) target = this.turn;
     else if (name === "tellHolder") target = this.locks;
     else if (name === "erase") target = this.live;
+    else if (name === "answerMember") target = { answerMember: this.#answerMember };
     if (target === undefined) return;
     answerCall(target as CallsOfNet, call, (reply) => this.#net.send(reply), String);
   }

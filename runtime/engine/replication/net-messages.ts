@@ -142,6 +142,8 @@ export interface MainCalls {
 export interface CallsOfNet extends MainCalls, TurnCalls, LockCalls {
   /** Of the log of live queries. */
   erase(): Promise<void>;
+  /** @param region that of the member that asks */
+  answerMember(question: Uint8Array, region: string): Promise<Uint8Array>;
 }
 
 /** The network thread's handle on the main thread. */

@@ -18,6 +18,7 @@ import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { GeneratedKeys } from "../store/tables/key-runs.ts";
 import type { AgreementApi, AgreementOrder } from "./agreement-service.ts";
 import type { CatalogCommand, CatalogStatus } from "./catalog-service.ts";
+import type { AskMembers } from "./member-questions.ts";
 import type { LiveQueries } from "./live.ts";
 import type { ReleasedErrorCode } from "./released-codes.ts";
 import type { OperatorCommand } from "./operator-command.ts";
@@ -631,6 +632,11 @@ export interface NodeService {
   catchUpWithMajority?(timeoutMs: number): Promise<boolean>;
   /** Which versions wrote a row's values; null if the replicated table has no such row. @throws ServiceError */
   origins(table: string, key: readonly Value[]): Promise<readonly CellOrigin[] | null>;
+  /**
+   * Puts a question to the members, this node included. Those that have left for good or were forgotten are not listed.
+   * @returns each member's answer or the reason for none, in order of their names
+   */
+  readonly askMembers: AskMembers;
   /** What waits for each absent member. */
   awaitedMembers(): Promise<readonly AwaitedMember[]>;
   /**

@@ -174,6 +174,7 @@ export class RemoteNode implements NodeService {
   readonly planSchema = this.#calls.method("planSchema");
   readonly origins = this.#calls.method("origins");
   readonly awaitedMembers = this.#calls.method("awaitedMembers");
+  readonly askMembers = this.#calls.method("askMembers") as NodeService["askMembers"];
   readonly forgetMember = this.#calls.method("forgetMember");
   readonly terminateSession = this.#calls.method("terminateSession");
   readonly purge = this.#calls.method("purge");

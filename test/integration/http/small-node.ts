@@ -60,6 +60,7 @@ export class SmallNode implements NodeService {
   };
   readonly orderAgreement = async () => ({ group: null, notes: [] });
   readonly origins = async () => null;
+  readonly askMembers = async () => [];
   readonly awaitedMembers = async () => [];
   readonly forgetMember = async () => [];
   readonly changeCatalog = async () => null;

@@ -22,6 +22,8 @@ import type { WaitResult } from "../../../../core/wait/port.ts";
 import { decodeHost, type HostMessage } from "../../../../core/wire/host-messages.ts";
 import type { SnapshotExchange } from "./snapshots/exchange.ts";
 import { type LiveAnswers, PeerQuestions } from "./peers/peer-questions.ts";
+import { MemberPoll } from "./peers/member-poll.ts";
+import type { AskOptions, MemberReply } from "../../service/member-questions.ts";
 import { ClockHost } from "./peers/clock-host.ts";
 import { encodeForPeer, withoutDisguise } from "./peers/previous-release.ts";
 import { RangeRelay } from "./peers/range-relay.ts";
@@ -115,6 +117,7 @@ export class NetRequests {
   #turn: TurnHost | null = null;
   #majorityWatch: MajorityWatch | null = null;
   #locks: LockHost | null = null;
+  #poll: MemberPoll | null = null;
   #info: { readonly at: number; readonly info: StoreInfo } | null = null;
 
   constructor(parts: NodeParts, rotate: (tls: TransportTls) => Promise<string | null>) {
@@ -158,6 +161,15 @@ export class NetRequests {
     this.#locks = new LockHost(host, lifeHost, majority, main, (to, message) =>
       this.#send(to, { kind: "locks", message }),
     );
+    this.#poll = new MemberPoll({
+      replica: host.replica,
+      send: (to, message) => this.#send(to, message),
+      answer: (question, region) => main.call("answerMember", question, region),
+    });
+  }
+
+  async askMembers(question: Uint8Array, options: AskOptions): Promise<MemberReply<Uint8Array>[]> {
+    return (await this.#poll?.ask(question, options)) ?? [];
   }
 
   async acquireLocks(wish: LockWish): Promise<LockOutcome | null> {
@@ -289,6 +301,7 @@ export class NetRequests {
     }
     if (message === null || this.questions.heard(performance.now(), from, message)) return;
     if (this.snapshots?.heard(from, name, message) === true) return;
+    this.#poll?.heard(from, message);
     if (message.kind === "turn") this.#turn?.heard(from, message.message);
     if (message.kind === "locks") this.#locks?.heard(from, message.message);
     if (message.kind === "ranges") this.ranges.heard(from, message.message);

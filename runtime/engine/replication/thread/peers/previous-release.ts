@@ -21,7 +21,7 @@ const disguises = [
 ];
 
 /** A peer that is not listed may run that release, and this one understands it too. */
-function mayRunPrevious({ membership }: Replica, peer: Address): boolean {
+export function mayRunPrevious({ membership }: Replica, peer: Address): boolean {
   const identity = membership.identityOf(peer);
   return identity === undefined || protocolOf(identity) === previousProtocolVersion;
 }

@@ -1,0 +1,19 @@
+/** How this node answers each kind of question of `service/member-questions.ts`. */
+import type { AnswerOf, QuestionKind, RequestOf } from "../engine/service/member-questions.ts";
+import type { LocalNode } from "./local-node.ts";
+
+export interface Asked {
+  readonly node: LocalNode;
+  /** The region of the member that asks. Rows of regional tables must not leave their region. */
+  readonly region: string;
+}
+
+/** A handler may throw a `ServiceError`, which the asking node gets as the member's failure. */
+export const memberAnswers: {
+  readonly [Kind in QuestionKind]: (
+    asked: Asked,
+    request: RequestOf<Kind>,
+  ) => AnswerOf<Kind> | Promise<AnswerOf<Kind>>;
+} = {
+  heads: async ({ node }) => (await node.status(true, true)).heads,
+};
