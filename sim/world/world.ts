@@ -638,7 +638,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.begin(node, this.scenario.fleet === undefined ? [peer.address] : node.seeds, []);
     this.disturbedUs = disturbedUs;
     // The snapshot may have brought all that the node will ever get, and then no other event would say what it holds.
-    this.tellState(node);
+    this.#scheduleState(node);
   }
 
   checkpointed(node: SimNode): void {
@@ -722,8 +722,12 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     const { regional } = summary;
     if (regional !== undefined && !equalSummaries(before.regional ?? emptySummary, regional))
       this.agreement.regionChanged(node);
+    this.#scheduleState(node);
+  }
+
+  /** Always deferred to a later event: by then the replica's ledger has caught up with the store. */
+  #scheduleState(node: SimNode): void {
     if (node.statePending) return;
-    // Always deferred to a later event: by then the replica's ledger has caught up with the store.
     node.statePending = true;
     this.kernel.schedule(node.stateToldUs + stateEveryUs, evState, node.n, 0, node.boot, null);
   }
