@@ -160,10 +160,9 @@ export type TraceEvent =
     }
   | (At & { readonly k: "crash"; readonly disk: "kept" | "torn" | "lost" })
   | (At & { readonly k: "restart"; readonly actor: string })
-  | (At & { readonly k: "pause" | "resume" })
   | (At & {
-      readonly k: "leave";
-      /** Set if an operator has taken the node out of the cluster. */
+      readonly k: "leave" | "pause" | "resume";
+      /** Set on `leave` if an operator has taken the node out of the cluster. */
       readonly removed?: true;
     })
   | (At & {

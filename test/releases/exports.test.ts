@@ -89,6 +89,12 @@ const changes: [was: string, is: string, found: string | null][] = [
     null,
   ],
   ["export function f(a: 1): void", "export function f(a: 1 | 2, b?: 1): 1", null],
+  ["export function f(a: 1, b: 2): void", "export function f(...all: [1, 2]): void", null],
+  [
+    "export function f(a: 1, b: 2): void",
+    "export function f(...all: [1, 3]): void",
+    "f(b) was 2 and is 3",
+  ],
 ];
 
 beforeAll(async () => {

@@ -16,6 +16,9 @@ export const removals: readonly RegExp[] = [
   /(\.| )(OwnInserts|Arrival|ownInserts|withOriginsOf|hasNamedLives|hasAbsentees) is gone$/,
   /\.(baseline|setBaseline|copyStripped|purgeWithinMinutes) is new and required$/,
   /cannot be "rebuilds" any more$/,
+  // Properties see the programs, and a test with programs needs nothing else.
+  /\((sim|client)\)\.(output|exits) is new and required$/,
+  /^ClusterTest\.(schema|transactions) is optional now$/,
   // The manual shows neither the steps of a rebuild nor the store's thresholds.
   /^Agent\.node\.(accept|refuse)Snapshot|^SqliteStoreOptions\.thresholds\./,
 ];

@@ -259,10 +259,14 @@ class Comparison {
     const checker = this.#checker;
     const [before, now] = [was.getParameters(), is.getParameters()];
     for (const [i, parameter] of before.entries()) {
-      const today = now[i];
+      // A rest parameter may stand for several that had names.
+      const today =
+        is.hasRestParameter && !was.hasRestParameter
+          ? checker.getParameterType(is, i)
+          : now[i] && this.#typeOf(now[i]);
       const at = `${path}(${parameter.name})`;
       if (today === undefined) this.breaks.push(`${at} is gone`);
-      else this.#compare(at, this.#typeOf(parameter), this.#typeOf(today), opposite[use]);
+      else this.#compare(at, this.#typeOf(parameter), today, opposite[use]);
     }
     for (const parameter of use === "reads" && !is.hasRestParameter
       ? now.slice(before.length)

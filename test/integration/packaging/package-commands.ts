@@ -26,6 +26,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     import: { args: [at("copy.csv"), ...node], says: "no such file" },
     export: { args: ["-", ...node], says: "INSERT INTO" },
     sql: { args: [...node, "-e", "SELECT v FROM kv"], says: "one" },
+    purge: { args: node, says: "all members have erased" },
     init: { args: ["--dir", at("first")], says: "patina agent" },
     // These run until they are stopped, or refused.
     dev: { args: [at("")], says: "it is a folder" },
