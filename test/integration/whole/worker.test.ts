@@ -7,6 +7,7 @@ import { bugs } from "../../../experiments/examples/worker/bugs.ts";
 import checks from "../../../experiments/examples/worker/checks.ts";
 import { assertCluster } from "../../../packaging/exports/testing.ts";
 import { deep } from "../../depth.ts";
+import { examplesOf } from "../manual/examples.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "patina-worker-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -31,4 +32,11 @@ test.each(bugs)("a default test fails a worker that $name", async ({ property, r
 
 test("the worker without them passes", async () => {
   await expect(assertCluster(checks, { seed: 1, numRuns: 1 + deep(2) })).resolves.toBeUndefined();
+});
+
+test.each(["worker.ts", "checks.ts", "worker.test.ts"])("the manual shows the real %s", (name) => {
+  const title = `// ${name}\n`;
+  const shown = examplesOf("docs/simulate/testing.md").find(({ text }) => text.startsWith(title));
+  const file = readFileSync(new URL(name, checks.programs.worker), "utf8");
+  expect(file).toContain(shown?.text.slice(title.length));
 });
