@@ -25,7 +25,11 @@ export interface ConnectionOptions {
    * does not answer.
    */
   readonly address: string | readonly string[];
-  readonly token?: string;
+  /**
+   * The API token, or a function that returns the present one. The function is called before each request, so a
+   * rotated token takes effect without a new client, and live queries reconnect with it when the old one ends.
+   */
+  readonly token?: string | (() => string | undefined);
   /**
    * PEM certificates of the authorities to trust for the node's certificate. Default: the runtime's own. Not supported
    * in browsers.
@@ -62,7 +66,7 @@ export class Connection {
   /** Whether this runs in a browser, which allows few connections and does not say why one failed. */
   readonly isPage: boolean;
   readonly #nodes: readonly [URL, ...URL[]];
-  readonly #token: string | undefined;
+  readonly #token: ConnectionOptions["token"];
   readonly #headers: ConnectionOptions["headers"];
   readonly #transport: Transport;
   readonly #hasSockets: boolean;
@@ -108,6 +112,11 @@ export class Connection {
   /** A stream with heartbeats is considered dead after this much silence. */
   get silenceMs(): number {
     return 2.5 * this.#stallMs;
+  }
+
+  /** Whether a stream that has lost its token may get another by reconnecting. */
+  get canRenewToken(): boolean {
+    return typeof this.#token === "function";
   }
 
   get count(): number {
@@ -238,9 +247,12 @@ export class Connection {
   }
 
   #headersOf({ body, headers }: Pick<Request, "body" | "headers">): Record<string, string> {
+    const token: unknown = typeof this.#token === "function" ? this.#token() : this.#token;
+    if (token instanceof Promise)
+      throw new PatinaError("bad_parameter", "token must return the token, not a promise", 0);
     return {
       ...this.#headers?.(),
-      ...(this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` }),
+      ...(token === undefined ? {} : { authorization: `Bearer ${token as string}` }),
       ...(body === undefined ? {} : { "content-type": "application/json" }),
       ...headers,
     };
@@ -276,14 +288,23 @@ export class Connection {
         this.#awaited--;
       }
     };
-    const answer = await wait(
-      send(urlOf(node, path), {
-        method,
-        headers: this.#headersOf(request),
-        ...(body === undefined ? {} : { body }),
-        signal: signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal]),
-      }),
-    );
+    const sendWith = (headers: Record<string, string>): Promise<SocketAnswer> =>
+      wait(
+        send(urlOf(node, path), {
+          method,
+          headers,
+          ...(body === undefined ? {} : { body }),
+          signal: signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal]),
+        }),
+      );
+    const sent = this.#headersOf(request);
+    let answer = await sendWith(sent);
+    // The token may have been rotated while the request was under way. A request that gets 401 has had no effect.
+    const renewed = answer.status === 401 && this.canRenewToken ? this.#headersOf(request) : sent;
+    if (renewed["authorization"] !== sent["authorization"]) {
+      await wait(textOf(answer));
+      answer = await sendWith(renewed);
+    }
     if (isGatewayError(answer.status)) this.#heardMs.delete(node);
     else this.#heardMs.set(node, performance.now());
     return {

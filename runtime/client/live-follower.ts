@@ -152,6 +152,9 @@ export class LiveFollower<Row> {
     }
     if (!(error instanceof PatinaError)) return null;
     const { status, code } = error;
+    // The token has ended while the stream ran. If there is no new one, the next attempt is refused.
+    if (code === "unauthorized" && this.#liveSinceMs !== null && this.#connection.canRenewToken)
+      return error;
     if (status === 200 && code !== "unreachable") return this.#retryableEnding(error);
     const isGone = status >= 400 && status < 500 && status !== 401 && status !== 403;
     if (this.#subscription !== null && isGone && code !== "unreachable") {

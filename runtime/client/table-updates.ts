@@ -65,11 +65,13 @@ export async function* tableUpdates(
     const stream = new AbortController();
     const unregister = connection.whenClosed(() => stream.abort());
     const both = signal === undefined ? stream.signal : AbortSignal.any([signal, stream.signal]);
+    let isOpen = false;
     try {
       if (place?.change === 0) place = null;
       for await (const line of oneStream(connection, node, table, place, {
         ...options,
         signal: both,
+        onOpen: () => (isOpen = true),
       })) {
         ({ place } = line);
         wasLive = true;
@@ -81,6 +83,8 @@ export async function* tableUpdates(
       if (connection.closed) return;
       if (error instanceof Reopen) continue;
       if (!(error instanceof PatinaError)) throw error;
+      // The token has ended while the stream ran. If there is no new one, the next attempt is refused.
+      if (error.code === "unauthorized" && isOpen && connection.canRenewToken) continue;
       const { status } = error;
       if (
         place !== null &&
@@ -114,7 +118,7 @@ async function* oneStream(
   node: URL,
   table: string,
   place: Place | null,
-  options: ValueOptions & { readonly signal: AbortSignal },
+  options: ValueOptions & { readonly signal: AbortSignal; readonly onOpen: () => void },
 ): AsyncGenerator<Line, void, undefined> {
   const read = cellsReader(options, valueReader(options));
   const { signal } = options;
@@ -126,6 +130,7 @@ async function* oneStream(
     signal,
     node,
   });
+  options.onOpen();
   const id = answer.header("corro-query-id") ?? "";
   if (place === null || id === "" || id !== place.id) {
     yield { update: { type: "begin" }, place: { id, change: 0 } };

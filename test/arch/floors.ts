@@ -24,9 +24,11 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   ],
   "runtime/cli": [
     ".",
-    "project backup demo doctor services repeat",
+    "project demo doctor services repeat",
     "shell config check run",
-    "agent import export",
+    "import",
+    "backup",
+    "agent export",
     "agreement completion consul docs experiment left-out lock quarantine query replay schema sim status template tls token",
     "common",
   ],

@@ -14,6 +14,7 @@ import { projectOf, tokenFileName } from "./project-files.ts";
 import { localUrl } from "./served-url.ts";
 import { runningConfigOf } from "./config-source.ts";
 import { headersForNode } from "./meant-node.ts";
+import { type NodeAccess, type TokenFile, withTokenReader } from "./token-file.ts";
 
 export interface NodeFlags {
   readonly allowIncomplete?: true;
@@ -30,13 +31,13 @@ function findNode(flags: NodeFlags, retries?: number): PatinaClient {
 }
 
 /** @throws CliError */
-export function clientOptionsOf(flags: NodeFlags): ConnectionOptions {
+export function nodeAccessOf(flags: NodeFlags): NodeAccess {
   const given = givenAddress(flags);
   const project = given === undefined ? projectOf(flags) : null;
   const loaded = given === undefined ? runningConfigOf(flags, project) : null;
   const { address, ca } =
     loaded === null ? { address: given?.split(",") ?? [] } : configuredNode(loaded.config);
-  const token = tokenOf(flags) ?? tokenBeside(loaded?.files[0]);
+  const token = givenToken(flags) ?? tokenFileBeside(loaded?.files[0]);
   const authorities = givenAuthority(flags) ?? ca;
   return {
     address,
@@ -48,7 +49,8 @@ export function clientOptionsOf(flags: NodeFlags): ConnectionOptions {
 
 /** Finds the node once. The result makes clients for it, which the caller closes. @throws CliError */
 export function connectorTo(flags: NodeFlags, retries?: number): () => PatinaClient {
-  const options = { ...clientOptionsOf(flags), allowIncomplete: flags.allowIncomplete === true };
+  const allowIncomplete = flags.allowIncomplete === true;
+  const options = { ...withTokenReader(nodeAccessOf(flags)), allowIncomplete };
   return () => {
     try {
       return new PatinaClient({ ...options, ...(retries === undefined ? {} : { retries }) });
@@ -107,17 +109,30 @@ function configuredNode({ api, gossip }: NodeConfig): {
   return { address, ca: [...rootCertificates, ...own] };
 }
 
-export function tokenOf({ token, tokenFile }: NodeFlags): string | undefined {
+function givenToken({ token, tokenFile }: NodeFlags): string | TokenFile | undefined {
   if (token !== undefined) return token;
-  if (tokenFile !== undefined) return readOption("--token-file", tokenFile).trim();
-  return fromEnvironment("PATINA_TOKEN");
+  if (tokenFile === undefined) return fromEnvironment("PATINA_TOKEN");
+  return { path: tokenFile, first: readOption("--token-file", tokenFile).trim() };
+}
+
+/** Whether the token was given as text, so that only a restart can replace it. */
+export function isTokenFixed({ token, tokenFile }: NodeFlags): boolean {
+  if (token !== undefined) return true;
+  return tokenFile === undefined && fromEnvironment("PATINA_TOKEN") !== undefined;
+}
+
+/** The token for the node of a configuration, for a command that has no options for that. */
+export function defaultToken(configFile: string | undefined): string | undefined {
+  return fromEnvironment("PATINA_TOKEN") ?? tokenFileBeside(configFile)?.first;
 }
 
 /** The token that `patina init` wrote. It is sent only to the node of that configuration, never to a given address. */
-export function tokenBeside(configFile: string | undefined): string | undefined {
+function tokenFileBeside(configFile: string | undefined): TokenFile | undefined {
   if (configFile === undefined) return undefined;
   try {
-    return readText(join(dirname(configFile), tokenFileName)).trim() || undefined;
+    const path = join(dirname(configFile), tokenFileName);
+    const first = readText(path).trim();
+    return first === "" ? undefined : { path, first };
   } catch {
     // It is missing or belongs to another user. The node says so if it needs a token.
     return undefined;

@@ -78,7 +78,7 @@ export class PatinaCommand extends Command {
       preferenceList,
     )
       .option("--token <TOKEN>", "API token (default: PATINA_TOKEN)")
-      .option("--token-file <FILE>", "read the API token from this file")
+      .option("--token-file <FILE>", "read the API token from this file, before each request")
       .option(
         "--api-ca <FILE>",
         "CA certificate for verifying the API's certificate (default: PATINA_API_CA)",

@@ -10,7 +10,8 @@ export interface AgentOptions {
   readonly address: string;
   /** The contents of PEM files; null for plain HTTP. */
   readonly tls: Pick<https.AgentOptions, "ca" | "cert" | "key"> | null;
-  readonly token: string | null;
+  /** Called before each request. */
+  readonly token: (() => string) | null;
   /** For each request, including its body. */
   readonly timeoutMs?: number;
 }
@@ -114,8 +115,9 @@ export class ConsulAgent {
   }
 
   async #get(url: string, signal: AbortSignal): Promise<string> {
-    const { token, tls } = this.#options;
-    const headers = token === null ? {} : { "x-consul-token": token };
+    const { tls } = this.#options;
+    const token = this.#options.token?.() ?? "";
+    const headers = token === "" ? {} : { "x-consul-token": token };
     const options = { agent: this.#connections, headers, signal };
     const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
       (tls === null ? http : https).get(url, options, resolve).on("error", reject);

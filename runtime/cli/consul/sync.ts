@@ -13,6 +13,7 @@ import {
 import { configOf } from "../common/config-source.ts";
 import { clientPerNode, exitCodeOf, hintOf, type NodeFlags } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
+import { tokenReader } from "../common/token-file.ts";
 import { AgentError, type AgentOptions, ConsulAgent } from "./consul-agent.ts";
 import { ConsulSync, type Counts, NameInUseError } from "./consul-sync.ts";
 
@@ -143,10 +144,11 @@ function isHostPort(text: string): boolean {
 }
 
 /** The file takes precedence. @throws CliError */
-function consulToken(): string | null {
+function consulToken(): AgentOptions["token"] {
   const { CONSUL_HTTP_TOKEN: given = "", CONSUL_HTTP_TOKEN_FILE: file = "" } = process.env;
   const token = (file === "" ? given : readFile("CONSUL_HTTP_TOKEN_FILE", file)).trim();
-  if (/^[ -~]*$/.test(token)) return token === "" ? null : token;
+  if (/^[ -~]*$/.test(token))
+    return file === "" ? () => token : tokenReader({ path: file, first: token });
   throw new CliError(exitCodes.configuration, "Consul's token must be one line of ASCII text");
 }
 

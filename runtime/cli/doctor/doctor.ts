@@ -23,7 +23,7 @@ import { checkSecrets } from "./secrets.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import type { Style, Terminal } from "../common/terminal.ts";
-import { tokenBeside, tokenOf } from "../common/find-node.ts";
+import { defaultToken } from "../common/find-node.ts";
 import { whyLeft } from "../../node/left-mark.ts";
 import { whyStateIsUnreadable } from "../../node/saved-state.ts";
 import { runningPid } from "../../node/pid-file.ts";
@@ -72,7 +72,7 @@ async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<
   }
   const isRunning = runningPid(config.db.path) !== null;
   const { findings: listed, counters } = isRunning
-    ? await checkNode(config, tokenOf({}) ?? tokenBeside(files[0]))
+    ? await checkNode(config, defaultToken(files[0]))
     : { findings: [], counters: {} };
   const { denied, doubt, isCallersFault } = nodeAccess(loaded);
   for await (const own of checkMachine(loaded, deep, counters)) {

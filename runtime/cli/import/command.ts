@@ -10,9 +10,13 @@ export const add: AddCommand = (program) => {
   program
     .command("import")
     .description(
-      "Loads a CSV, TSV, JSON, SQL or pg_dump file or a SQLite database through a node's API.",
+      "Loads a CSV, TSV, JSON, SQL or pg_dump file, a SQLite database or a backup through a node's API.",
     )
-    .argument("[file]", "the file, which may be gzipped; - is standard input", "-")
+    .argument(
+      "[file]",
+      "the file, which may be gzipped, or a backup as for patina restore; - is standard input",
+      "-",
+    )
     .option(
       "--table <NAME>",
       "the table to fill (default: the file's name); of a database, the tables to import, separated by commas",
@@ -21,6 +25,12 @@ export const add: AddCommand = (program) => {
     .on("option:table", function (this: PatinaCommand, name: string) {
       this.setOptionValue("lastTable", name);
     })
+    .option(
+      "--at <TIME>",
+      "use the newest backup made by this time (UTC unless a zone is given), or this long " +
+        "ago, such as 10m",
+    )
+    .option("--name <NAME>", "use the backup with this name, as shown by patina backup list")
     .option("--create", "create missing tables by a change of the cluster's schema")
     .option("--schema-file <FILE>", "write the translated schema of a pg_dump file here")
     .option("--key <COLUMNS>", "the primary key of a new table, separated by commas", listText)
@@ -85,6 +95,7 @@ export const add: AddCommand = (program) => {
       "patina import shop.db --create",
       "patina import dump.sql --create --schema-file schema.sql",
       "patina import orders.ndjson.gz --table orders --on-conflict update",
+      "patina import /var/backups/patina --at 2h --table apps --on-conflict skip",
     )
     .loads(async () => (await import("./import.ts")).importCommand);
 };

@@ -1,7 +1,10 @@
 /** `patina import`. */
+import { stat } from "node:fs/promises";
 import { setFlagsFromString } from "node:v8";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { rowText } from "../../client/wire/value-text.ts";
+import { isWebAddress, shownAddress } from "../../engine/backup/download.ts";
+import { isAddress } from "../../engine/config/backup-place.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
 import { exitCodeOf, hintOf, withNode } from "../common/find-node.ts";
@@ -65,7 +68,7 @@ export async function importFile(
   terminal: Terminal,
   signal?: AbortSignal,
 ): Promise<void> {
-  const input = await Input.open(path, flags.encoding, signal);
+  const input = await openInput(node, path, flags, terminal, signal);
   // --quiet must not hide that rows or constraints are missing.
   input.onNote = (note) =>
     note.startsWith("left out ") ? terminal.complain(note) : terminal.talk(note);
@@ -115,6 +118,22 @@ export async function importFile(
     source?.close?.();
     await input.close();
   }
+}
+
+async function openInput(
+  node: PatinaClient,
+  path: string,
+  flags: ImportFlags,
+  terminal: Terminal,
+  signal: AbortSignal | undefined,
+): Promise<Input> {
+  const isFolder = (await stat(path).catch(() => null))?.isDirectory() === true;
+  if (!isFolder && !isAddress(path) && (flags.at ?? flags.name) === undefined)
+    return await Input.open(path, flags.encoding, signal);
+  const { fetchForImport } = await import("./backup-input.ts");
+  // An address may contain a password or a signature.
+  const name = isWebAddress(path) ? shownAddress(path) : path;
+  return await Input.fetch(name, (to) => fetchForImport(node, path, to, flags, terminal), signal);
 }
 
 function omissionsOf({ leftOutData = [], leftOutRules = [] }: Source): Omissions {
@@ -170,7 +189,7 @@ async function load(
     // First, so that rows which others insert meanwhile get none of the imported keys.
     const keys = await raiseSequences(client, source, flags.table, note);
     const loading = { client, journal, onConflict, tally, placeOf, onBatch, note, signal };
-    await new Loader({ ...loading, onRead: keys.see }).load(source);
+    await new Loader({ ...loading, key: flags.key, onRead: keys.see }).load(source);
     await keys.raise();
   } catch (error) {
     const before = tally.existing + tally.earlier;

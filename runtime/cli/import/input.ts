@@ -57,6 +57,25 @@ export class Input {
     return input;
   }
 
+  /** @param write makes the file, in a temporary folder. @throws CliError, and what `write` throws */
+  static async fetch(
+    name: string,
+    write: (path: string) => Promise<void>,
+    signal?: AbortSignal,
+  ): Promise<Input> {
+    const input = new Input(name, undefined, signal);
+    try {
+      const path = join(await input.scratch(), "fetched");
+      await write(path);
+      input.#file = { path, size: (await stat(path)).size };
+      [input.head, input.#unread] = await peek(input.#read(path));
+    } catch (error) {
+      await input.close();
+      throw error;
+    }
+    return input;
+  }
+
   get canBeReadAgain(): boolean {
     return this.#file !== null;
   }

@@ -2,10 +2,10 @@
  * Writes a source through a node's API. The next batch is read while the node works on one, but only one is sent at a
  * time: rows may depend on earlier ones, and after an error exactly the rows before it are written.
  */
-import { type Overwrite, overwriteFor } from "./counters.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type PatinaClient, PatinaError, type Transacted } from "../../client/client.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
+import { type ExistingTables, existingTables } from "./existing-tables.ts";
 import { type Batch, hashOf, type Journal } from "./journal.ts";
 import type { Group, Item, OnConflict, Source } from "./source.ts";
 import { bytesOf, type Manner, type Part, partsOf, tableOf } from "./statements.ts";
@@ -29,6 +29,8 @@ export interface Loading {
   readonly client: PatinaClient;
   readonly journal: Journal | null;
   readonly onConflict: OnConflict;
+  /** The value of `--key`. */
+  readonly key: string | undefined;
   readonly tally: Tally;
   readonly placeOf: (item: Item) => string;
   /** Also called for the groups that an earlier run has written. */
@@ -43,7 +45,7 @@ export class Loader {
   #manner: Manner;
   #limit = batchBytes;
   #source: Source | null = null;
-  #overwrite: Overwrite = (_table, _column, value) => value;
+  #tables: ExistingTables = () => undefined;
 
   constructor(job: Loading) {
     this.#job = job;
@@ -52,9 +54,9 @@ export class Loader {
 
   /** @throws CliError, PatinaError */
   async load(source: Source): Promise<void> {
-    const { journal, signal } = this.#job;
+    const { client, key, journal, signal } = this.#job;
     this.#source = source;
-    if (this.#manner === "update") this.#overwrite = await overwriteFor(this.#job.client);
+    if (this.#manner !== "insert") this.#tables = await existingTables(client, key);
     let writing = Promise.resolve();
     let batch: Group[] = [];
     let bytes = 0;
@@ -122,12 +124,12 @@ export class Loader {
   /** Halves a batch that is refused, until the group at fault is found and all before it are written. */
   async #write(groups: readonly Group[], key?: string): Promise<void> {
     const pragmas = this.#source?.pragmas?.().map((sql) => ({ sql, values: [], items: [] })) ?? [];
-    const parts: Part[] = [...pragmas, ...partsOf(groups, this.#manner, this.#overwrite)];
+    const parts: Part[] = [...pragmas, ...partsOf(groups, this.#manner, this.#tables)];
     const error = await this.#attempt(groups, parts, key);
     if (error === null) return;
     const [item] = parts[error.statement ?? -1]?.items ?? [];
     const hasKey = item !== undefined && "target" in item && item.target.key.length > 0;
-    if (this.#manner === "insert" && hasKey && isDuplicate(error)) {
+    if (this.#manner === "insert" && hasKey && (isDuplicate(error) || isOfValues(error))) {
       this.#manner = "fail";
       return await this.#write(groups);
     }
@@ -160,12 +162,12 @@ export class Loader {
       }
     }
     journal?.add("written");
-    for (const [i, { items }] of parts.entries()) {
+    for (const [i, { items, isSecond }] of parts.entries()) {
       const [first] = items;
       if (first === undefined || !("target" in first)) continue;
       const written = results[i]?.rows_affected ?? items.length;
       tally.tables.set(tableOf(first), (tally.tables.get(tableOf(first)) ?? 0) + written);
-      tally.existing += items.length - written;
+      tally.existing += (isSecond === true ? 0 : items.length) - written;
     }
     tally.last = groups.at(-1)?.at(-1) ?? null;
     this.#job.onBatch(groups);
@@ -204,12 +206,27 @@ export class Loader {
     const hint =
       isDuplicate(error) && "target" in item && this.#job.onConflict === "fail"
         ? "the table has another row with this value; --on-conflict skip keeps that row, --on-conflict update overwrites it"
-        : error.hint;
+        : (this.#hintForLacking(item, named, error) ?? error.hint);
     return new CliError(
       exitCodes.failure,
       `${where}: ${error.message}${hint === null ? "" : ` (${hint})`}`,
     );
   }
+
+  /** @param named the columns of the file that the error names */
+  #hintForLacking(item: Item, named: readonly string[], error: PatinaError): string | null {
+    if (!("target" in item) || named.length > 0 || error.sqlite !== notNull) return null;
+    return this.#job.onConflict === "fail"
+      ? "the file lacks this column; to change rows that exist, use --on-conflict update"
+      : "the table has no row with this key, and a new row needs this column";
+  }
+}
+
+const notNull = "SQLITE_CONSTRAINT_NOTNULL";
+
+/** SQLite reports these before a duplicate key, so the row may exist all the same. */
+function isOfValues({ sqlite }: PatinaError): boolean {
+  return sqlite === notNull || sqlite === "SQLITE_CONSTRAINT_CHECK";
 }
 
 function isDuplicate({ sqlite }: PatinaError): boolean {

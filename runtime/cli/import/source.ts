@@ -15,6 +15,9 @@ export interface ImportFlags extends NodeFlags, PartialFlags {
   readonly table?: string;
   /** The last `--table` alone. For a file that holds one table, the option takes one value. */
   readonly lastTable?: string;
+  /** These two choose among the backups of a folder or bucket. */
+  readonly at?: string;
+  readonly name?: string;
   readonly create?: true;
   readonly schemaFile?: string;
   readonly key?: string;

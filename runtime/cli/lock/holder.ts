@@ -2,17 +2,17 @@
 import { once } from "node:events";
 import { constants } from "node:os";
 import {
-  type ClientOptions,
   type Lock,
   type LockOptions,
   PatinaClient,
   type PatinaError,
 } from "../../client/client.ts";
 import { spawnTied } from "../../base/process/spawn-tied.ts";
+import { type NodeAccess, withTokenReader } from "../common/token-file.ts";
 import { passedSignals, stopProcesses, trackSessions, trySignal } from "./processes.ts";
 
 export interface Job {
-  readonly client: ClientOptions;
+  readonly client: NodeAccess;
   readonly headers: Readonly<Record<string, string>>;
   readonly name: string;
   readonly options: LockOptions;
@@ -73,7 +73,7 @@ async function hold(job: Job): Promise<Report> {
   try {
     const onWait = (waiting: string): void => void report({ waiting });
     const options = { ...job.options, onWait, signal: cancelled.signal };
-    const client = new PatinaClient({ ...job.client, headers: () => job.headers });
+    const client = new PatinaClient({ ...withTokenReader(job.client), headers: () => job.headers });
     const lock = await client.lock(job.name, options);
     return { exitCode: await run(job, lock).finally(() => lock.release()) };
   } catch (error) {

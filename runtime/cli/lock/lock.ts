@@ -8,7 +8,7 @@ import { hostname } from "node:os";
 import { PatinaError } from "../../client/patina-error.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
-import { cliErrorOf, clientOptionsOf, type NodeFlags } from "../common/find-node.ts";
+import { cliErrorOf, nodeAccessOf, type NodeFlags } from "../common/find-node.ts";
 import type { CommonFlags } from "../common/patina-command.ts";
 import type { Terminal } from "../common/terminal.ts";
 import type { Job, Report } from "./holder.ts";
@@ -50,9 +50,9 @@ export async function lockCommand(
   throw new CliError(exitCodes.lockLost, `lost lock "${name}": the process that held it has ended`);
 }
 
-/** A function cannot be sent to the holder, so it gets the headers themselves. @throws CliError */
+/** A function cannot be sent to the holder, so it gets the headers themselves, and the token's file. @throws CliError */
 function connectionOf(flags: NodeFlags): Pick<Job, "client" | "headers"> {
-  const { headers, ...client } = clientOptionsOf(flags);
+  const { headers, ...client } = nodeAccessOf(flags);
   try {
     return { client, headers: headers?.() ?? {} };
   } catch (error) {

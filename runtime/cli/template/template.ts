@@ -4,8 +4,8 @@ import { unwatchFile, watchFile } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { pause } from "../../client/repeat.ts";
-import { type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
-import { clientPerNode, exitCodeOf, type NodeFlags } from "../common/find-node.ts";
+import { CliError, type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
+import { clientPerNode, exitCodeOf, isTokenFixed, type NodeFlags } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { FollowUps } from "./follow-up.ts";
 import { type FileOptions, type Job, jobsOf, realPath } from "./jobs.ts";
@@ -39,6 +39,10 @@ interface Shared {
 const firstRetryMs = 1000;
 const longestRetryMs = 30_000;
 const pollEveryMs = 500;
+/** An error that lasts is reported again after this time. */
+const repeatAfterMs = 30_000;
+/** A token that cannot change is given up after this time. Until then, the node may only have yet to hear of it. */
+const refusedForMs = 10_000;
 /** With `--once`: a node that has just started is ready within this time, even if no peer answers. */
 const readyWithinMs = 10_000;
 
@@ -71,7 +75,8 @@ export async function templateCommand(
       return stopped.signal.reason === "SIGINT" ? exitCodes.interrupted : exitCodes.terminated;
     return codes.find((code) => code !== exitCodes.ok) ?? exitCodes.ok;
   } finally {
-    close();
+    // If one template has failed for good, this ends the others.
+    stopped.abort();
   }
 }
 
@@ -140,7 +145,9 @@ class LiveTemplate {
   #watched: ReadonlySet<string> = new Set();
   #isDue = true;
   #wake = (): void => {};
-  #lastError: string | null = null;
+  #lastError: { readonly what: string; readonly reportedMs: number } | null = null;
+  #refusedSinceMs: number | null = null;
+  #retry: NodeJS.Timeout | undefined;
   #retryMs = firstRetryMs;
   #isFirst = true;
   /** Counts the changes that called for the command, so that only the latest repeats it. */
@@ -157,16 +164,20 @@ class LiveTemplate {
     );
   }
 
+  /** @throws CliError */
   async run(): Promise<void> {
     this.#signal.addEventListener("abort", () => {
       this.#answers.close();
       this.#wake();
     });
-    while (!this.#signal.aborted) {
-      if (this.#isDue) await this.#render();
-      else await new Promise<void>((resolve) => (this.#wake = resolve));
+    try {
+      while (!this.#signal.aborted) {
+        if (this.#isDue) await this.#render();
+        else await new Promise<void>((resolve) => (this.#wake = resolve));
+      }
+    } finally {
+      this.#watch(new Set());
     }
-    this.#watch(new Set());
   }
 
   #markDue(): void {
@@ -186,7 +197,7 @@ class LiveTemplate {
       if (changed || this.#isFirst) void this.#followUp(changed);
       else report(this.#job, false, null, this.#shared);
       this.#isFirst = false;
-      this.#lastError = null;
+      this.#lastError = this.#refusedSinceMs = null;
       this.#retryMs = firstRetryMs;
     } catch (error) {
       if (!this.#signal.aborted) this.#failed(error);
@@ -212,18 +223,34 @@ class LiveTemplate {
   #failed(error: unknown): void {
     const { cause = error, message } = error as Error;
     const isAway = isNodeAway(cause);
-    // Report an error only once, however often the rendering is retried. Numbers in a node's
-    // message are ignored, since they change.
+    const nowMs = performance.now();
+    const isRefused = cause instanceof PatinaError && cause.code === "unauthorized";
+    this.#refusedSinceMs = isRefused ? (this.#refusedSinceMs ?? nowMs) : null;
+    // A service manager restarts the command, and so gives it the new token.
+    if (
+      nowMs - (this.#refusedSinceMs ?? nowMs) >= refusedForMs &&
+      isTokenFixed(this.#shared.flags)
+    ) {
+      const why =
+        "the node keeps refusing the token; with --token-file, a new one needs no restart";
+      throw new CliError(exitCodes.unauthorized, why);
+    }
+    // Not every retry is reported. Numbers in a node's message are ignored, since they change.
     const what = isAway ? (cause as Error).message.replace(/\b\d+\b/g, "") : message;
-    if (what !== this.#lastError) complain(this.#job, error, this.#shared);
-    this.#lastError = what;
+    if (what !== this.#lastError?.what || nowMs - this.#lastError.reportedMs >= repeatAfterMs) {
+      complain(this.#job, error, this.#shared);
+      this.#lastError = { what, reportedMs: nowMs };
+    }
     if (isAway || cause instanceof PatinaError) {
       this.#answers.close();
       this.#source.forget();
     } else if (error instanceof TemplateError) return;
     else this.#answers.end();
     if (isAway) this.#retryMs = pollEveryMs;
-    setTimeout(() => this.#markDue(), this.#retryMs).unref();
+    // The token's file may be replaced at any moment, and a refusal costs the node little.
+    if (isRefused) this.#retryMs = firstRetryMs;
+    clearTimeout(this.#retry);
+    this.#retry = setTimeout(() => this.#markDue(), this.#retryMs).unref();
     this.#retryMs = Math.min(2 * this.#retryMs, longestRetryMs);
   }
 

@@ -1,7 +1,7 @@
 /** `patina import` of CSV and JSON into a running node. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { importFile } from "../../../runtime/cli/import/import.ts";
 import type { ImportFlags } from "../../../runtime/cli/import/source.ts";
@@ -18,6 +18,9 @@ CREATE TABLE staff (id INTEGER PRIMARY KEY, boss INTEGER REFERENCES staff);
 CREATE TABLE events (id INTEGER PRIMARY KEY, n INTEGER, day DATE, what);
 CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT UNIQUE, name TEXT);
 CREATE TABLE hits (page TEXT PRIMARY KEY, title TEXT, n INTEGER /* patina: counter */ NOT NULL DEFAULT 0);
+CREATE TABLE machines (id TEXT PRIMARY KEY, serial TEXT UNIQUE, host TEXT NOT NULL, image TEXT,
+  least INTEGER DEFAULT 0, most INTEGER DEFAULT 1, CHECK (least <= most));
+CREATE TABLE tasks (id INTEGER PRIMARY KEY, after INTEGER REFERENCES tasks, note TEXT);
 CREATE TABLE cache /* patina: local */ (k TEXT PRIMARY KEY);
 CREATE VIEW adults AS SELECT * FROM people WHERE age >= 18;`;
 
@@ -39,8 +42,8 @@ afterAll(async () => {
 });
 
 /** @returns all that was printed. */
-async function run(name: string, content: string, flags: ImportFlags = {}): Promise<string> {
-  writeFileSync(folder.path(name), content);
+async function run(name: string, content: string | null, flags: ImportFlags = {}): Promise<string> {
+  if (content !== null) writeFileSync(folder.path(name), content);
   const lines: string[] = [];
   const print = (line: string): void => void lines.push(line);
   const terminal = { ...processTerminal({ quiet: true }), print, talk: print };
@@ -195,6 +198,61 @@ test("CR40: --on-conflict update resets counters, and writes only the values tha
   expect(await rows("SELECT * FROM hits")).toEqual([["/", "Home", 7]]);
 });
 
+test("a file with some columns changes the rows that exist, whatever the other columns require", async () => {
+  const update = { table: "machines", onConflict: "update" } as const;
+  await client.execute(
+    "INSERT INTO machines VALUES ('m1', 's1', 'ams', 'bad', 0, 9), ('m2', 's2', 'fra', 'bad', 0, 9)",
+  );
+  expect(await run("a.csv", "id,image,least\nm1,v0,5\nm2,v2,5\nm1,v1,5\n", update)).toMatch(
+    /imported 3 rows into machines in [^;]*; 1 of them overwrote[^;]*$/,
+  );
+  await run("a.csv", "serial,least\ns2,6\n", update);
+  for (const onConflict of ["fail", "skip"] as const)
+    expect(await run("a.csv", "id,image\nm1,v1\n", { ...update, onConflict })).toContain(
+      "1 already there",
+    );
+  expect(await run("a.csv", "id,host\nm3,lon\nm2,nyc\nm3,par\n", update)).toContain("3 rows");
+  await expect(run("a.csv", "id,image\nm3,v3\nm4,v4\n", update)).rejects.toThrow(
+    /line 3: NOT NULL .*has no row with this key/,
+  );
+  await expect(run("a.csv", "id,image\nm1,v9\n", { table: "machines" })).rejects.toThrow(
+    "use --on-conflict update",
+  );
+  expect(await rows("SELECT * FROM machines")).toEqual([
+    ["m1", "s1", "ams", "v1", 5, 9],
+    ["m2", "s2", "nyc", "v2", 6, 9],
+    ["m3", null, "par", "v3", 0, 1],
+  ]);
+});
+
+test("a row that exists and a new one may refer to each other", async () => {
+  await client.execute("INSERT INTO tasks VALUES (1, NULL, 'kept')");
+  await run("tasks.csv", "id,after\n1,2\n2,1\n", { onConflict: "update" });
+  expect(await rows("SELECT * FROM tasks")).toEqual([
+    [1, 2, "kept"],
+    [2, 1, null],
+  ]);
+});
+
+test("deleted rows return from a folder of backups, and later writes stay", async () => {
+  const backups = folder.path("backups");
+  mkdirSync(backups);
+  const fromBackups = (flags: ImportFlags): Promise<string> =>
+    run("backups", null, { table: "tasks", onConflict: "skip", ...flags });
+  await expect(fromBackups({})).rejects.toThrow("holds no backup");
+  await client.execute("INSERT INTO tasks VALUES (10, NULL, 'old'), (11, 10, 'old')");
+  const config = cluster.plans[0]?.configFile ?? "";
+  expect((await patina(["backup", `${backups}/`, "-c", config])).status).toBe(0);
+  await client.execute("DELETE FROM tasks WHERE id = 11");
+  await client.execute("UPDATE tasks SET note = 'later' WHERE id = 10");
+  await expect(fromBackups({ at: "1d" })).rejects.toThrow("no backup from before that time");
+  expect(await fromBackups({})).toContain("imported 1 row into tasks");
+  expect(await rows("SELECT * FROM tasks WHERE id >= 10")).toEqual([
+    [10, null, "later"],
+    [11, 10, "old"],
+  ]);
+});
+
 test("--key must be unique in a table that exists", async () => {
   const update = (key: string, name: string) =>
     run("users.csv", `email,name\na@example.org,${name}\n`, { key, onConflict: "update" });
@@ -254,5 +312,7 @@ test("a token with rights to one table can fill it, but not create another", asy
   expect(await rows("SELECT first_name, price FROM people WHERE id = 6000")).toEqual([
     ["007", 2.5],
   ]);
+  await run("people.csv", "id,age\n6000,7\n", { onConflict: "update" });
+  expect(await rows("SELECT first_name, age FROM people WHERE id = 6000")).toEqual([["007", 7]]);
   await expect(run("other.csv", "a\nb\n", { create: true })).rejects.toThrow("admin token");
 });

@@ -16,6 +16,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { exitCodes } from "../../../runtime/cli/common/exit-codes.ts";
+import { PatinaClient } from "../../../runtime/client/client.ts";
+import { hashToken } from "../../../runtime/engine/rights/token.ts";
 import { freePorts } from "../../../runtime/lab/cluster/free-ports.ts";
 import type { LocalCluster } from "../../../runtime/lab/cluster/local-cluster.ts";
 import { examplesOf } from "../manual/examples.ts";
@@ -131,6 +134,33 @@ test("a failed command is repeated until it succeeds, and files get their modes"
     .toEqual([failed, failed, null]);
   expect(text("runs")).toBe("\n\n\n");
   expect(["key", "same"].map((name) => statSync(at(name)).mode & 0o777)).toEqual([0o660, 0o600]);
+});
+
+test("a token file is read again after a rotation, and a token that cannot change ends the command", async () => {
+  const { cluster, at, text } = await oneNode();
+  const config = cluster.plans[0]?.configFile ?? "";
+  const plain = readFileSync(config, "utf8");
+  const api = { address: cluster.node(0).api, token: () => text("token") };
+  const client = new PatinaClient(api);
+  onTestFinished(() => client.close());
+  const accept = async (token: string): Promise<void> => {
+    const entry = `[[api.tokens]]\nname = "app"\nhash = "${hashToken(token)}"\nadmin = true`;
+    writeFileSync(config, `${plain}\n${entry}\n`);
+    await client.reload();
+  };
+  writeFileSync(at("token"), "first");
+  await accept("first");
+  writeFileSync(at("t.liquid"), "{% sql a %}SELECT * FROM backends{% endsql %}{{ a | size }}");
+  const byFile = templates(cluster, "--token-file=token", "t.liquid:by-file");
+  const fixed = templates(cluster, "--token=first", "t.liquid:fixed");
+  await expect.poll(() => [text("by-file"), text("fixed")]).toEqual(["0", "0"]);
+  await accept("second");
+  await expect.poll(() => byFile.said.at(-1)?.error ?? "").toContain("invalid token");
+  writeFileSync(at("token"), "second");
+  await client.execute("INSERT INTO backends (service, address, port) VALUES ('a', '::1', 1)");
+  await expect.poll(() => text("by-file")).toBe("1");
+  await expect.poll(() => fixed.child.exitCode).toBe(exitCodes.unauthorized);
+  expect([text("fixed"), byFile.child.exitCode]).toEqual(["0", null]);
 });
 
 test("--once writes each file once; a broken one keeps its old text, its rights and its links", async () => {

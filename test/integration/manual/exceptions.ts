@@ -143,6 +143,10 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "docs/operate/backup.md: patina backup /mnt/backups/": backups,
   "docs/operate/backup.md: patina backup verify /mnt/backups/": backups,
   "docs/operate/recover.md: patina members revoke db-1   # and likewise db-2 and db-3": procedure,
+  "docs/operate/recover.md: patina backup list /var/backups/patina":
+    "it needs backups; test/integration/cli/import.test.ts has its like",
+  "docs/operate/recover.md: patina restore /var/backups/patina --at '2026-12-24 03:00' --dir old":
+    "it needs backups; test/integration/cli/import.test.ts has its like",
   "docs/operate/recover.md: cp /mnt/safe/* /var/lib/patina/": procedure,
   "docs/operate/recover.md: patina agent --dir /var/lib/patina --join 10.0.0.4 --token TOKEN":
     procedure,
