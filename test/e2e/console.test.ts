@@ -5,6 +5,7 @@ import { type AddressInfo, connect } from "node:net";
 import type { BrowserContextOptions, Locator, Page } from "playwright-core";
 import { afterAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { PatinaClient } from "../../runtime/client/client.ts";
+import { consoleMark } from "../../runtime/client/wire/plan-lines.ts";
 import { ensureBundle } from "../../runtime/front/http/pages/bundle.ts";
 import { createToken } from "../../runtime/engine/rights/token.ts";
 import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
@@ -16,7 +17,8 @@ const markup = "<img src=x onerror=alert(1)>";
 const schema = `
 CREATE TABLE items (id INTEGER PRIMARY KEY, name TEXT, price REAL, hits INTEGER NOT NULL DEFAULT 0 /* patina: counter */);
 CREATE TABLE parts (shelf BLOB NOT NULL, n INTEGER NOT NULL, big INTEGER, note TEXT, data BLOB, twice AS (n * 2), PRIMARY KEY (n, shelf));
-CREATE TABLE people (id INTEGER PRIMARY KEY, mail TEXT);
+CREATE TABLE people (id INTEGER PRIMARY KEY, mail TEXT, domain AS (json_quote(mail) ->> '$'));
+CREATE TABLE orders (id INTEGER PRIMARY KEY, person INTEGER REFERENCES people ON DELETE CASCADE);
 CREATE TABLE teams (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES teams ON DELETE CASCADE, active BOOLEAN, since DATE, seen DATETIME, extra JSON);
 CREATE TABLE seats (team INTEGER NOT NULL REFERENCES TEAMS (ID) ON DELETE CASCADE, code TEXT NOT NULL, guest INTEGER REFERENCES teams ON DELETE SET NULL, PRIMARY KEY (code, team));
 CREATE TABLE tickets (id INTEGER PRIMARY KEY, code TEXT, team INTEGER, FOREIGN KEY (code, team) REFERENCES seats ON DELETE CASCADE);
@@ -136,6 +138,7 @@ describe("tables", () => {
     })) {
       await click(page, `${button} page`);
       await shows(cell(page, 0, 0)).toBe(first);
+      await shows(page.locator(".range")).toBe(`${first}–${Number(first) + 99}`);
     }
     await page.getByTitle("Sort by price").click();
     await shows(cell(page, 0, 2)).toBe("NULL");
@@ -145,6 +148,9 @@ describe("tables", () => {
     await shows(page.locator(".total")).toBe("11 rows");
     await click(page, "Filter");
     await page.getByLabel("Column").selectOption("price");
+    await page.getByLabel("Value").fill("1,5");
+    await click(page, "Apply");
+    await shows(page.locator(".field-error")).toMatch(/^Compare price with a number/);
     await page.getByLabel("Condition").selectOption("is NULL");
     await click(page, "Apply");
     await shows(page.locator(".chip")).toBe("price is NULL");
@@ -153,6 +159,9 @@ describe("tables", () => {
     expect(await downloaded(page, "Export as CSV")).toBe(
       `\ufeffid,name,price,hits\n240,"item 240",,0\n245,"item 245",,0\n`,
     );
+    await page.goto(`${address}#/tables/items?where=price&is=%3C&value=1,5`);
+    await shows(page.locator(".grid-message")).toMatch(/^Compare price with a number/);
+    await shows(page.locator(".grid td, .total")).toBe("");
   });
 
   test("a cell changes live, is edited by keyboard, and says who wrote it", async () => {
@@ -170,6 +179,29 @@ describe("tables", () => {
     for (const key of ["Backspace", "7", "Enter"]) await page.keyboard.press(key);
     await stored("SELECT name, price FROM items WHERE id = 2").toEqual([["changed", { real: 7 }]]);
     await shows(page.locator("td:focus")).toBe("7.0");
+  });
+
+  test("leaving a cell or a form never saves it, and Back closes a form", async () => {
+    const page = await open("#/tables/parts");
+    await page.getByRole("link", { name: "items" }).click();
+    const leaving = [() => cell(page, 9, 0).click(), () => page.goBack()];
+    for (const [i, leave] of leaving.entries()) {
+      await cell(page, 4, 1).dblclick();
+      await page.keyboard.type(`Ber${i}`);
+      await leave();
+      await shows(page.locator(".toasts")).toContain(`Not saved in name: "Ber${i}"`);
+    }
+    await page.goForward();
+    await cell(page, 4, 1).press(" ");
+    await page.getByLabel("name", { exact: true }).fill("Ber");
+    await page.evaluate(() => history.back());
+    await click(page, "Discard");
+    await shows(page.locator("dialog")).toBe("");
+    await cell(page, 4, 1).press(" ");
+    await page.getByRole("dialog").waitFor();
+    await page.goBack();
+    await shows(page.locator("dialog, .table-view h1")).toBe("parts");
+    await stored("SELECT name FROM items WHERE id = 5").toEqual([["item 5"]]);
   });
 
   test("a token sees its tables, and inserts, changes and deletes exact values", async () => {
@@ -194,6 +226,9 @@ describe("tables", () => {
     await stored("SELECT shelf, n, big, note, data FROM parts").toEqual([
       [Uint8Array.of(0, 255), 2n ** 53n + 1n, -(2n ** 63n), long, null],
     ]);
+    await shows(page.locator(".toasts")).toMatch(
+      /^Row inserted: shelf = x'00ff'.*n = 9007199254740993/,
+    );
     await shows(cell(page, 0, 1)).toBe(values.n);
     await cell(page, 0, 3).dblclick();
     expect(await page.getByLabel("note", { exact: true }).inputValue()).toBe(long);
@@ -222,6 +257,7 @@ describe("tables", () => {
     await shows(cell(page, 0, 0)).toBe("item 1");
     await click(page, "Next page");
     await shows(cell(page, 0, 0)).toBe("item 101");
+    await shows(page.locator(".range")).toBe("101–150");
     await cell(page, 0, 0).press("Enter");
     expect(await page.getByLabel("long", { exact: true }).inputValue()).toHaveLength(500);
     await shows(page.locator("dialog footer")).toBe("Close");
@@ -240,8 +276,11 @@ describe("tables", () => {
     expect(await page.locator("img").count()).toBe(0);
   });
 
-  test("a row that stands aside is explained, and returns when it is changed", async () => {
-    await client.execute("INSERT INTO people VALUES (1, 'a@example.org'), (2, 'a@example.org')");
+  test("rows that stand aside are explained and followed, and a delete announces all that goes", async () => {
+    await client.transaction([
+      "INSERT INTO people VALUES (1, 'a'), (2, 'a'), (3, 'a'), (4, 'a')",
+      "INSERT INTO orders VALUES (1, 3), (2, 3), (3, 3), (4, 4)",
+    ]);
     const text = `${schema} CREATE UNIQUE INDEX people_mail ON people (mail);`;
     await client.applySchema([{ name: "schema.sql", text }], { allowDestructive: true });
     onTestFinished(
@@ -252,15 +291,31 @@ describe("tables", () => {
     );
     const page = await open("#/cluster");
     await shows(page.locator(".problems strong")).toContain(
-      "1 row breaks a constraint or stands aside after a merge.",
+      "break a constraint or stand aside after a merge.",
     );
-    await page.getByRole("link", { name: "people" }).click();
-    await click(page, "Review");
-    await shows(page.locator(".aside-row > p")).toBe("The row with the key 1 has the same mail.");
+    await page.getByRole("link", { name: "Review people" }).click();
+    await shows(page.locator(".aside-row > p").first()).toBe(
+      "The row with the key 1 has the same mail.",
+    );
+    const prompt = page.locator("dialog.prompt");
+    await click(page, "Delete it");
+    await shows(prompt).toMatch(/id = 4.*1 row of orders will be deleted/);
+    await client.execute("UPDATE people SET mail = 'd' WHERE id = 4");
+    await shows(page.locator(".aside-row h3")).toBe("id = 2|id = 3");
+    await click(page, "Delete");
+    await shows(page.locator(".dialog-problem")).toContain("no longer stands aside");
+    await click(page, "Delete it");
+    await shows(prompt).toMatch(/id = 3.*3 rows of orders will be deleted/);
+    await client.execute("UPDATE orders SET person = 4 WHERE id = 3");
+    await click(page, "Delete");
+    await shows(prompt).toMatch(/Nothing is deleted yet.*2 rows of orders will be deleted/);
+    await click(page, "Delete");
+    await stored("SELECT id FROM orders").toEqual([[3], [4]]);
+    await shows(page.locator(".aside-row h3")).toBe("id = 2");
     await click(page, "Change its values");
-    await page.getByLabel("mail", { exact: true }).fill("b@example.org");
+    await page.getByLabel("mail", { exact: true }).fill("b");
     await page.keyboard.press("Control+Enter");
-    await shows(page.locator(".grid td:last-child")).toBe("a@example.org|b@example.org");
+    await shows(page.locator(".grid td:last-child")).toBe("a|b|d");
     await shows(page.locator("dialog")).toBe("");
   });
 });
@@ -392,6 +447,21 @@ describe("SQL", () => {
     await shows(results).toMatch(/^The schema was changed/);
     await run("INSERT INTO pets (name) VALUES ('Rex')");
     await shows(results).toMatch(/^Committed/);
+    await writeSql(page, "INSERT INTO pets (name) VALUES ('Tom'), ('Kit')");
+    // The second click comes as soon as the first run has ended.
+    await page.getByRole("button", { name: "Run" }).evaluate((control: HTMLElement) => {
+      control.click();
+      const clickAgain = new MutationObserver(() => {
+        clickAgain.disconnect();
+        control.click();
+      });
+      clickAgain.observe(control, { attributeFilter: ["aria-busy"] });
+    });
+    await shows(results).toContain("2 rows changed");
+    await eventually(() =>
+      page.getByRole("button", { name: "Run" }).getAttribute("aria-busy"),
+    ).toBe(null);
+    await stored("SELECT count(*) FROM pets").toEqual([[3]]);
     await run("ALTER TABLE pets RENAME name TO called");
     await click(page, "Apply");
     await shows(results).toMatch(/^The schema was changed/);
@@ -399,9 +469,13 @@ describe("SQL", () => {
     await click(page, "Cancel");
     await shows(results).toBe("The schema was not changed.");
     await run("SELECT called FROM pets WHERE id = last_insert_rowid()");
-    await shows(cell(page, 0, 0)).toBe("Rex");
+    await shows(cell(page, 0, 0)).toBe("Kit");
+    for (const sql of [`${consoleMark} SELECT id FROM pets`, "SELECT called FROM pets"])
+      for await (const _ of client.subscribe(sql)) break;
     await run("DROP TABLE pets");
     expect(await page.getByRole("button", { name: "Apply" }).isDisabled()).toBe(true);
+    await shows(page.locator(".dialog-body > :first-child")).toMatch(/^This destroys.*drops data/);
+    await shows(page.locator("dialog summary")).toBe("1 live query is affected");
     await page.getByLabel('Type "destroy"').fill("destroy");
     await click(page, "Apply");
     await stored("SELECT name FROM sqlite_schema WHERE name = 'pets'").toEqual([]);
@@ -425,7 +499,7 @@ describe("SQL", () => {
     await run("DELETE FROM items; DROP TABLE items");
     await shows(results).toMatch(/only CREATE, ALTER and DROP.*Nothing was changed/);
     await run("BEGIN; UPDATE items SET hits = hits + 1 WHERE id > 247 RETURNING id; COMMIT;");
-    await shows(results).toMatch(/^Committed: 3 rows changed\.3 rows/);
+    await shows(results).toMatch(/^Committed at [\d:]+: 3 rows changed\.3 rows/);
     await run("SELECT '=1+1' AS a, 9007199254740993 AS a, -9e999 AS r, x'ff' AS b, NULL AS n");
     await shows(cell(page, 0, 1)).toBe("9007199254740993");
     expect(await downloaded(page, "Export as CSV")).toBe(
@@ -455,7 +529,15 @@ describe("the frame", () => {
     await client.changeServices("register", {
       service: { name: "web", port: 80, check: { ttl: "1h" } },
     });
-    await shows(page.locator(".notice.bad")).toBe("web has no healthy instance.");
+    await shows(page.locator(".notice.bad strong")).toBe("web has no healthy instance.");
+    const output = "refused ".repeat(20);
+    await client.changeServices("heartbeat", { id: "web", status: "critical", output });
+    await shows(page.locator(".instances td:last-child")).toMatch(/refused.*Look at web on n0/);
+    const { x = NaN, width = NaN } = (await page.locator(".reason").first().boundingBox()) ?? {};
+    expect(x + width).toBeLessThanOrEqual(viewport.width);
+    await page.locator(".top").getByRole("link", { name: "Cluster" }).tap();
+    await shows(page.locator(".problems strong")).toContain("refused …)");
+    await page.getByRole("link", { name: "Show the services" }).tap();
     await client.changeServices("heartbeat", { id: "web", status: "passing" });
     await shows(page.locator(".plain-table").last()).toMatch(/webpassingn0ams/);
     expect(await page.locator("html").getAttribute("data-theme")).toBe("dark");
@@ -480,6 +562,18 @@ describe("the frame", () => {
     await page.getByLabel("Find a table").fill("nodes");
     await link.click();
     await shows(page.locator(".table-view h1")).toBe("catalog_nodes");
+  });
+
+  test("forgetting the token also forgets what was typed with it", async () => {
+    const page = await open("#/sql");
+    await writeSql(page, "SELECT 'secret'");
+    await page.goto(`${address}#/tables/items?search=secret`);
+    await click(page, "Forget the token");
+    await page.getByLabel("Token", { exact: true }).fill(clerk.token);
+    expect(page.url()).not.toContain("secret");
+    await click(page, "Connect");
+    await page.locator(".top").getByRole("link", { name: "SQL" }).click();
+    await shows(page.locator(".cm-content")).toMatch(/^SELECT \* FROM "items"/);
   });
 
   test("an old link to the trace opens the trace, which leads back", async () => {

@@ -42,6 +42,7 @@ export class Grid<Row extends GridRow> {
   #current: HTMLTableCellElement | null = null;
   /** While a cell is edited, rows must not move. This shows the newest ones afterwards. */
   #deferred: (() => void) | null = null;
+  #abandon: (() => void) | null = null;
 
   constructor(label: string, actions: GridActions<Row>) {
     this.#actions = actions;
@@ -101,7 +102,7 @@ export class Grid<Row extends GridRow> {
     if (current !== null && isCurrentChanged) this.#moveTo(current);
   }
 
-  /** Edits the current cell in place. @param save rejects with the reason if the text cannot be stored. */
+  /** Edits the current cell in place. Only Enter saves. @param save rejects with the reason if the text cannot be stored. */
   edit(label: string, text: string, save: (text: string) => Promise<void>): void {
     const cell = this.#current;
     if (cell === null || this.#deferred !== null) return;
@@ -111,6 +112,7 @@ export class Grid<Row extends GridRow> {
     let isOpen = true;
     const finish = (): void => {
       isOpen = false;
+      this.#abandon = null;
       if (document.activeElement === input) cell.focus();
       input.remove();
       const showNewest = this.#deferred;
@@ -131,9 +133,17 @@ export class Grid<Row extends GridRow> {
         if (document.activeElement !== input) finish();
       }
     };
-    input.addEventListener("blur", () => {
-      if (document.hasFocus()) void commit();
+    const abandon = (this.#abandon = () => {
+      if (!isOpen || input.readOnly) return;
+      if (input.value !== text)
+        toast(
+          `Not saved in ${label}: "${previewOf({ value: input.value })}". Press Enter to save a cell.`,
+          "warn",
+        );
+      finish();
     });
+    // The user may go to another window to copy a value.
+    input.addEventListener("blur", () => document.hasFocus() && abandon());
     input.addEventListener("keydown", ({ key, isComposing }) => {
       if (key === "Enter" && !isComposing) void commit();
       else if (key === "Escape" && !input.readOnly) finish();
@@ -141,6 +151,11 @@ export class Grid<Row extends GridRow> {
     cell.append(input);
     input.focus();
     input.select();
+  }
+
+  /** Ends an edit without saving it. */
+  abandonEdit(): void {
+    this.#abandon?.();
   }
 
   #newLine(row: Row): HTMLTableRowElement {

@@ -1,5 +1,6 @@
 /** Starts the console, or forwards a link that was made when the trace was at this address. */
 import { Shell } from "./shell.ts";
+import { dismissDialogs } from "./widgets.ts";
 
 function forwardsTraceLink(): boolean {
   const { search, hash } = location;
@@ -11,7 +12,9 @@ function forwardsTraceLink(): boolean {
 if (!forwardsTraceLink()) {
   const shell = new Shell();
   document.getElementById("patina")?.replaceChildren(shell.root);
-  addEventListener("hashchange", () => {
-    if (!forwardsTraceLink()) shell.update();
+  addEventListener("hashchange", ({ oldURL }) => {
+    // A dialog belongs to the page that opened it. A form with unsaved changes keeps that page.
+    if (!dismissDialogs()) history.pushState(null, "", oldURL);
+    else if (!forwardsTraceLink()) shell.update();
   });
 }

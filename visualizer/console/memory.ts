@@ -11,6 +11,15 @@ export function recall(name: string): string {
   }
 }
 
+export function forgetAll(): void {
+  try {
+    for (const key of Object.keys(sessionStorage))
+      if (key.startsWith(keyOf(""))) sessionStorage.removeItem(key);
+  } catch {
+    // Storage is off, so it holds nothing.
+  }
+}
+
 export function remember(name: string, text: string): void {
   try {
     if (text === "") sessionStorage.removeItem(keyOf(name));

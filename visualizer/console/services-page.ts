@@ -1,8 +1,10 @@
 /** Services: the catalog's instances by health and region, live from `catalog_health`. */
+import { consoleMark } from "../../runtime/client/wire/plan-lines.ts";
 import { type Child, h } from "../ui/dom.ts";
 import { follow, type Rows, type Statement } from "./follow.ts";
 import { count, list } from "./format.ts";
 import { linkTo, type Page, type Route } from "./route.ts";
+import { adviceFor, reasonText } from "./service-advice.ts";
 import type { Session } from "./session.ts";
 import { badge, card, code, empty, failure, notice, patch, plainTable } from "./widgets.ts";
 
@@ -24,9 +26,8 @@ type Instance = readonly [
 ];
 
 const maxInstances = 500;
-const talliesSql =
-  "SELECT service, ifnull(region, ''), state, count(*) FROM catalog_health GROUP BY 1, 2, 3 ORDER BY 1";
-const instancesSql = `SELECT service, id, state, node, ifnull(region, ''), ifnull(address, ''), port, tags, reason
+const talliesSql = `${consoleMark} SELECT service, ifnull(region, ''), state, count(*) FROM catalog_health GROUP BY 1, 2, 3 ORDER BY 1`;
+const instancesSql = `${consoleMark} SELECT service, id, state, node, ifnull(region, ''), ifnull(address, ''), port, tags, reason
   FROM catalog_health WHERE ?1 IS NULL OR service = ?1
   ORDER BY state = 'passing', state, service, region, node, id LIMIT ${maxInstances + 1}`;
 
@@ -34,7 +35,7 @@ export class ServicesPage implements Page {
   readonly root: HTMLElement;
   readonly #session: Session;
   readonly #overview = h("div", { class: "stack" });
-  readonly #instances = h("div", { class: "stack" });
+  readonly #instances = h("div", { class: "stack instances" });
   #reading: AbortController | null = null;
   #service: string | null = null;
 
@@ -140,6 +141,7 @@ function overview(tallies: readonly Tally[], chosen: string | null): Child[] {
       notice(
         "bad",
         h("strong", {}, `${list(dead)} ${dead.length === 1 ? "has" : "have"} no healthy instance.`),
+        h("p", {}, "Each instance below says why, and what to do."),
       ),
     unwell > 0
       ? notice(
@@ -174,7 +176,13 @@ function instances(found: readonly Instance[], chosen: string | null): Child[] {
       region || "–",
       code(`${address.includes(":") ? `[${address}]` : address}${port === 0 ? "" : `:${port}`}`),
       h("span", { class: "badges" }, ...tagsOf(tags).map((tag) => badge(tag))),
-      h("span", { class: "reason" }, reason),
+      reason !== "" &&
+        h(
+          "div",
+          {},
+          h("span", { class: "reason" }, reasonText(reason)),
+          h("span", { class: "reason hint" }, adviceFor({ id, node, reason })),
+        ),
     ]);
   return [
     card(

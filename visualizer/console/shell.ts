@@ -2,6 +2,7 @@
 import { h, replace } from "../ui/dom.ts";
 import { ThemeSwitch } from "../ui/theme.ts";
 import { ClusterPage, toneOf } from "./cluster/page.ts";
+import { forgetAll } from "./memory.ts";
 import { currentRoute, linkTo, type Page } from "./route.ts";
 import { ServicesPage } from "./services-page.ts";
 import { type NodeState, Session } from "./session.ts";
@@ -32,7 +33,7 @@ export class Shell {
   readonly #node = h("span", { class: "node-name" });
   readonly #banner = h("div", { class: "banner", role: "alert" });
   readonly #main = h("main", { tabindex: -1 });
-  readonly #signOut = iconButton("leave", "Forget the token", () => this.#connect(""));
+  readonly #signOut = iconButton("leave", "Forget the token", () => this.#forget());
   readonly #opened = new Map<string, Page>();
   #session = new Session(() => this.update());
   #shown: Page | null = null;
@@ -109,6 +110,12 @@ export class Shell {
     );
   }
 
+  #forget(): void {
+    // The address has the name of a table, and what was searched for in it.
+    history.replaceState(null, "", linkTo(currentRoute().page));
+    this.#connect("");
+  }
+
   #connect(token: string): void {
     this.#reset();
     this.#session.close();
@@ -116,7 +123,7 @@ export class Shell {
     this.update();
   }
 
-  /** Removes all that was read with the last token. */
+  /** Removes all that was read or typed with the last token. */
   #reset(): void {
     this.#shown?.leave();
     this.#shown = null;
@@ -124,6 +131,9 @@ export class Shell {
     for (const dialog of document.querySelectorAll("dialog")) dialog.close();
     replace(this.#nav);
     replace(this.#node);
+    replace(toasts);
+    document.title = "Patina";
+    forgetAll();
   }
 
   #askForToken(): void {

@@ -57,6 +57,12 @@ export function declaredClass(declared: string): StorageClass | null {
   return /REAL|FLOA|DOUB/i.test(declared) ? "real" : null;
 }
 
+/** Undefined unless the text is a number. */
+export function numberOf(word: string): Value | undefined {
+  if (!realForm.test(word) && !/^-?Inf$/.test(word)) return undefined;
+  return parseValue(word, integerForm.test(word) && isInt64(BigInt(word)) ? "integer" : "real");
+}
+
 /** A number if the text is one in its usual form, so that 007 stays text. */
 export function guessValue(text: string): Value {
   if (!realForm.test(text) || /^(?:\+|-?0\d)/.test(text)) return text;

@@ -145,9 +145,7 @@ export function openDialog(
   ...children: readonly Child[]
 ): HTMLDialogElement {
   const dialog = h("dialog", { class: kind, "aria-label": title, onclose: () => dialog.remove() });
-  const close = iconButton("close", "Close", () => {
-    if (dialog.dispatchEvent(new Event("cancel", { cancelable: true }))) dialog.close();
-  });
+  const close = iconButton("close", "Close", () => void dismiss(dialog));
   dialog.append(
     h("header", {}, h("h2", {}, title), close),
     ...h("div", {}, ...children).childNodes,
@@ -157,14 +155,27 @@ export function openDialog(
   return dialog;
 }
 
-/** Asks before something that cannot be undone. @param word must be typed first. */
+/** Closes all dialogs as Escape would, the topmost first. @returns false if one stays open to ask about unsaved changes */
+export function dismissDialogs(): boolean {
+  const open = [...document.querySelectorAll<HTMLDialogElement>("dialog[open]")];
+  return open.reverse().every(dismiss);
+}
+
+function dismiss(dialog: HTMLDialogElement): boolean {
+  if (dialog.dispatchEvent(new Event("cancel", { cancelable: true }))) dialog.close();
+  return !dialog.open;
+}
+
+/** Asks before something that is hard to undo. @param word must be typed first. */
 export function confirmed(
   question: string,
   detail: readonly Child[],
   verb: string,
   { word = "", look = "danger" } = {},
 ): Promise<boolean> {
-  const agree = button(verb, () => dialog.close("yes"), {
+  const agree = button(verb, () => {}, {
+    // The second half of a double click was meant for the button that asked.
+    onclick: ({ detail: clicks }: MouseEvent) => clicks < 2 && dialog.close("yes"),
     class: `button ${look}`,
     disabled: word !== "",
   });
@@ -176,12 +187,9 @@ export function confirmed(
   const dialog = openDialog(
     "prompt",
     question,
-    h(
-      "div",
-      { class: "dialog-body" },
-      ...detail,
-      word !== "" && h("label", {}, `Type "${word}" to go on`, typed),
-    ),
+    h("div", { class: "dialog-body" }, ...detail),
+    // Within the body, its focus would scroll the first lines out of sight.
+    word !== "" && h("label", { class: "dialog-word" }, `Type "${word}" to go on`, typed),
     h(
       "footer",
       {},
@@ -196,10 +204,16 @@ export function confirmed(
 
 export const toasts = h("div", { class: "toasts", role: "status" });
 
-export function toast(text: string, tone: Tone = "good"): void {
+export const toastMs = { toNotice: 2500, toRead: 10_000 };
+
+export function toast(
+  text: string,
+  tone: Tone = "good",
+  ms = tone === "good" ? toastMs.toNotice : toastMs.toRead,
+): void {
   const box = notice(tone, text);
   toasts.replaceChildren(box);
-  setTimeout(() => box.remove(), tone === "good" ? 2500 : 10_000);
+  setTimeout(() => box.remove(), ms);
 }
 
 export function download(name: string, parts: readonly BlobPart[], type: string): void {

@@ -37,7 +37,8 @@ export function* catalogProblems(
   const critical = [...own.checks.values()]
     .filter(({ status }) => status === "critical")
     .map(({ id, type, notes, output }) => {
-      const reason = (type === "maintenance" ? notes : output).slice(0, maxReasonLength);
+      const whole = type === "maintenance" ? notes : output;
+      const reason = whole.length > maxReasonLength ? `${whole.slice(0, maxReasonLength)}…` : whole;
       return reason === "" ? id : `${id} (${reason})`;
     });
   if (critical.length > 0) {

@@ -3,6 +3,7 @@ import { type Child, h, icon } from "../../ui/dom.ts";
 import { ago, bytes, count, duration } from "../format.ts";
 import { linkTo, type Page } from "../route.ts";
 import { keptSamples, type NodeState, type Sample, type Session } from "../session.ts";
+import { reviewLink } from "../tables/selection.ts";
 import { badge, card, code, notice, patch, plainTable, type Tone } from "../widgets.ts";
 import { nodePrefixOf } from "../../../core/node/region.ts";
 import type { Member, Problem } from "../../../runtime/client/client.ts";
@@ -12,7 +13,7 @@ const tones: Readonly<Record<MemberStanding, Tone>> = {
   down: "bad",
   silent: "warn",
   suspect: "warn",
-  left: "plain",
+  stopped: "plain",
   alive: "good",
 };
 const worstFirst = Object.keys(tones);
@@ -29,7 +30,7 @@ export class ClusterPage implements Page {
   update(): void {
     const { node, samples, trouble } = this.#session;
     if (node === null) return;
-    const problems = node.status.problems.map(problemNotice);
+    const problems = node.status.problems.map((problem) => problemNotice(problem, node));
     const { name, members } = node.status;
     const alive =
       members.alive === 1
@@ -62,12 +63,25 @@ export function toneOf({ severity }: Problem): "bad" | "warn" {
   return severity === "error" ? "bad" : "warn";
 }
 
-function problemNotice(problem: Problem): HTMLElement {
+/** The pages on which a problem can be looked into. */
+function linksFor({ code: kind }: Problem, { status, tables }: NodeState): HTMLElement[] {
+  if (kind === "conflicts")
+    return tables
+      .filter(({ aside }) => aside > 0)
+      .map((table) => h("a", { href: reviewLink(table) }, `Review ${table.name}`));
+  const isOfServices = /^(?:checks_critical|member_(?:down|stopped|silent))$/.test(kind);
+  return isOfServices && status.catalog
+    ? [h("a", { href: linkTo("services") }, "Show the services")]
+    : [];
+}
+
+function problemNotice(problem: Problem, node: NodeState): HTMLElement {
   const sentence = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
   return notice(
     toneOf(problem),
     h("strong", {}, sentence(problem.message)),
     h("p", {}, `${sentence(problem.remedy)} `, code(problem.code)),
+    h("p", { class: "links" }, ...linksFor(problem, node)),
   );
 }
 
@@ -182,10 +196,12 @@ function memberTable({ status, members }: NodeState, samples: readonly Sample[])
 
 function schemaTable({ tables }: NodeState): HTMLElement {
   if (tables.length === 0) return h("p", { class: "hint" }, "No tables that the token may read.");
-  const rows = tables.map(({ name, kind, columns, aside }) => [
-    h("a", { href: linkTo("tables", name) }, name),
-    aside > 0 ? badge(`${aside} aside`, "warn") : kind,
-    count(columns.length),
+  const rows = tables.map((table) => [
+    h("a", { href: linkTo("tables", table.name) }, table.name),
+    table.aside > 0
+      ? h("a", { href: reviewLink(table) }, badge(`${table.aside} aside`, "warn"))
+      : table.kind,
+    count(table.columns.length),
   ]);
   return plainTable("Schema", ["Name", "Kind", "#Columns"], rows);
 }

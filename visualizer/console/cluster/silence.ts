@@ -2,11 +2,12 @@
 import type { Member } from "../../../runtime/client/client.ts";
 import { silenceReason } from "../../model/words/silence-reason.ts";
 
-export type MemberStanding = Member["state"] | "silent";
+export type MemberStanding = Exclude<Member["state"], "left"> | "stopped" | "silent";
 
-/** A verdict says more than `alive` or `suspect` does: the member gets no requests. */
+/** A verdict says more than `alive` or `suspect` does: the member gets no requests. The node's problems call `left` stopped. */
 export function standingOf({ state, silence }: Member): MemberStanding {
-  return silence === undefined ? state : "silent";
+  if (silence !== undefined) return "silent";
+  return state === "left" ? "stopped" : state;
 }
 
 /** Null unless the member is silent. A judge that this node does not know is named by its address. */

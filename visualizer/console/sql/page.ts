@@ -1,4 +1,5 @@
 /** SQL: an editor above the results of its last run. */
+import { PatinaError } from "../../../runtime/client/client.ts";
 import { LastWrite } from "../../../runtime/client/last-write.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
 import { h, replace } from "../../ui/dom.ts";
@@ -9,8 +10,9 @@ import { recall, remember } from "../memory.ts";
 import type { Page } from "../route.ts";
 import type { Session } from "../session.ts";
 import { ValueField } from "../tables/value-field.ts";
-import { button, empty, messageOf, notice, openDialog } from "../widgets.ts";
+import { button, empty, messageOf, notice, openDialog, toast, toastMs } from "../widgets.ts";
 import { Editor } from "./editor.ts";
+import { Repeats } from "./repeats.ts";
 import { isWrite, maxRows, type Outcome, type Result, runScript } from "./run.ts";
 import { splitScript } from "./script.ts";
 import { tableGroups } from "../tables/groups.ts";
@@ -28,6 +30,7 @@ export class SqlPage implements Page {
   readonly #stop = button("Stop", () => this.#running?.abort(), { hidden: true }, "close");
   readonly #history = h("select", { "aria-label": "Earlier statements", hidden: true });
   readonly #last = new LastWrite();
+  readonly #repeats = new Repeats();
   #runs: readonly string[] = [];
   #running: AbortController | null = null;
   #isShown = false;
@@ -83,6 +86,8 @@ export class SqlPage implements Page {
     const source = text.slice(chosen.from, chosen.to);
     const script = splitScript(source, chosen.from);
     if (this.#running !== null || script.length === 0) return;
+    if (this.#repeats.isRepeat(source, performance.now()))
+      return toast("It has run once. To run it again, wait a second.", "plain", toastMs.toNotice);
     const { signal } = (this.#running = new AbortController());
     this.#addToHistory(source);
     this.#editor.clearError();
@@ -93,6 +98,9 @@ export class SqlPage implements Page {
       report = null,
       failure,
     } = await runScript(this.#session.client, this.#last, script, signal);
+    const mayHaveRun = failure?.error instanceof PatinaError && failure.error.mayHaveRun;
+    if (mayHaveRun || results.some(({ changed }) => changed !== null))
+      this.#repeats.wrote(source, performance.now());
     if (report !== null) this.#session.refresh();
     this.#running = null;
     this.#stop.hidden = true;
@@ -199,7 +207,9 @@ function committed(results: readonly Result[]): HTMLElement | null {
   if (writes.length === 0) return null;
   const rows = writes.reduce((sum, { changed }) => sum + (changed ?? 0), 0);
   const by = writes.length > 1 ? ` by ${count(writes.length, "statement")}` : "";
-  const box = notice("good", `Committed: ${count(rows, "row")} changed${by}.`);
+  // The time tells this run from an earlier one with the same outcome.
+  const time = new Date().toLocaleTimeString("sv");
+  const box = notice("good", `Committed at ${time}: ${count(rows, "row")} changed${by}.`);
   box.role = "status";
   return box;
 }

@@ -1,6 +1,13 @@
 /** CREATE, ALTER and DROP: shows the node's plan, asks, and applies it to the cluster. */
 import type { PatinaClient } from "../../../runtime/client/client.ts";
-import { destroyedBy, planLines } from "../../../runtime/client/wire/plan-lines.ts";
+import {
+  destroyedBy,
+  lossLines,
+  noteLines,
+  subscriptionLines,
+} from "../../../runtime/client/wire/plan-lines.ts";
+import { h } from "../../ui/dom.ts";
+import { count } from "../format.ts";
 import { bullets, confirmed, notice } from "../widgets.ts";
 import type { ScriptStatement } from "./script.ts";
 
@@ -12,9 +19,24 @@ export async function changeSchema(
   const plan = await client.draftSchema(statements.map(({ lead, sql }) => lead + sql).join(";"));
   if (plan.steps.length === 0) return notice("good", "The cluster already has this schema.");
   const destroys = destroyedBy(plan).length > 0;
+  const [losses, subscriptions] = [lossLines(plan), subscriptionLines(plan)];
+  const warning = `This ${destroys ? "destroys data" : "changes rows"} on every node.`;
+  // The loss comes first, so that no list can push it out of sight.
   const detail = [
-    bullets(planLines(plan)),
-    destroys && notice("bad", "This destroys data on every node."),
+    losses.length > 0 &&
+      notice(destroys ? "bad" : "warn", h("strong", {}, warning), bullets(losses)),
+    bullets([...plan.steps, ...noteLines(plan)]),
+    subscriptions.length > 0 &&
+      h(
+        "details",
+        {},
+        h(
+          "summary",
+          {},
+          `${count(subscriptions.length, "live query is", "live queries are")} affected`,
+        ),
+        bullets(subscriptions),
+      ),
   ];
   const options = destroys ? { word: "destroy" } : { look: "primary" };
   if (!(await confirmed("Change the schema of the whole cluster?", detail, "Apply", options)))

@@ -1,10 +1,21 @@
 /** The rows that a merge has put aside: why, and what to do about each. */
 import { quoteName } from "../../../core/sql/quoting.ts";
+import { pause } from "../../../runtime/client/repeat.ts";
 import { h, replace } from "../../ui/dom.ts";
 import { previewOf } from "../grid.ts";
-import type { Session } from "../session.ts";
-import { button, failure, openDialog } from "../widgets.ts";
-import { asideQuery, idOf, keyOf, pageSize, rowOf, type TableRow } from "./page-query.ts";
+import type { Session, Table } from "../session.ts";
+import { button, failure, notice, openDialog } from "../widgets.ts";
+import {
+  allRows,
+  asideOf,
+  firstPage,
+  idOf,
+  keyOf,
+  pageQuery,
+  pageSize,
+  rowOf,
+  type TableRow,
+} from "./page-query.ts";
 import { openRow } from "./row-dialog.ts";
 import { RowStore } from "./row-store.ts";
 
@@ -12,27 +23,32 @@ const advice =
   "Writes on different nodes broke a constraint together, so queries do not show these rows. Nothing is lost. " +
   "Give a row other values, or delete it or the row that it conflicts with. It returns as soon as it fits.";
 
-export function openAside(session: Session, shown: RowStore): void {
-  const { table } = shown;
+/** Live queries do not follow rows that stand aside, so the list is polled. */
+const pollMs = 1000;
+
+export function openAside(session: Session, table: Table): void {
+  const problem = h("div", { class: "dialog-problem" });
   const body = h("div", { class: "dialog-body" }, h("p", { class: "hint" }, "Loading…"));
-  const dialog = openDialog("drawer", `Rows of ${table.name} that stand aside`, body);
-  const fail = (error: unknown): void => body.prepend(failure(error));
-  // Writes to the table reach these rows, but reads do not.
-  const store = new RowStore(session.client, table, () => {
-    session.refresh();
-    draw().catch(fail);
-  });
-  const reader = new RowStore(
-    session.client,
-    { ...table, name: `patina_aside_${table.name}` },
-    () => {},
-  );
+  const dialog = openDialog("drawer", `Rows of ${table.name} that stand aside`, problem, body);
+  const fail = (error: unknown): void => replace(problem, failure(error));
+  const attempt = (work: () => Promise<unknown>) => (): void => {
+    replace(problem);
+    work().catch(fail);
+  };
+  let wake = new AbortController();
+  let hasWritten = false;
+  const written = (): void => {
+    hasWritten = true;
+    wake.abort();
+  };
+  const store = new RowStore(session.client, table, written, "aside");
   const entry = (row: TableRow, why: string | undefined): HTMLElement => {
-    const edit = async (): Promise<void> => openRow(store, await reader.whole(row));
-    const values = table.columns.flatMap(({ name }, i) => [
+    const values = store.table.columns.flatMap(({ name }, i) => [
       h("dt", {}, name),
       h("dd", {}, previewOf(row.cells[i] ?? { value: null })),
     ]);
+    const edit = attempt(async () => openRow(store, await store.whole(row)));
+    const remove = attempt(() => store.remove(row));
     return h(
       "section",
       { class: "card aside-row" },
@@ -43,25 +59,41 @@ export function openAside(session: Session, shown: RowStore): void {
         h(
           "div",
           { class: "actions" },
-          button("Change its values", () => void edit().catch(fail)),
-          button("Delete it", () => void store.remove(row).catch(fail), { class: "button danger" }),
+          button("Change its values", edit),
+          button("Delete it", remove, { class: "button danger" }),
         ),
     );
   };
-  const draw = async (): Promise<void> => {
-    const found = await session.client.query(asideQuery(table), { exact: true }).all();
-    if (found.length === 0) return dialog.close();
-    const rows = found.slice(0, pageSize).map((values) => rowOf(table, values));
+  let shown: string | null = null;
+  const draw = async (isOwnWrite: boolean): Promise<void> => {
+    const statement = pageQuery(asideOf(table), allRows, firstPage);
+    const found = await session.client.query(statement, { exact: true }).all();
+    const text = found.map(idOf).join("\n");
+    // Drawing again would take the focus away.
+    if (text === shown) return;
+    session.refresh();
+    if (found.length === 0 && isOwnWrite) return dialog.close();
+    const rows = found.slice(0, pageSize).map((values) => rowOf(store.table, values));
     const reasons =
       session.node?.token.reads_all === true ? await reasonsOf(session, store, rows) : [];
+    shown = text;
     replace(
       body,
-      h("p", {}, advice),
+      rows.length > 0 ? h("p", {}, advice) : notice("good", "No row stands aside any more."),
       ...rows.map((row, i) => entry(row, reasons[i])),
       found.length > pageSize && h("p", { class: "hint" }, `These are the first ${pageSize}.`),
     );
   };
-  draw().catch(fail);
+  const poll = async (): Promise<void> => {
+    while (dialog.open) {
+      const isOwnWrite = hasWritten;
+      hasWritten = false;
+      wake = new AbortController();
+      if (!document.hidden || shown === null) await draw(isOwnWrite).catch(fail);
+      await pause(pollMs, wake.signal);
+    }
+  };
+  void poll();
 }
 
 /** Why each row stands aside. `patina_conflicts` names rows by their keys as SQL literals. */
@@ -73,7 +105,7 @@ async function reasonsOf(
   const keys = keyOf(table).map((name) => `a.${quoteName(name)}`);
   const literal = keys.map((key) => `quote(${key})`).join(" || ', ' || ");
   const sql = `SELECT c.kind, c."constraint", c.columns, c.rival, ${keys.join(", ")}
-    FROM ${quoteName(`patina_aside_${table.name}`)} AS a JOIN patina_conflicts AS c ON c."key" = ${literal}
+    FROM ${quoteName(asideOf(table).name)} AS a JOIN patina_conflicts AS c ON c."key" = ${literal}
     WHERE c."table" = ? AND c.kind IN ('unique', 'refused') ORDER BY ${keys.join(", ")} LIMIT ${4 * pageSize}`;
   const found = await client.query(sql, [table.name], { exact: true }).all();
   const reasons = new Map(

@@ -1,30 +1,17 @@
 /** The SQL that reads a table a page at a time. A page starts after a row, not at a position, so all cost the same. */
 import type { Value } from "../../../core/crdt/value.ts";
+import { consoleMark } from "../../../runtime/client/wire/plan-lines.ts";
 import { valueText } from "../../../runtime/client/wire/value-text.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Statement } from "../follow.ts";
 import type { Cell, GridRow } from "../grid.ts";
 import type { Table } from "../session.ts";
-import { booleanOf, declaredClass, guessValue, kindOf, parseValue } from "../values.ts";
+import { parseValue } from "../values.ts";
+import { conditionOf, type Filter, patternOf } from "./filters.ts";
 
 export const pageSize = 100;
 /** A row's form shows values up to this size. Larger ones are for download. */
 export const wholeBytes = 2 ** 20;
-
-export const operators = [
-  "=",
-  "≠",
-  "<",
-  "≤",
-  ">",
-  "≥",
-  "contains",
-  "starts with",
-  "is NULL",
-  "is not NULL",
-] as const;
-
-export type Filter = readonly [column: string, operator: (typeof operators)[number], text: string];
 
 /** Which rows are shown, and in which order. */
 export interface Selection {
@@ -35,6 +22,8 @@ export interface Selection {
   readonly sort: string | null;
   readonly descending: boolean;
 }
+
+export const allRows: Selection = { search: "", filters: [], sort: null, descending: false };
 
 export interface Position {
   /** The page ends before `after`, or at the end of the table. */
@@ -69,39 +58,30 @@ class Bound {
   readonly add = (value: Value): string => `?${this.values.push(value)}`;
 }
 
+/** @throws RangeError if a filter's value does not fit its column */
 function conditionsOf(table: Table, { search, filters }: Selection, { add }: Bound): string[] {
-  const like = (text: string, start = "%"): string =>
-    /\P{ASCII}/u.test(text)
-      ? `GLOB ${add(`${start && "*"}${anyCase(text)}*`)}`
-      : `LIKE ${add(`${start}${text.replace(/[\\%_]/g, "\\$&")}%`)} ESCAPE '\\'`;
-  const conditions = filters.map(([name, operator, text]) => {
-    const left = column(name);
-    if (operator === "is NULL" || operator === "is not NULL") return `${left} ${operator}`;
-    if (operator === "contains") return `${left} ${like(text)}`;
-    if (operator === "starts with") return `${left} ${like(text, "")}`;
+  const conditions = filters.map((filter) => {
+    const [name] = filter;
     const declared = table.columns.find((one) => one.name === name)?.type ?? "";
-    const type = declaredClass(declared);
-    const truth = kindOf(declared) === "boolean" ? booleanOf(text) : undefined;
-    const [, hex] = /^x'((?:[\da-f]{2})*)'$/i.exec(text) ?? [];
-    const value =
-      type === "text" ? text : hex === undefined ? guessValue(text) : parseValue(hex, "blob");
-    const signs: Readonly<Record<string, string>> = { "≠": "IS NOT", "≤": "<=", "≥": ">=" };
-    return `${left} ${signs[operator] ?? operator} ${add(truth ?? value)}`;
+    return conditionOf(filter, column(name), declared, add);
   });
   if (search === "") return conditions;
-  const pattern = like(search);
+  const pattern = patternOf(search, add, "contains");
   return [
     ...conditions,
     `(${table.columns.map(({ name }) => `${column(name)} ${pattern}`).join(" OR ")})`,
   ];
 }
 
-/** A pattern for GLOB, since LIKE ignores case only in ASCII. */
-function anyCase(text: string): string {
-  return text.replace(/[\p{L}*?[]/gu, (letter) => {
-    const forms = new Set([letter, letter.toLowerCase(), letter.toUpperCase()]);
-    return `[${[...forms].filter(({ length }) => length === letter.length).join("")}]`;
-  });
+/** Why these filters cannot be applied; null if they can. The functions below throw then. */
+export function refusalOf(table: Table, filters: readonly Filter[]): string | null {
+  try {
+    conditionsOf(table, { ...allRows, filters }, new Bound());
+    return null;
+  } catch (error) {
+    if (error instanceof RangeError) return error.message;
+    throw error;
+  }
 }
 
 function where(conditions: readonly string[]): string {
@@ -149,8 +129,7 @@ export function pageQuery(
   const isDown = selection.descending !== position.backward;
   const terms = [...new Set([...sorted, ...keys])].map((term) => (isDown ? `${term} DESC` : term));
   const tail = `${terms.length === 0 ? "" : ` ORDER BY ${terms.join(", ")}`} LIMIT ${most.rows}`;
-  // The comment identifies the query in lists of subscriptions.
-  const select = `/* a page in the console */ SELECT ${[...cellsSql(table, most.bytes), ...keys].join(", ")} ${from(table)}`;
+  const select = `${consoleMark} SELECT ${[...cellsSql(table, most.bytes), ...keys].join(", ")} ${from(table)}`;
   if (keys.length === 0)
     return [`${select}${where(conditions)}${tail} OFFSET ${position.offset}`, bound.values];
   const ranges =
@@ -188,12 +167,19 @@ function rangesAfter(
   ];
 }
 
-export function countQuery(table: Table, selection: Selection): Statement {
+/** Counts the selected rows, and those before `start`: the first row of a page as `after`, or a view's offset. */
+export function countQuery(table: Table, selection: Selection, start = firstPage): Statement {
   const bound = new Bound();
-  return [
-    `SELECT count(*) ${from(table)}${where(conditionsOf(table, selection, bound))}`,
-    bound.values,
-  ];
+  const conditions = conditionsOf(table, selection, bound);
+  const counted = (range: readonly string[]): string =>
+    `(SELECT count(*) ${from(table)}${where([...conditions, ...range])})`;
+  const sorted = selection.sort === null ? undefined : column(selection.sort);
+  const keys = keyOf(table).map(column);
+  const before =
+    start.after === null
+      ? [start.offset]
+      : rangesAfter(start.after, sorted, keys, !selection.descending, bound).map(counted);
+  return [`SELECT ${counted([])}, ${before.join(" + ")}`, bound.values];
 }
 
 /** All selected rows with their whole values. */
@@ -223,8 +209,8 @@ export function valueQuery(table: Table, key: readonly Value[], name: string): S
   return [`SELECT ${column(name)} ${from(table)} WHERE ${keyCondition(table)}`, key];
 }
 
-/** The first rows that stand aside, in the form of a page. */
-export function asideQuery(table: Table): Statement {
-  const all = { search: "", filters: [], sort: null, descending: false };
-  return pageQuery({ ...table, name: `patina_aside_${table.name}` }, all, firstPage);
+/** The table that holds the rows which stand aside. It exists only once a row has done so, and lacks some generated columns. */
+export function asideOf(table: Table): Table {
+  const columns = table.columns.filter(({ generated }) => !generated);
+  return { ...table, name: `patina_aside_${table.name}`, columns };
 }

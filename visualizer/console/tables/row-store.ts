@@ -6,39 +6,70 @@ import {
   type ValueOrigin,
 } from "../../../runtime/client/client.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
-import type { Statement } from "../follow.ts";
+import type { Rows, Statement } from "../follow.ts";
 import { ago } from "../format.ts";
 import { previewOf } from "../grid.ts";
 import type { Table } from "../session.ts";
-import { bullets, confirmed, messageOf, toast } from "../widgets.ts";
-import { keyCondition, keyOf, rowOf, rowQuery, type TableRow, valueQuery } from "./page-query.ts";
-import { reachLines, reachQuery, targetText } from "./references.ts";
+import { toast, toastMs } from "../widgets.ts";
+import { confirmDeletion } from "./deletion.ts";
+import {
+  asideOf,
+  keyCondition,
+  keyOf,
+  rowOf,
+  rowQuery,
+  type TableRow,
+  valueQuery,
+} from "./page-query.ts";
+import { targetText } from "./references.ts";
 
 /** New values by column name. */
 export type Changes = ReadonlyMap<string, Value>;
 
-const gone = "The row no longer exists, or has another key.";
+const gone = {
+  table: "The row no longer exists, or has another key. Nothing was changed.",
+  aside: "The row no longer stands aside: somebody has mended or deleted it. Nothing was changed.",
+};
+const unchanged = {
+  table: "It may have been deleted meanwhile.",
+  aside: "It no longer stands aside: somebody has mended or deleted it.",
+};
 
 export class RowStore {
   readonly table: Table;
   readonly #client: PatinaClient;
   readonly #written: () => void;
-  #isCounting = false;
+  readonly #place: keyof typeof gone;
+  /** The table from which rows are read. Writes to `table` reach rows that stand aside, but reads do not. */
+  readonly #source: Table;
+  #isDeleting = false;
 
-  constructor(client: PatinaClient, table: Table, written: () => void) {
+  /** @param place `aside`: the store has only the rows that stand aside, and leaves those alone that have returned. */
+  constructor(
+    client: PatinaClient,
+    table: Table,
+    written: () => void,
+    place: keyof typeof gone = "table",
+  ) {
     this.#client = client;
-    this.table = table;
+    this.#source = place === "aside" ? asideOf(table) : table;
+    this.table = { ...table, columns: this.#source.columns };
     this.#written = written;
+    this.#place = place;
   }
 
   /** The row with its long values, which a page has only the start of. */
   async whole(row: TableRow): Promise<TableRow> {
     if (row.key.length === 0 || row.cells.every(({ size }) => size === undefined)) return row;
-    return rowOf(this.table, await this.#one(rowQuery(this.table, row.key)));
+    return await this.#reread(row);
+  }
+
+  async #reread({ key }: TableRow): Promise<TableRow> {
+    return rowOf(this.table, await this.#one(rowQuery(this.#source, key)));
   }
 
   async value({ key }: TableRow, column: string): Promise<Value> {
-    return (await this.#one(valueQuery(this.table, key, column)))[0] ?? null;
+    return (await this.#one(valueQuery(this.#source, key, column)))[0] ?? null;
   }
 
   /** Who wrote each column, as a sentence. Empty unless the table is replicated. */
@@ -55,19 +86,21 @@ export class RowStore {
       names.length === 0
         ? "DEFAULT VALUES"
         : `(${names.join(", ")}) VALUES (${names.map(() => "?").join(", ")})`;
-    await this.#write(
-      `INSERT INTO ${quoteName(this.table.name)} ${rest}`,
-      [...values.values()],
-      values,
-    );
-    toast("Row inserted.");
+    // The node may choose the key, and the row may land on another page.
+    const declared = this.table.columns.flatMap(({ name, key }) => (key > 0 ? name : []));
+    const keys = declared.length > 0 ? declared : ["rowid"];
+    const returned = declared.length > 0 ? keys.map(quoteName) : keyOf(this.table);
+    const sql = `INSERT INTO ${quoteName(this.table.name)} ${rest} RETURNING ${returned.join(", ")}`;
+    const [key = []] = await this.#write([sql, [...values.values()]], values);
+    toast(`Row inserted: ${keyText(keys, key)}.`, "good", toastMs.toRead);
   }
 
   /** Writes only these columns, so that concurrent writes to the others survive. */
   async update({ key }: TableRow, changes: Changes): Promise<void> {
     const set = [...changes.keys()].map((name) => this.#assignment(name)).join(", ");
-    const sql = `UPDATE ${quoteName(this.table.name)} AS t SET ${set} WHERE ${keyCondition(this.table)}`;
-    await this.#write(sql, [...changes.values(), ...key], changes);
+    const [condition, keys] = this.#find(key);
+    const sql = `UPDATE ${quoteName(this.table.name)} AS t SET ${set} WHERE ${condition}`;
+    await this.#write([sql, [...changes.values(), ...keys]], changes);
     toast("Saved.");
   }
 
@@ -76,59 +109,52 @@ export class RowStore {
     return `${quoteName(name)} = ${isCounter ? "counter_reset(?)" : "?"}`;
   }
 
+  /** The condition by which a write finds the row. */
+  #find(key: readonly Value[]): Statement {
+    const condition = keyCondition(this.table);
+    if (this.#place === "table") return [condition, key];
+    // The statement finds a row that stands aside, but a subquery does not.
+    const standsAside = `NOT EXISTS (SELECT 1 FROM ${quoteName(this.table.name)} AS t WHERE ${condition})`;
+    return [`${condition} AND ${standsAside}`, [...key, ...key]];
+  }
+
   /** Asks first. @returns whether the row was deleted */
   async remove(row: TableRow): Promise<boolean> {
-    const { name, kind } = this.table;
-    const where = kind === "replicated" ? "on every node" : "on this node";
-    const detail = `The row of ${name} with ${this.describe(row)} will be deleted ${where}. This cannot be undone.`;
-    if (this.#isCounting) return false;
-    this.#isCounting = true;
-    const reach = await this.#reach(row);
-    this.#isCounting = false;
-    if (!(await confirmed("Delete this row?", [detail, bullets(reach)], "Delete"))) return false;
-    await this.#write(
-      `DELETE FROM ${quoteName(name)} AS t WHERE ${keyCondition(this.table)}`,
-      row.key,
-    );
+    if (this.#isDeleting) return false;
+    this.#isDeleting = true;
+    try {
+      const { table } = this;
+      const doomed = { table, row, name: this.describe(row), reread: () => this.#reread(row) };
+      if (!(await confirmDeletion(this.#client, doomed))) return false;
+      const [condition, keys] = this.#find(row.key);
+      await this.#write([`DELETE FROM ${quoteName(table.name)} AS t WHERE ${condition}`, keys]);
+    } finally {
+      this.#isDeleting = false;
+    }
     toast("Row deleted.");
     return true;
   }
 
-  /** What a delete does to other rows, as sentences. Never throws. */
-  async #reach({ key }: TableRow): Promise<string[]> {
-    try {
-      // The polled list may lack a table that was just created.
-      const { tables, token } = await this.#client.tables();
-      const query = reachQuery(tables, this.table, key);
-      const lines =
-        query === null
-          ? []
-          : reachLines(tables, await this.#client.query(query, { timeout: 10 }).all());
-      return token.reads_all
-        ? lines
-        : [...lines, "Rows in tables that the token may not read are not counted."];
-    } catch (error) {
-      return [
-        `Rows that refer to it may be deleted too, but could not be counted: ${messageOf(error)}`,
-      ];
-    }
-  }
-
   /** Such as "id = 7". */
   describe({ key }: TableRow): string {
-    const names = keyOf(this.table);
-    return key.map((value, i) => `${names[i]} = ${previewOf({ value })}`).join(", ");
+    return keyText(keyOf(this.table), key);
   }
 
   async #one(statement: Statement): Promise<readonly Value[]> {
     const [row] = await this.#client.query(statement, { exact: true }).all();
-    if (row === undefined) throw new Error(gone);
+    if (row === undefined) throw new Error(gone[this.#place]);
     return row;
   }
 
-  async #write(sql: string, parameters: readonly Value[], changes?: Changes): Promise<void> {
+  /** @returns the rows of RETURNING */
+  async #write(statement: Statement, changes?: Changes): Promise<Rows> {
     try {
-      await this.#client.execute(sql, parameters, { mustChange: true });
+      const { rows = [] } = await this.#client.execute(statement, {
+        mustChange: true,
+        exact: true,
+      });
+      this.#written();
+      return rows;
     } catch (error) {
       if (!(error instanceof PatinaError)) throw error;
       // SQLite's message names no column.
@@ -138,10 +164,13 @@ export class RowStore {
       if (error.message.startsWith("FOREIGN KEY") && rules.length > 0)
         throw new Error(`${error.message}: ${rules.join("; ")}`, { cause: error });
       if (error.code !== "nothing_changed") throw error;
-      throw new Error("No row was changed. It may have been deleted meanwhile.", { cause: error });
+      throw new Error(`No row was changed. ${unchanged[this.#place]}`, { cause: error });
     }
-    this.#written();
   }
+}
+
+function keyText(names: readonly string[], key: readonly Value[]): string {
+  return key.map((value, i) => `${names[i]} = ${previewOf({ value })}`).join(", ");
 }
 
 /** A counter has one origin per node that has added to it. The newest is named. */

@@ -1,8 +1,10 @@
 /** Search, filters and order of a table: in the address, and as controls. */
-import { h } from "../../ui/dom.ts";
+import { h, setText } from "../../ui/dom.ts";
+import { linkTo } from "../route.ts";
 import type { Table } from "../session.ts";
 import { button, iconButton, openDialog } from "../widgets.ts";
-import { type Filter, operators, type Selection } from "./page-query.ts";
+import { type Filter, operators } from "./filters.ts";
+import { refusalOf, type Selection } from "./page-query.ts";
 
 /** Ignores what does not fit the table, such as a column that was dropped since the link was made. */
 export function selectionOf({ columns }: Table, fields: URLSearchParams): Selection {
@@ -34,6 +36,13 @@ export function fieldsOf({ search, filters, sort, descending }: Selection): URLS
   return fields;
 }
 
+/** In an address, it opens the list of the rows that stand aside. */
+export const reviewField = "review";
+
+export function reviewLink({ name }: Table): string {
+  return linkTo("tables", name, new URLSearchParams({ [reviewField]: "1" }));
+}
+
 export function filterChip(filter: Filter, remove: () => void): HTMLElement {
   const text = filter.join(" ").trim();
   return h(
@@ -44,18 +53,30 @@ export function filterChip(filter: Filter, remove: () => void): HTMLElement {
   );
 }
 
-export function askForFilter({ columns }: Table, add: (filter: Filter) => void): void {
+export function askForFilter(table: Table, add: (filter: Filter) => void): void {
   const select = (choices: readonly string[]): HTMLSelectElement =>
     h("select", {}, ...choices.map((value) => h("option", { value }, value)));
-  const column = select(columns.map(({ name }) => name));
+  const column = select(table.columns.map(({ name }) => name));
   const operator = select(operators);
   const text = h("input", { spellcheck: "false", autocapitalize: "off" });
+  const problem = h("p", { class: "field-error", role: "alert" });
   column.autofocus = true;
   operator.addEventListener("change", () => (text.disabled = operator.value.endsWith("NULL")));
   const onsubmit = (event: Event): void => {
     event.preventDefault();
+    const filter: Filter = [
+      column.value,
+      operator.value as Filter[1],
+      text.disabled ? "" : text.value,
+    ];
+    const refusal = refusalOf(table, [filter]);
+    if (refusal !== null) {
+      setText(problem, refusal);
+      text.ariaInvalid = "true";
+      return text.focus();
+    }
     dialog.close();
-    add([column.value, operator.value as Filter[1], text.disabled ? "" : text.value]);
+    add(filter);
   };
   const dialog = openDialog(
     "prompt",
@@ -69,6 +90,7 @@ export function askForFilter({ columns }: Table, add: (filter: Filter) => void):
         h("label", {}, "Column", column),
         h("label", {}, "Condition", operator),
         h("label", {}, "Value", text),
+        problem,
       ),
       h(
         "footer",

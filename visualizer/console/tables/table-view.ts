@@ -1,9 +1,9 @@
 /** One table: a live page of its rows, with search, filters, order and editing. */
-import { storageClassOf } from "../../../core/crdt/value.ts";
+import { storageClassOf, type Value } from "../../../core/crdt/value.ts";
 import { pause } from "../../../runtime/client/repeat.ts";
 import { h, replace, setText } from "../../ui/dom.ts";
 import { exportButtons } from "../export.ts";
-import { follow, isPassing, type Rows } from "../follow.ts";
+import { follow, isPassing, type Rows, type Statement } from "../follow.ts";
 import { count } from "../format.ts";
 import { Grid } from "../grid.ts";
 import { linkTo } from "../route.ts";
@@ -23,26 +23,28 @@ import {
 import { openAside } from "./aside-dialog.ts";
 import { openDefinition } from "./definition-dialog.ts";
 import {
+  allRows,
   countQuery,
   exportQuery,
   firstPage,
   pageQuery,
   pageSize,
   type Position,
+  refusalOf,
   rowOf,
   type Selection,
   type TableRow,
   wholeBytes,
 } from "./page-query.ts";
 import { parentFilters, type Reference, referenceOf } from "./references.ts";
+import { type PageFacts, rangeText, reconciled, RowCounter, unknown } from "./row-count.ts";
 import { openRow } from "./row-dialog.ts";
 import { RowStore } from "./row-store.ts";
-import { askForFilter, fieldsOf, filterChip, selectionOf } from "./selection.ts";
+import { askForFilter, fieldsOf, filterChip, reviewField, selectionOf } from "./selection.ts";
 
 const typingMs = 250;
 /** How long the cursor rests on a cell before the node is asked who wrote it. */
 const restMs = 200;
-const recountMs = 3000;
 
 const fail = (error: unknown): void => toast(messageOf(error), "bad");
 
@@ -61,6 +63,8 @@ export class TableView {
   });
   readonly #chips = h("div", { class: "chips" });
   readonly #total = h("span", { class: "hint total" });
+  readonly #range = h("span", { class: "hint range" });
+  readonly #counter: RowCounter;
   readonly #asideText = h("span");
   readonly #aside: HTMLElement;
   readonly #message = h("div", { class: "grid-message" });
@@ -75,8 +79,9 @@ export class TableView {
   #selection: Selection;
   #position = firstPage;
   #rows: readonly TableRow[] = [];
+  /** Null until the rows of the current position have arrived. */
+  #page: PageFacts | null = null;
   #reading = new AbortController();
-  #counting = new AbortController();
   #describing = new AbortController();
   #typing = 0;
 
@@ -85,6 +90,7 @@ export class TableView {
     this.#table = table;
     this.#selection = selectionOf(table, fields);
     this.#store = new RowStore(session.client, table, () => this.#written());
+    this.#counter = new RowCounter(session.client, () => this.#drawCounts());
     const references = table.columns.map(({ name }) => referenceOf(table, name));
     this.#grid = new Grid<TableRow>(`Rows of ${table.name}`, {
       activate: (row, column) => this.#edit(row, column),
@@ -100,7 +106,7 @@ export class TableView {
     this.#aside = notice(
       "warn",
       this.#asideText,
-      button("Review", () => openAside(session, this.#store)),
+      button("Review", () => openAside(session, table)),
     );
     this.#search.addEventListener("input", () => {
       clearTimeout(this.#typing);
@@ -113,6 +119,7 @@ export class TableView {
     const pager = h(
       "nav",
       { class: "pager", "aria-label": "Pages of rows" },
+      this.#range,
       ...Object.values(this.#pager),
     );
     this.root = h(
@@ -132,8 +139,8 @@ export class TableView {
       askForFilter(this.#table, (filter) =>
         this.#select({ filters: [...this.#selection.filters, filter] }),
       );
-    const all = () =>
-      this.#session.client.query(exportQuery(this.#table, this.#selection), {
+    const all = async () =>
+      await this.#session.client.query(exportQuery(this.#table, this.#selection), {
         exact: true,
         infinity: true,
       });
@@ -163,7 +170,13 @@ export class TableView {
   update({ aside }: Table, fields: URLSearchParams): void {
     this.#aside.hidden = aside === 0;
     setText(this.#asideText, `${count(aside, "row stands", "rows stand")} aside after a conflict.`);
-    const selection = selectionOf(this.#table, fields);
+    this.#adopt(selectionOf(this.#table, fields));
+    if (!fields.has(reviewField)) return;
+    history.replaceState(null, "", this.#linkWith({}));
+    if (aside > 0) openAside(this.#session, this.#table);
+  }
+
+  #adopt(selection: Selection): void {
     if (JSON.stringify(selection) === JSON.stringify(this.#selection)) return;
     this.#selection = selection;
     this.#apply();
@@ -171,14 +184,20 @@ export class TableView {
 
   close(): void {
     clearTimeout(this.#typing);
-    for (const work of [this.#reading, this.#counting, this.#describing]) work.abort();
+    this.#grid.abandonEdit();
+    this.#counter.stop();
+    for (const work of [this.#reading, this.#describing]) work.abort();
+  }
+
+  #linkWith(change: Partial<Selection>): string {
+    return linkTo("tables", this.#table.name, fieldsOf({ ...this.#selection, ...change }));
   }
 
   #select(change: Partial<Selection>): void {
-    const link = linkTo("tables", this.#table.name, fieldsOf({ ...this.#selection, ...change }));
+    if (change.search === undefined) return location.assign(this.#linkWith(change));
     // Every key that is typed should not add to the history.
-    if (change.search === undefined) location.assign(link);
-    else location.replace(link);
+    history.replaceState(null, "", this.#linkWith(change));
+    this.#adopt({ ...this.#selection, ...change });
   }
 
   #apply(): void {
@@ -190,9 +209,9 @@ export class TableView {
       const isSorted = this.#table.columns[i]?.name === sort;
       heading.ariaSort = isSorted ? (descending ? "descending" : "ascending") : null;
     }
+    this.#counter.counts = unknown;
     setText(this.#total, "");
     this.#go(firstPage);
-    void this.#count();
   }
 
   #heading({ name, type, key }: Column): HTMLElement {
@@ -216,11 +235,19 @@ export class TableView {
     this.#position = position;
     this.#grid.root.ariaBusy = String(!isSamePage);
     let isShown = isSamePage;
+    this.#page = null;
+    this.#counter.stop();
     if (!isSamePage) {
+      this.#grid.abandonEdit();
+      this.#counter.counts = { ...this.#counter.counts, before: null };
+      setText(this.#range, "");
       this.#describing.abort();
       const keys = this.#table.writable ? "Enter or a double click edits a cell. " : "";
       replace(this.#about, h("span", { class: "keys" }, `${keys}Space opens the row.`));
     }
+    // An address can hold any filter.
+    const refusal = refusalOf(this.#table, this.#selection.filters);
+    if (refusal !== null) return this.#showFailure(refusal);
     void follow(this.#session.client, pageQuery(this.#table, this.#selection, position), {
       signal: this.#reading.signal,
       rows: (rows) => {
@@ -229,12 +256,19 @@ export class TableView {
         isShown = true;
       },
       failed: (error) => {
-        this.#grid.root.ariaBusy = "false";
-        if (isShown && isPassing(error)) return;
-        this.#grid.show([]);
-        replace(this.#message, failure(error));
+        if (!isShown || !isPassing(error)) this.#showFailure(error);
       },
     });
+  }
+
+  #showFailure(error: unknown): void {
+    this.#grid.root.ariaBusy = "false";
+    this.#rows = [];
+    this.#page = null;
+    this.#grid.show([]);
+    this.#drawCounts();
+    for (const control of Object.values(this.#pager)) control.disabled = true;
+    replace(this.#message, failure(error));
   }
 
   #show(found: Rows, isUpdate: boolean): void {
@@ -249,8 +283,9 @@ export class TableView {
     this.#grid.show(this.#rows, isUpdate);
     this.#grid.root.ariaBusy = "false";
     const { first, previous, next, last } = this.#pager;
-    first.disabled = previous.disabled = !(backward || hasSkipped);
-    next.disabled = last.disabled = !(backward ? hasSkipped : hasMore);
+    const isFirst = (first.disabled = previous.disabled = !(backward || hasSkipped));
+    const isLast = (next.disabled = last.disabled = !(backward ? hasSkipped : hasMore));
+    this.#count({ rows: rows.length, isFirst, isLast });
     const { search, filters } = this.#selection;
     const nothing =
       search === "" && filters.length === 0
@@ -266,38 +301,46 @@ export class TableView {
       const offset = Math.max(0, this.#position.offset + (backward ? -pageSize : pageSize));
       return this.#go({ ...firstPage, offset });
     }
-    const { sort } = this.#selection;
     const { signal } = this.#reading;
-    const cell = edge.cells[this.#table.columns.findIndex(({ name }) => name === sort)];
-    const after = [...edge.key];
-    if (sort !== null && cell !== undefined)
-      after.unshift(cell.size === undefined ? cell.value : await this.#store.value(edge, sort));
+    const after = await this.#placeOf(edge);
     if (!signal.aborted) this.#go({ backward, after, offset: 0 });
   }
 
-  /** Counts beside the page, which never waits for it, and uses at most a twentieth of a reader's time. */
-  async #count(): Promise<void> {
-    this.#counting.abort();
-    const { signal } = (this.#counting = new AbortController());
-    const statement = countQuery(this.#table, this.#selection);
-    while (!signal.aborted) {
-      const began = performance.now();
-      try {
-        const rows = document.hidden
-          ? []
-          : await this.#session.client.query(statement, { signal }).all();
-        for (const [total] of rows) setText(this.#total, count(Number(total), "row"));
-      } catch {
-        // The page's own query reports what is wrong.
-      }
-      await pause(Math.max(recountMs, 20 * (performance.now() - began)), signal);
-    }
+  /** The row's place in the order, as `Position.after`. */
+  async #placeOf(row: TableRow): Promise<Value[]> {
+    const { sort } = this.#selection;
+    const cell = row.cells[this.#table.columns.findIndex(({ name }) => name === sort)];
+    if (sort === null || cell === undefined) return [...row.key];
+    return [cell.size === undefined ? cell.value : await this.#store.value(row, sort), ...row.key];
+  }
+
+  /** Counts at once for a new page, or if the page contradicts the last count. */
+  #count(page: PageFacts): void {
+    const { counts } = this.#counter;
+    const isOutdated = counts.total !== null && reconciled(counts, page).total === null;
+    const isDue = this.#page === null || isOutdated;
+    this.#page = page;
+    if (isOutdated) this.#counter.counts = unknown;
+    if (isDue) void this.#counter.start(() => this.#countQuery());
+    this.#drawCounts();
+  }
+
+  async #countQuery(): Promise<Statement> {
+    const [top] = this.#rows;
+    const isByKey = this.#page?.isFirst === false && top !== undefined && top.key.length > 0;
+    const after = isByKey ? await this.#placeOf(top) : null;
+    return countQuery(this.#table, this.#selection, { ...this.#position, after });
+  }
+
+  #drawCounts(): void {
+    const page = this.#page;
+    const counts = page === null ? unknown : reconciled(this.#counter.counts, page);
+    setText(this.#total, counts.total === null ? "" : count(counts.total, "row"));
+    setText(this.#range, page === null ? "" : rangeText(counts, page));
   }
 
   #written(): void {
-    if (this.#reading.signal.aborted) return;
-    this.#go(this.#position, true);
-    void this.#count();
+    if (!this.#reading.signal.aborted) this.#go(this.#position, true);
   }
 
   #open(row: TableRow, column?: number): void {
@@ -306,9 +349,10 @@ export class TableView {
 
   async #follow(row: TableRow, reference: Reference | undefined): Promise<void> {
     if (reference === undefined) return;
-    const filters = parentFilters(this.#table, await this.#store.whole(row), reference);
+    const parent = this.#session.node?.tables.find(({ name }) => name === reference.table);
+    const filters = parentFilters(this.#table, await this.#store.whole(row), reference, parent);
     if (filters === null) return toast("A foreign key with a NULL refers to no row.", "warn");
-    const fields = fieldsOf({ search: "", filters, sort: null, descending: false });
+    const fields = fieldsOf({ ...allRows, filters });
     location.assign(linkTo("tables", reference.table, fields));
   }
 

@@ -1,17 +1,17 @@
-import { DatabaseSync, type SQLInputValue } from "node:sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { describe, expect, test } from "vitest";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Statement } from "../../../../visualizer/console/follow.ts";
-import type { Table } from "../../../../visualizer/console/session.ts";
+import type { Filter } from "../../../../visualizer/console/tables/filters.ts";
 import {
   countQuery,
-  type Filter,
   firstPage,
   pageQuery,
   pageSize,
   rowOf,
   type Selection,
 } from "../../../../visualizer/console/tables/page-query.ts";
+import { column, runOn, tableOf } from "./tables.ts";
 
 const db = new DatabaseSync(":memory:");
 db.exec(`CREATE TABLE "a""b" (shelf TEXT NOT NULL, n INTEGER NOT NULL, word TEXT COLLATE NOCASE, mixed, PRIMARY KEY (n, shelf));
@@ -20,36 +20,15 @@ db.exec(`CREATE TABLE "a""b" (shelf TEXT NOT NULL, n INTEGER NOT NULL, word TEXT
   INSERT INTO "a""b" SELECT char(97 + i % 3), i / 3, '[null,"b","B","100%","a_c [Élodie?] Москва",null]' ->> (i % 6),
     CASE i % 5 WHEN 0 THEN NULL WHEN 1 THEN i % 7 WHEN 2 THEN i / 7 + 0.5 WHEN 3 THEN 'x' || (i % 4) ELSE x'00ff' END FROM s`);
 
-const column = (name: string, type: string, key = 0) => ({
-  name,
-  type,
-  key,
-  not_null: key > 0,
-  default: null,
-  generated: false,
-});
-const table: Table = {
-  name: 'a"b',
-  kind: "replicated",
-  writable: true,
-  without_rowid: false,
-  aside: 0,
-  references: [],
-  columns: [
-    column("shelf", "TEXT", 2),
-    column("n", "INTEGER", 1),
-    column("word", "TEXT"),
-    column("mixed", ""),
-  ],
-};
+const table = tableOf('a"b', [
+  column("shelf", "TEXT", 2),
+  column("n", "INTEGER", 1),
+  column("word", "TEXT"),
+  column("mixed", ""),
+]);
 const all: Selection = { search: "", filters: [], sort: null, descending: false };
 
-function run([sql, parameters]: Statement): Value[][] {
-  const named = Object.fromEntries(
-    parameters.map((value, i) => [`?${i + 1}`, value as SQLInputValue]),
-  );
-  return db.prepare(sql, { returnArrays: true }).all(named) as unknown as Value[][];
-}
+const run = (statement: Statement): Value[][] => runOn(db, statement);
 
 /** The keys of all pages, in the order in which they are read. */
 function walk(selection: Selection, backward: boolean): string[] {
@@ -82,6 +61,20 @@ describe("pages of a table", () => {
     },
   );
 
+  test.each(orders)(
+    "sorted by %s, descending %s, know how many rows precede them",
+    (sort, descending) => {
+      const selection = { ...all, sort, descending };
+      const found = run(pageQuery(table, selection, firstPage, { rows: 450, bytes: 400 }));
+      const sorted = table.columns.findIndex(({ name }) => name === sort);
+      for (const place of [0, 100, 200, 449]) {
+        const { cells, key } = rowOf(table, found[place] ?? []);
+        const after = [...(sorted < 0 ? [] : [cells[sorted]?.value ?? null]), ...key];
+        expect(run(countQuery(table, selection, { ...firstPage, after }))).toEqual([[450, place]]);
+      }
+    },
+  );
+
   test.each([
     [null, [70, "a"]],
     ["word", ["b", 70, "a"]],
@@ -111,6 +104,6 @@ describe("pages of a table", () => {
     [["n", "≤", "9"], 29],
     [["mixed", "=", "x'00FF'"], 90],
   ])("the filter %j finds %i rows", (filter, rows) => {
-    expect(run(countQuery(table, { ...all, filters: [filter] }))).toEqual([[rows]]);
+    expect(run(countQuery(table, { ...all, filters: [filter] }))).toEqual([[rows, 0]]);
   });
 });

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
 import type { Member } from "../../../../runtime/client/client.ts";
-import { whySilent } from "../../../../visualizer/console/cluster/silence.ts";
+import { standingOf, whySilent } from "../../../../visualizer/console/cluster/silence.ts";
+
+test("a member that has left is called stopped, as in the node's problems", () => {
+  expect(standingOf({ state: "left" } as Member)).toBe("stopped");
+});
 
 test("WA10: each silent member names its judges", () => {
   const silence = { cause: "host", watcher: "a:1", witness: "z:1" };
