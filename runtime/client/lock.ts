@@ -31,6 +31,8 @@ export interface Lock {
 
 /** A node without a majority says so within this time. */
 const verdictMs = 6000;
+/** How long a failed wait delays its error for the release, which goes on if the voters are out of reach. */
+const releaseGraceMs = 500;
 
 /** The locks that one client holds. They follow it from node to node, and carry what it writes. */
 export class HeldLocks {
@@ -92,7 +94,9 @@ class Contender {
       token = await this.#wait(1000 * wait, AbortSignal.any([signal, this.#ended.signal]));
     } catch (error) {
       // A request without an answer may have acquired the lock, or may yet. It cannot once its session has ended.
-      await this.#release();
+      const released = new AbortController();
+      void this.#release().then(() => released.abort());
+      await pause(releaseGraceMs, released.signal);
       throw error;
     }
     void this.#watchClock();
@@ -163,7 +167,7 @@ class Contender {
         if (!isTransient(error) || (error.code === "unreachable" && !hasReachedNode)) throw error;
         why = error;
         blockMs = 0;
-        await pause(this.#stepMs / 8, signal);
+        await pause(Math.min(this.#stepMs / 8, Math.max(0, endMs - performance.now())), signal);
       }
       const waited = waitMs > 0 ? ` after ${waitMs / 1000} s` : "";
       if (performance.now() >= endMs)

@@ -59,3 +59,16 @@ test("a grant that arrives too late is not used, and an ended session is replace
 test("a lock whose token has changed is lost, since another may have held it meanwhile", async () => {
   expect((await lockAfter(10, session, held(0), held(1, 9))).signal.aborted).toBe(true);
 });
+
+test("a wait fails in time although its session cannot be released", async () => {
+  const answers = [{ session: "s" }, { state: "waiting" }];
+  const client = new PatinaClient({
+    address: "127.0.0.1:1",
+    stallTimeout: 0,
+    fetch: async () => Response.json(answers.shift() ?? (await pause(1e9))),
+  });
+  const failed = vi.fn();
+  client.lock("a", { wait: 0 }).catch(failed);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(failed).toHaveBeenCalledWith(expect.objectContaining({ code: "timeout" }));
+});
