@@ -46,10 +46,25 @@ test("LN07: a rebuilt node keeps its origin, so a member that cannot store need 
       faults: [
         { kind: "operator", atMs: 0, node: 0, variant: "purge" },
         { kind: "join", atMs: 2000 },
-        { kind: "full-disk", atMs: 2450, node: 0, stays: true },
+        // By then it has made the snapshot that confirms the other member's.
+        { kind: "full-disk", atMs: 2520, node: 0, stays: true },
       ],
     },
     /the node was rebuilt from a peer's snapshot/,
+  ));
+
+test("CT11: a new host waits while the only second member has a full disk, and joins afterwards", () =>
+  expectToPass(
+    {
+      nodes: 2,
+      durationMs: 18_000,
+      faults: [
+        { kind: "operator", atMs: 0, node: 0, variant: "purge" },
+        { kind: "join", atMs: 2000 },
+        { kind: "full-disk", atMs: 2450, untilMs: 17_000, node: 0 },
+      ],
+    },
+    /could not create a snapshot.*the node was rebuilt from a peer's snapshot/s,
   ));
 
 test("the live query process starts again on a full disk", () =>

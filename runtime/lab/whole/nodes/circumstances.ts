@@ -36,7 +36,9 @@ export class Circumstances {
   get sides(): HostedNode[][] {
     const sides = sidesOf(this.bridge.world, this.inForce) ?? [this.nodes];
     return (sides as HostedNode[][])
-      .map((side) => side.filter((node) => node.live && this.runs(node)))
+      .map((side) =>
+        side.filter((node) => node.live && this.runs(node) && !this.lacksSecondMember(node)),
+      )
       .filter((side) => side.length > 0);
   }
 
@@ -83,6 +85,14 @@ export class Circumstances {
 
   reaches(a: HostedNode, b: HostedNode): boolean {
     return !this.bridge.world.apart(a.n, b.n);
+  }
+
+  /** Whether the node needs a snapshot, and the only members that could confirm one are sick or away (guarantee 6). */
+  lacksSecondMember(node: HostedNode): boolean {
+    if (!node.wasRebuilt || node.isReady) return false;
+    const others = this.members.filter((other) => other !== node);
+    const present = others.filter((other) => this.isHealthy(other) && this.reaches(node, other));
+    return present.length < others.length && present.filter(({ isReady }) => isReady).length === 1;
   }
 
   /** Reports a violation, with the faults in force. Only in an event of the world. @param kind the sort of failure */

@@ -69,7 +69,7 @@ export class Judges {
 
   /** A node that starts or is rebuilt needs a peer with the cluster's data. */
   #mustServe({ node, hasBeenReady }: Instance): boolean {
-    if (!this.#now.isHealthy(node)) return false;
+    if (!this.#now.isHealthy(node) || this.#now.lacksSecondMember(node)) return false;
     return (
       (hasBeenReady && !node.wasRebuilt) || this.#healthyAround(node).some((one) => one.isReady)
     );
