@@ -61,6 +61,8 @@ export interface TableSchema {
   readonly wholeRows?: true;
   /** An update writes only the values that it changes. That saves traffic if each row has one writer. */
   readonly skipUnchanged?: true;
+  /** The nodes that write its rows do not record their values. */
+  readonly noHistory?: true;
   /** All stored columns, in declared order; generated ones are left out. */
   readonly columns: readonly ColumnSchema[];
   /** Indexes into `columns`, in the order of the PRIMARY KEY clause. */

@@ -91,6 +91,7 @@ function toTable(syntax: TableSyntax): TableSchema {
     ...(syntax.regional ? { regional: true as const } : {}),
     ...(syntax.wholeRows ? { wholeRows: true as const } : {}),
     ...(syntax.skipUnchanged ? { skipUnchanged: true as const } : {}),
+    ...(syntax.noHistory ? { noHistory: true as const } : {}),
     columns,
     keyColumns: key,
     dataColumns: columns.map((_, i) => i).filter((i) => !key.includes(i)),

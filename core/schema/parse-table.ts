@@ -51,6 +51,8 @@ export interface TableSyntax {
   wholeRows: boolean;
   /** Likewise for `patina: skip unchanged`. */
   skipUnchanged: boolean;
+  /** Likewise for `patina: no history`. */
+  noHistory: boolean;
   readonly at: number;
   readonly columns: ColumnSyntax[];
   /** The columns of a PRIMARY KEY (…) table constraint; null if there is none. */
@@ -66,6 +68,8 @@ export const regionalWord = "regional";
 export const wholeRowsWords = "whole rows";
 /** The words that mark a table, or a statement, whose updates write only the values that they change. */
 export const skipUnchangedWords = "skip unchanged";
+/** The words that mark a table whose values are left out of the history of writes. */
+export const noHistoryWords = "no history";
 /** For the statements of Patina's own writers, which must not replace a newer value with one that they only repeat. */
 export const skipUnchangedComment = `/* patina: ${skipUnchangedWords} */`;
 
@@ -121,6 +125,7 @@ export class TableParser {
       regional: false,
       wholeRows: false,
       skipUnchanged: false,
+      noHistory: false,
       at,
       columns: [],
       key: null,
@@ -148,6 +153,7 @@ export class TableParser {
       else if (token.text === regionalWord) table.regional = true;
       else if (token.text === wholeRowsWords) table.wholeRows = true;
       else if (token.text === skipUnchangedWords) table.skipUnchanged = true;
+      else if (token.text === noHistoryWords) table.noHistory = true;
       else return;
       this.#next++;
     }

@@ -73,6 +73,7 @@ function tableDifferences(one: TableSchema, two: TableSchema): SchemaDifference[
   compare(null, "whole rows", yes(one.wholeRows === true), yes(two.wholeRows === true), false);
   const [skips, otherSkips] = [one.skipUnchanged === true, two.skipUnchanged === true];
   compare(null, "skip unchanged", yes(skips), yes(otherSkips), false);
+  compare(null, "no history", yes(one.noHistory === true), yes(two.noHistory === true), false);
   for (const column of one.columns) {
     const other = two.columns.find(({ name }) => name === column.name);
     if (other === undefined) {

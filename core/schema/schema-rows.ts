@@ -14,6 +14,7 @@ import {
   renameInIndex,
   tableNames,
   takeApart,
+  noHistoryMark,
   skipUnchangedMark,
   wholeRowsMark,
   withOneKey,
@@ -236,6 +237,7 @@ function tableSql(table: SchemaRow, owned: readonly SchemaRow[], left: string[])
     regional: table.sql.startsWith(regionalMark),
     wholeRows: table.sql.includes(wholeRowsMark),
     skipUnchanged: table.sql.includes(skipUnchangedMark),
+    noHistory: table.sql.includes(noHistoryMark),
     parts: withOneKey([
       ...columns.map(({ id, name, sql }) => ({ column: name, was: id, sql })),
       ...constraints.map(({ sql }) => ({ column: null, was: null, sql })),
@@ -244,6 +246,7 @@ function tableSql(table: SchemaRow, owned: readonly SchemaRow[], left: string[])
       .replace(regionalMark, "")
       .replace(wholeRowsMark, "")
       .replace(skipUnchangedMark, "")
+      .replace(noHistoryMark, "")
       .trimStart(),
   });
 }

@@ -13,7 +13,13 @@ import { edited } from "../sql/sql-edits.ts";
 import { moduleOf, withoutShadows } from "./shadow-tables.ts";
 import { oddSignIn } from "../base/confusables.ts";
 import { foldCase, nullableKeys } from "./parse-schema.ts";
-import { regionalWord, skipUnchangedWords, TableParser, wholeRowsWords } from "./parse-table.ts";
+import {
+  noHistoryWords,
+  regionalWord,
+  skipUnchangedWords,
+  TableParser,
+  wholeRowsWords,
+} from "./parse-table.ts";
 import { SchemaError, type Token, tokenize, upperCase } from "../sql/sql-tokens.ts";
 import { nameOf, wordsOf } from "../sql/token-lists.ts";
 import { outlineCreate, outlineTrigger } from "../sql/outline-create.ts";
@@ -269,7 +275,7 @@ function readObject(source: SchemaSource, statement: readonly Token[], line: num
       first.at,
     );
   }
-  for (const word of [regionalWord, wholeRowsWords, skipUnchangedWords])
+  for (const word of [regionalWord, wholeRowsWords, skipUnchangedWords, noHistoryWords])
     refuseMisplaced(word, statement, words[at] as Token, kind, name);
   refuseMissingSemicolon(words, `${kind} ${name}`);
   if (isVirtual) refuseModule(words, name);

@@ -3,6 +3,7 @@ import { isPunctuation, quoteName } from "../sql/quoting.ts";
 import { foldCase } from "./parse-schema.ts";
 import {
   formerName,
+  noHistoryWords,
   regionalWord,
   skipUnchangedComment,
   skipUnchangedWords,
@@ -35,6 +36,7 @@ export interface TableText {
   readonly regional: boolean;
   readonly wholeRows: boolean;
   readonly skipUnchanged: boolean;
+  readonly noHistory: boolean;
   /** Columns and constraints as they are declared. */
   readonly parts: readonly TablePart[];
   /** The text after the columns: STRICT, WITHOUT ROWID. */
@@ -47,6 +49,8 @@ export const regionalMark = `/* patina: ${regionalWord} */`;
 export const wholeRowsMark = `/* ${wholeRowsWords} */`;
 /** Likewise for `patina: skip unchanged`. */
 export const skipUnchangedMark = `/* ${skipUnchangedWords} */`;
+/** Likewise for `patina: no history`. */
+export const noHistoryMark = `/* ${noHistoryWords} */`;
 
 /** @param sql one CREATE TABLE that has already been validated. */
 export const takeApart = memoize((sql: string): TableText => {
@@ -60,6 +64,7 @@ export const takeApart = memoize((sql: string): TableText => {
     regional: says(head, regionalWord),
     wholeRows: says(head, wholeRowsWords),
     skipUnchanged: says(head, skipUnchangedWords),
+    noHistory: says(head, noHistoryWords),
     parts: parts.map((part) => partOf(sql, part)),
     options: between(sql, rest),
   };
@@ -292,8 +297,9 @@ export function putTogether(table: TableText): string {
   const rows = local ? " /* patina: local */" : regional ? ` ${regionalMark}` : "";
   const policy = table.wholeRows ? ` /* patina: ${wholeRowsWords} */` : "";
   const skips = table.skipUnchanged ? ` ${skipUnchangedComment}` : "";
+  const history = table.noHistory ? ` /* patina: ${noHistoryWords} */` : "";
   const columns = lines.length === 0 ? "" : ` (\n${lines.join(",\n")}\n)`;
-  return `CREATE TABLE ${nameInSql(name)}${mark(name, was)}${rows}${policy}${skips}${columns} ${options}`.trimEnd();
+  return `CREATE TABLE ${nameInSql(name)}${mark(name, was)}${rows}${policy}${skips}${history}${columns} ${options}`.trimEnd();
 }
 
 function mark(name: string, was: string | null): string {

@@ -18,6 +18,7 @@ import {
   tableNames,
   takeApart,
   type TableText,
+  noHistoryMark,
   skipUnchangedMark,
   wholeRowsMark,
 } from "./schema-text.ts";
@@ -186,11 +187,12 @@ function idOf({ name, was }: TableText): string {
   return was ?? name;
 }
 
-function optionsOf({ regional, wholeRows, skipUnchanged, options }: TableText): string {
+function optionsOf({ regional, wholeRows, skipUnchanged, noHistory, options }: TableText): string {
   const marks = [
     regional && regionalMark,
     wholeRows && wholeRowsMark,
     skipUnchanged && skipUnchangedMark,
+    noHistory && noHistoryMark,
   ];
   return [...marks, options].filter(Boolean).join(" ");
 }

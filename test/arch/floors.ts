@@ -53,7 +53,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "check local migration",
     "copies merge schema",
     "database",
-    "sequences",
+    "history sequences",
     "capture",
     "tables",
     "clocks",

@@ -253,6 +253,8 @@ function assemble(values: ReadonlyMap<string, unknown>): NodeConfig {
       mergeModules: get("db.merge_modules"),
       scrubHours: get("db.scrub_hours"),
       idempotencyHours: get("db.idempotency_hours"),
+      historyHours: get("db.history_hours"),
+      historyMb: get("db.history_mb"),
       purgeWithinMinutes: get("db.purge_within_minutes"),
       forgetAfterMinutes: get("db.forget_after_minutes"),
       forgetStoppedAfterMinutes: get("db.forget_stopped_after_minutes"),

@@ -11,6 +11,9 @@ export interface NodeConfig {
     /** Files that define custom merge policies. */
     readonly mergeModules?: readonly string[] | undefined;
     readonly idempotencyHours: number;
+    /** How long the history of the node's writes is kept, and how large it may be. If absent, none is recorded. */
+    readonly historyHours?: number | undefined;
+    readonly historyMb?: number | undefined;
     /** A node that is away for longer no longer stops the others from purging tombstones. 0 keeps them forever. */
     readonly purgeWithinMinutes: number;
     readonly forgetAfterMinutes: number;

@@ -223,6 +223,19 @@ export const settings: Readonly<Record<string, Setting>> = {
     initial: 24,
     about: "how long a repeated idempotency key returns the stored result instead of running again",
   },
+  "db.history_hours": {
+    form: "number",
+    schema: whole(0, 8760),
+    initial: 24,
+    about:
+      "how long the node keeps the old and new values of its writes, for patina history; 0: not at all",
+  },
+  "db.history_mb": {
+    form: "number",
+    schema: whole(1, 1_000_000),
+    initial: 256,
+    about: "disk limit for that history; above it the oldest transactions are removed early",
+  },
   "db.purge_within_minutes": {
     form: "number",
     schema: whole(1, 525_600),

@@ -321,6 +321,7 @@ export class ClientService {
           mustChange,
           withdrawal,
           limit: this.permissions.principalOf(caller).limit,
+          token: name,
           schemaVersion,
           atFence: "fail",
         };

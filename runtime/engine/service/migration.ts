@@ -257,8 +257,8 @@ export class Migration {
       if (!isDeepStrictEqual(node.schema().statements, schema)) throw conflict("schema change");
     };
     return withCurrentSchema(node, permit, async (_, schemaVersion) => {
-      const { limit } = permissions.principalOf(this.#caller);
-      const request = { statements, timeoutMs, withdrawal, schemaVersion, replay, limit };
+      const { limit, name: token } = permissions.principalOf(this.#caller);
+      const request = { statements, timeoutMs, withdrawal, schemaVersion, replay, limit, token };
       const result = await node.transact({ ...request, idempotencyKey: null });
       if (result.type === "committed") return result;
       if (withdrawal.why === turnLost) throw turnLost;

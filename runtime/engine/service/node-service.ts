@@ -155,6 +155,8 @@ export interface TransactRequest {
    */
   readonly atFence?: "fail" | number;
   readonly limit?: WriteLimit | undefined;
+  /** The name of the client's token, for the history. */
+  readonly token?: string | null | undefined;
   readonly withdrawal?: Withdrawal;
   readonly schemaVersion?: SchemaInfo["version"];
   readonly replay?: Replay;

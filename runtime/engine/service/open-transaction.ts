@@ -464,9 +464,10 @@ export class OpenTransaction {
     if (!commits && !onlyReads) holders.add(this.#holder);
     const replay = this.#replay(permitted, commits, onlyReads);
     const request = { statements, timeoutMs, idempotencyKey: null, withdrawal, schemaVersion };
-    const limit = commits ? permissions.principalOf(this.#caller).limit : undefined;
+    const principal = commits ? permissions.principalOf(this.#caller) : undefined;
+    const [limit, token] = [principal?.limit, principal?.name];
     try {
-      const result = await node.transact({ ...request, replay, limit });
+      const result = await node.transact({ ...request, replay, limit, token });
       if (result.type === "committed") {
         const committed = this.#written.size > 0 ? { ...result, tables: this.#written } : undefined;
         return { results: result.results, error: null, committed };

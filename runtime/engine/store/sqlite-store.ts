@@ -78,6 +78,8 @@ import { readStripped } from "./database/stripped-versions.ts";
 import { copyBeforeUpgrade } from "./copies/upgrade-copy.ts";
 import type { Copied } from "./copies/backup.ts";
 import type { CheckpointOptions, WalCheckpoint } from "./database/upkeep.ts";
+import { openHistory } from "./open-history.ts";
+import type { HistoryRecorder } from "./history/recorder.ts";
 import { GuardedWork } from "./guarded-work.ts";
 import { StoreFile } from "./store-file.ts";
 import { thresholds as ofProcess } from "../../base/process/thresholds.ts";
@@ -134,6 +136,7 @@ export class SqliteStore implements Store {
     this.#lock =
       options.lock === false || options.path === ":memory:" ? null : lockDatabase(options.path);
     let db: Db | null = null;
+    let history: HistoryRecorder | null = null;
     try {
       db = openDatabase({
         path: options.path,
@@ -193,8 +196,12 @@ export class SqliteStore implements Store {
         dropSavedWrites(this.#engine, !this.schemaChanges.lateWrites.mayHaveNews),
       );
       this.#conflicts = new ConflictList(this.#engine, this.#work);
+      this.#tables.reload();
+      history = openHistory(this.#engine, options);
+      this.#engine.history = history;
       this.opening = this.#start({ ...options, synchronous });
     } catch (error) {
+      history?.files.close();
       if (db !== null) closeKeepingLog(db);
       this.#lock?.close();
       if (error instanceof SchemaRefusedError || error instanceof StoreOpenError) throw error;
@@ -207,7 +214,6 @@ export class SqliteStore implements Store {
 
   #start(options: SqliteStoreOptions): Opening {
     const engine = this.#engine;
-    this.#tables.reload();
     if (!engine.region.isKept) engine.region.name = options.region ?? "";
     const state = readState(engine.statements);
     if (!state.clean) {
@@ -745,6 +751,7 @@ export class SqliteStore implements Store {
     try {
       if (!this.#work.isBroken) this.#work.guard(() => this.#engine.close());
     } finally {
+      this.#engine.history?.files.close();
       this.file.freeSpace.stop();
       closeKeepingLog(this.#engine.db);
       this.file.freeSpace.close();

@@ -7,6 +7,7 @@ import type { UpgradeCopy } from "./copies/upgrade-copy.ts";
 import type { Db } from "../../base/sqlite/db.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { MergeJournal } from "./database/isolation.ts";
+import type { HistoryBounds } from "./history/history-files.ts";
 import type { Thresholds } from "../../base/process/thresholds.ts";
 
 /** The file, author and schema with which a `SqliteStore` is opened. */
@@ -17,6 +18,8 @@ export interface SqliteStoreOptions {
   readonly node?: NodeId;
   /** The node's name, by which canary tables list the nodes that apply changes first. */
   readonly name?: string;
+  /** How much history to keep beside the file. With a `keptMs` of 0 it is deleted. If absent, none is recorded. */
+  readonly history?: HistoryBounds | undefined;
   /** Replicated and local tables, indexes, views and triggers. Null, or no statement, keeps the file's schema. */
   readonly schema: readonly (string | SchemaSource)[] | null;
   /**

@@ -55,6 +55,9 @@ export interface OpenStore {
   readonly mergeModules?: readonly string[] | undefined;
   /** How long answers are kept under their idempotency keys. */
   readonly idempotencyHours: number;
+  /** How long the history is kept; 0: not at all. If absent, none is recorded. */
+  readonly historyHours?: number | undefined;
+  readonly historyMb?: number | undefined;
   /** The schema files to apply; null to keep the database's current schema. */
   readonly schema: readonly SchemaSource[] | null;
   /** The region that the node should be in. Absent: the region recorded in its database. */
@@ -99,6 +102,7 @@ export interface GroupTransaction {
   readonly mustChange?: boolean | undefined;
   readonly writesMirror?: boolean | undefined;
   readonly limit?: WriteLimit | undefined;
+  readonly token?: string | null | undefined;
   readonly replay?: Replay | undefined;
 }
 
@@ -160,6 +164,7 @@ export type StoreCommand =
       /** Whether to look anew which copies of old rows are left. */
       readonly review?: boolean;
     }
+  | { readonly type: "eraseHistory" }
   | { readonly type: "info" }
   | { readonly type: "check" }
   | { readonly type: "close" };

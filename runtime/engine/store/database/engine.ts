@@ -47,6 +47,8 @@ import type { Footprint, HeldBack } from "../../../../core/order/held-back.ts";
 import { Censuses } from "./censuses.ts";
 import { readNamedSince, writeNamedSince } from "./named-since.ts";
 import { Fence } from "./fence.ts";
+import type { HistoryRecorder } from "../history/recorder.ts";
+import type { WriteSource } from "../history/records.ts";
 import { closeKeepingLog } from "../file/kept-log.ts";
 
 export interface StoreIdentity {
@@ -114,6 +116,10 @@ export class Engine {
     null;
   /** Whether the current local transaction is a client's, which may not write agreed keys or delete registered checks. */
   guardsMirror = false;
+  /** Null if the store keeps no history. */
+  history: HistoryRecorder | null = null;
+  /** Set it within a local transaction, to have that recorded in the history. */
+  source: WriteSource | null = null;
   readonly fence = new Fence();
   clock: HybridClock;
   /** Replicated tables, sorted by name. */
@@ -352,6 +358,7 @@ export class Engine {
     this.waiting.begin();
     this.checkSize = null;
     this.guardsMirror = false;
+    this.source = null;
     this.#idBefore = this.lastId;
     for (const plan of this.#planList) plan.markDigest();
   }
@@ -462,7 +469,9 @@ export class Engine {
       return;
     }
     this.changes.committing();
+    this.history?.committing();
     this.statements.get("COMMIT").run();
+    this.history?.committed();
     this.writes.committed();
     this.changes.committed(this.lastId);
   }
@@ -650,6 +659,7 @@ export class Engine {
       this.#nextId = Math.max(this.#nextId, row.id + 1);
     }
     this.clock = new HybridClock(clock, this.driftMs);
+    this.history?.rolledBack();
   }
 
   #loadDigests(): void {

@@ -41,6 +41,7 @@ import { type ClocksAhead, readAhead, readClock, readClocks } from "../database/
 import type { Engine } from "../database/engine.ts";
 import type { ActorLog } from "../log/actor-table.ts";
 import type { RefChanges, LogOrigin } from "../log/log-origin.ts";
+import type { HistoryRecorder } from "../history/recorder.ts";
 import { guardChecks } from "./check-guard.ts";
 import { guardMirror } from "./mirror-guard.ts";
 import { normaliseRow } from "./normalise-row.ts";
@@ -206,6 +207,8 @@ class LocalCommit {
   readonly #name: VersionName;
   /** The latest stamp that the transaction overwrites; set only if a stamp may be ahead of the clock. */
   readonly #overwrites: Hlc | null;
+  /** Null if the transaction is not recorded. */
+  readonly #history: HistoryRecorder | null;
   /** The row store of the current table. */
   stored: RowStore | null = null;
   /** Whether the rows of the current batch are neighbours. */
@@ -225,6 +228,8 @@ class LocalCommit {
     this.#wallMs = wallMs;
     this.#changes = changes;
     this.#encoder = new ChunkEncoder(chunkBytes, this.#name);
+    this.#history = engine.source === null ? null : engine.history;
+    this.#history?.begin();
     engine.followWallClock(wallMs);
     // Computed before any row is processed, since that changes the clocks.
     this.#overwrites = engine.knowsFarStamps ? this.#latestOverwritten() : null;
@@ -253,6 +258,7 @@ class LocalCommit {
         for (let k = 0; k < values.length; k++) {
           values[k] = fromSql(row[k + 1], plan.dataAffinities[k] as Affinity);
         }
+        this.#history?.add(plan, "insert", { key, before: plan.unknown, values });
         addWholeRow(plan.rules, key, life, values, origin, plan.sum);
         this.#encoder.addSet(plan.id, key, life, plan.columns, values);
         engine.putClock(plan, key, row[0], cell, dense, true);
@@ -313,6 +319,7 @@ class LocalCommit {
       this.#noteAsideChange(plan, pending);
     }
     if (pending.alive) normaliseRow(this.#engine, plan, pending, cell);
+    this.#history?.changed(plan, pending);
     const { changes } = this.#engine;
     if (changes.isOn && !pending.looksTheSame) changes.add(plan, pending.rowKey, pending.key);
     if (pending.touches === 1 && !plan.hasPolicies && !pending.whole) {
@@ -560,6 +567,7 @@ class LocalCommit {
     engine.log.append(origin, log, chunks, piecesOf(live, origin.id), effects);
     log.hold(version, version);
     for (const { table, rows } of this.#encoder.runs) engine.writes.add(table, "local", rows);
+    if (engine.source !== null) this.#history?.end(origin, this.#wallMs, engine.source);
     return chunks;
   }
 }

@@ -163,7 +163,9 @@ function columnsOf({ sql }: SchemaObject): Map<string, Column> {
 
 /** The table's constraints and options. */
 function restOf({ sql }: SchemaObject): string {
-  const { parts, options, wholeRows, skipUnchanged } = takeApart(sql);
+  const { parts, options, wholeRows, skipUnchanged, noHistory } = takeApart(sql);
   const constraints = parts.flatMap((part) => (part.column === null ? [oneLine(part.sql)] : []));
-  return [...constraints.toSorted(), oneLine(options), wholeRows, skipUnchanged].join("; ");
+  return [...constraints.toSorted(), oneLine(options), wholeRows, skipUnchanged, noHistory].join(
+    "; ",
+  );
 }

@@ -234,6 +234,7 @@ const traits = [
   ["regional", "is regional"],
   ["wholeRows", "merges whole rows"],
   ["skipUnchanged", "skips unchanged values"],
+  ["noHistory", "has no history"],
 ] as const;
 
 function tableDifferences(table: string, cluster: string, file: string): SchemaDifference[] {

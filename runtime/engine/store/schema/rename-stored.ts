@@ -289,6 +289,7 @@ function asDeclared(before: TableText, now: TableText, goal: string): string {
     regional,
     wholeRows: before.wholeRows,
     skipUnchanged: before.skipUnchanged,
+    noHistory: before.noHistory,
     was: was ?? name,
     parts,
   });

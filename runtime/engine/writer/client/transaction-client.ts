@@ -155,7 +155,7 @@ export class TransactionClient {
   /** Transactions that are queued together share a commit. */
   transact(request: TransactRequest): Promise<TransactResult> {
     const { timeoutMs, idempotencyKey: key, schemaVersion, mustChange, limit } = request;
-    const { withdrawal = null, replay, writesMirror, startByMs } = request;
+    const { withdrawal = null, replay, writesMirror, startByMs, token } = request;
     const statements = request.statements.map(({ sql, parameters }) => [sql, parameters] as const);
     const queuedMs = machineMs();
     const deadlineMs = timeoutMs === null ? null : queuedMs + timeoutMs;
@@ -170,6 +170,7 @@ export class TransactionClient {
           schemaVersion,
           mustChange,
           limit,
+          token,
           replay,
           writesMirror,
         },

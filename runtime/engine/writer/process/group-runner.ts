@@ -244,6 +244,7 @@ export class GroupRunner {
       const functions = (this.#functions ??= new RepeatableFunctions(db));
       attempt.replay = new ReplayRun(replay, keys);
       const statements = withoutSigns(attempt.member.statements);
+      open.token = attempt.member.token ?? null;
       open.isCutOff = replay.migration.isCutOff === true;
       open.hasAbsentees = replay.migration.hasAbsentees === true;
       const results = open.run(attempt.replay, statements, functions, (...one) =>
@@ -367,16 +368,22 @@ export class GroupRunner {
     attempt: Attempt,
     transaction: OpenTransaction,
   ): StatementResult[] {
-    const { replay, mustChange } = attempt.member;
+    const { replay, mustChange, token = null } = attempt.member;
+    const { engine } = this.#store;
     const execute = (statement: Statement) => this.#execute(transaction, statement, mustChange);
     if (replay === undefined) {
+      engine.source = { token, statements };
       return statements.map((statement, i) => {
         attempt.statement = i;
         return execute(statement);
       });
     }
-    const { db, keys } = this.#store.engine;
+    const { db, keys } = engine;
     const log = this.#logToRun(attempt, replay, transaction);
+    if (replay.commits) {
+      const earlier = log.filter(({ undone }) => undone === undefined);
+      engine.source = { token, statements: [...earlier, ...statements] };
+    }
     if (log.some(asksCounts)) setCounts(db, 0n, 0n);
     const repeats = log.length > 0 || !replay.commits;
     const functions = repeats ? (this.#functions ??= new RepeatableFunctions(db)) : null;

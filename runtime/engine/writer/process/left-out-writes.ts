@@ -87,7 +87,11 @@ export class LeftOutWrites {
     let note = 0;
     const outcome = this.#store.transact(Date.now(), (transaction) => {
       engine.guardsMirror = true;
-      if (written !== null) transaction.run(...written);
+      if (written !== null) {
+        transaction.run(...written);
+        const [sql, parameters] = written;
+        engine.source = { token: null, statements: [{ sql, parameters }] };
+      }
       note = this.#replaceByNote(id, remaining.record);
     });
     if (outcome.type === "failed") return outcome;

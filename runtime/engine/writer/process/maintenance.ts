@@ -150,6 +150,8 @@ export class Maintenance {
     const { lateError } = this.#store.engine;
     this.#store.engine.lateError = null;
     if (lateError !== null) throw lateError;
+    // Deleting late would break a promise, so this does not wait for the clock to have been steady.
+    if (!isClockOff) this.#store.engine.history?.files.expire();
     if (dirty) this.#store.unlistApplied();
     if (isCutOff !== undefined) this.#retain(nowMs, isCutOff);
     if (this.#unsaved && nowMs - this.#savedMs >= saveEveryMs) {

@@ -35,6 +35,10 @@ export class OpenMigration implements KeptRehearsal {
   /** See `HeldTurn`. */
   isCutOff = false;
   hasAbsentees = false;
+  /** See `TransactRequest`. */
+  token: string | null = null;
+  /** Those of `#rows`. */
+  #statements: Statement[] = [];
   readonly #recent: RecentCells;
   readonly #uses: MigrationUses;
   /** Whether DDL has turned triggers off, to rewrite a table. */
@@ -71,6 +75,7 @@ export class OpenMigration implements KeptRehearsal {
         functions.prepare([statement]);
         const result = this.#inRows(statement.sql, (open) => execute(open, statement));
         const pragma = transactionPragma(statement.sql);
+        this.#statements.push(statement);
         if (pragma === null) this.#uses.ran(statement, result, this.#isRewriting);
         this.#isRewriting ||= pragma === "fire_triggers";
         return result;
@@ -119,6 +124,8 @@ export class OpenMigration implements KeptRehearsal {
     this.#rows.keys.finish();
     this.#rows = null;
     this.#isRewriting = false;
+    this.#store.engine.source = { token: this.token, statements: this.#statements };
+    this.#statements = [];
     const first = this.chunks.length;
     const keep = () => this.#store.keepRehearsal(Date.now());
     this.#take(this.hasAbsentees ? this.#recent.watch(keep) : keep());

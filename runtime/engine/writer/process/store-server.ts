@@ -343,6 +343,8 @@ export class StoreServer {
           askedEra: maintenance.files.askedEra,
           damage: maintenance.takeDamage(),
         };
+      case "eraseHistory":
+        return eraseHistoryOf(store);
       case "info":
         return { type: "info", info: node.info() };
       case "check":
@@ -471,7 +473,23 @@ function openSigning(
   const actor = fresh?.actor ?? freshActor;
   const { region, name, pagesKiB: cacheKiB } = options;
   const place = region === undefined ? {} : { region };
-  const plain = { path, name, actor, node, synchronous, cacheKiB, schema, ...place, ...callbacks };
+  const { historyHours, historyMb = Infinity } = options;
+  const history =
+    historyHours === undefined
+      ? undefined
+      : { keptMs: historyHours * hourMs, maxBytes: historyMb * 2 ** 20 };
+  const plain = {
+    path,
+    name,
+    actor,
+    node,
+    synchronous,
+    cacheKiB,
+    schema,
+    history,
+    ...place,
+    ...callbacks,
+  };
   const everyMs = options.scrubHours * hourMs;
   const keptMs = options.idempotencyHours * hourMs;
   const scrub = everyMs === 0 ? null : { firstMs: scrubFirstMs, everyMs };
@@ -489,6 +507,15 @@ function openSigning(
   const again = new NodeStore({ ...plain, renew: "actor" }, begins, scrub, keptMs);
   bindActor(again.sqlite, path, signing, fresh);
   return { node: again, why: binding.why };
+}
+
+function eraseHistoryOf({ engine }: SqliteStore): StoreAnswer {
+  try {
+    engine.history?.files.erase();
+    return { type: "done" };
+  } catch (error) {
+    return { type: "failed", why: (error as Error).message, code: "schema" };
+  }
 }
 
 /** Retries while the file is locked: an exiting process may hold the lock for a moment. */

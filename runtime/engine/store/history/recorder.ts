@@ -1,0 +1,118 @@
+/**
+ * Collects what local transactions change, for the node's history. Their records are appended just before the database
+ * commits, and marked as committed just after. So a writer that is killed at any moment loses none.
+ */
+import type { ActorId } from "../../../../core/base/ids.ts";
+import type { Origin } from "../../../../core/crdt/origin.ts";
+import { Writer } from "../../../../core/wire/writer.ts";
+import type { RowChange } from "../capture/row-changes.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import { pieceBytes } from "./format.ts";
+import type { HistoryFiles } from "./history-files.ts";
+import type { RecordedAuthor, RecordedRow, WriteSource } from "./records.ts";
+import { type ChangedRow, writeRow, writesColumn } from "./row-codec.ts";
+import type { PendingTable, PendingTransaction } from "./segment-encoder.ts";
+import { StatementFilter } from "./statement-filter.ts";
+
+export interface RecorderOptions {
+  readonly files: HistoryFiles;
+  readonly authorOf: (actor: ActorId) => RecordedAuthor;
+  readonly headOf: (actor: ActorId) => number;
+  /** The replicated tables. It is another object after each change of the schema. */
+  readonly plans: () => ReadonlyMap<string, TablePlan>;
+}
+
+export class HistoryRecorder {
+  readonly files: HistoryFiles;
+  readonly #options: RecorderOptions;
+  readonly #filter = new StatementFilter();
+  /** The transactions that the next commit makes durable. */
+  #pending: PendingTransaction[] = [];
+  /** The tables of the current transaction, and the rows of the last that are in no piece yet. */
+  #tables: PendingTable[] = [];
+  readonly #rows = new Writer(4096);
+  /** How many more bytes of rows the current transaction may record. */
+  #room = 0;
+
+  constructor(options: RecorderOptions) {
+    this.files = options.files;
+    this.#options = options;
+  }
+
+  /** Call before the rows of a transaction. They come table by table. */
+  begin(): void {
+    this.#tables = [];
+    this.#rows.reset();
+    this.#room = this.files.maxTransactionBytes;
+  }
+
+  /** Call before the row is merged, which overwrites its `before`. */
+  changed(plan: TablePlan, row: RowChange): void {
+    if (row.alive && row.aliveBefore && !row.born) {
+      if (row.values.some((_, i) => writesColumn(row, i))) this.add(plan, "update", row);
+    } else if (row.alive) this.add(plan, row.aliveBefore ? "replace" : "insert", row);
+    else if (row.aliveBefore) this.add(plan, "delete", row);
+  }
+
+  add(plan: TablePlan, type: RecordedRow["type"], row: ChangedRow): void {
+    const table = this.#tableOf(plan);
+    if (type === "insert") table.inserted++;
+    else if (type === "delete") table.deleted++;
+    else table.updated++;
+    if (!table.isRecorded) return;
+    const start = this.#rows.length;
+    writeRow(this.#rows, type, row);
+    this.#room -= this.#rows.length - start;
+    if (this.#room < 0) {
+      this.#rows.rewind(start);
+      table.isRecorded = false;
+    } else if (this.#rows.length >= pieceBytes) this.#endPiece();
+  }
+
+  /** Call when the transaction has become a version. */
+  end({ actor, version, hlc }: Origin, wallMs: number, source: WriteSource): void {
+    this.#endPiece();
+    const tables = this.#tables;
+    this.#pending.push({
+      author: this.#options.authorOf(actor),
+      version,
+      ms: Math.floor(wallMs),
+      hlc,
+      source: this.#filter.apply(source, tables, this.#options.plans()),
+      tables,
+    });
+    this.#tables = [];
+  }
+
+  /** Call after a rollback, once the store knows its versions again. */
+  rolledBack(): void {
+    const { headOf } = this.#options;
+    this.#pending = this.#pending.filter(({ author, version }) => version <= headOf(author.actor));
+    this.files.takeBack();
+  }
+
+  committing(): void {
+    this.files.append(this.#pending);
+  }
+
+  committed(): void {
+    if (this.#pending.length > 0) this.#pending = [];
+    this.files.confirm();
+  }
+
+  #tableOf(plan: TablePlan): PendingTable {
+    const last = this.#tables.at(-1);
+    if (last?.plan === plan) return last;
+    this.#endPiece();
+    const isRecorded = plan.schema.noHistory !== true;
+    const table = { plan, inserted: 0, updated: 0, deleted: 0, isRecorded, pieces: [] };
+    this.#tables.push(table);
+    return table;
+  }
+
+  #endPiece(): void {
+    if (this.#rows.length === 0) return;
+    this.#tables.at(-1)?.pieces.push(this.#rows.finish());
+    this.#rows.reset();
+  }
+}

@@ -1,0 +1,108 @@
+/** Rows and statements in the history's files. */
+import {
+  integerValue,
+  isInt64,
+  realValue,
+  type Value,
+  valuesEqual,
+} from "../../../../core/crdt/value.ts";
+import { maxPayloadBytes } from "../../../../core/wire/limits.ts";
+import type { Reader } from "../../../../core/wire/reader.ts";
+import { readValue, writeValue } from "../../../../core/wire/values.ts";
+import type { Writer } from "../../../../core/wire/writer.ts";
+import type { HistoryStatement } from "../../../client/wire/history.ts";
+import type { RowChange } from "../capture/row-changes.ts";
+import { rowTypes } from "./format.ts";
+import type { RecordedRow, RecordedTable } from "./records.ts";
+
+/** Parameters mostly repeat the new values, so only enough is kept to tell what a statement was about. */
+const maxParameters = 32;
+const maxParameterLength = 100;
+
+export type ChangedRow = Pick<RowChange, "key" | "before" | "values"> &
+  Partial<Pick<RowChange, "assigned" | "whole" | "resets">>;
+
+/** Whether an update writes data column `i`. An assignment is a write even if the value stays. */
+export function writesColumn({ values, before, assigned, whole }: ChangedRow, i: number): boolean {
+  const [old, value] = [before[i], values[i]];
+  if (old === undefined || value === undefined) return false;
+  return assigned?.[i] === true || whole === true || !valuesEqual(old, value);
+}
+
+export function writeRow(w: Writer, type: RecordedRow["type"], row: ChangedRow): void {
+  const { key, before, values, resets } = row;
+  w.u8(rowTypes.indexOf(type));
+  writeValues(w, key);
+  if (type === "delete" || type === "replace") writeValues(w, before);
+  if (type === "insert" || type === "replace") writeValues(w, values);
+  if (type !== "update") return;
+  for (let i = 0; i < values.length; i++) {
+    if (!writesColumn(row, i)) continue;
+    const reset = resets?.[i];
+    // The column counts from 1, since 0 ends the list. The lowest bit tells whether a reset follows.
+    w.varint(2 * (i + 1) + Number(reset !== undefined));
+    writeValue(w, before[i] as Value);
+    writeValue(w, values[i] as Value);
+    if (reset !== undefined) writeValue(w, reset);
+  }
+  w.u8(0);
+}
+
+function writeValues(w: Writer, values: readonly Value[]): void {
+  for (let i = 0; i < values.length; i++) writeValue(w, values[i] as Value);
+}
+
+export function readRow(r: Reader, table: RecordedTable): RecordedRow {
+  const type = rowTypes[r.u8()] as RecordedRow["type"];
+  const key = table.keys.map(() => readValue(r));
+  if (type !== "update") {
+    const before = type === "insert" ? null : table.columns.map(() => readValue(r));
+    const after = type === "delete" ? null : table.columns.map(() => readValue(r));
+    return { table, type, key, before, after, resets: null };
+  }
+  const unwritten = (): (Value | undefined)[] => table.columns.map(() => undefined);
+  const [before, after] = [unwritten(), unwritten()];
+  let resets: (Value | undefined)[] | null = null;
+  for (let mark = r.varint(); mark > 0; mark = r.varint()) {
+    const i = (mark >> 1) - 1;
+    before[i] = readValue(r);
+    after[i] = readValue(r);
+    if (mark % 2 === 1) (resets ??= unwritten())[i] = readValue(r);
+  }
+  return { table, type, key, before, after, resets };
+}
+
+type Parameters = HistoryStatement["parameters"];
+
+export function writeParameters(w: Writer, parameters: Parameters): void {
+  const names = Array.isArray(parameters) ? null : Object.keys(parameters);
+  const values = (names === null ? parameters : Object.values(parameters)) as readonly Value[];
+  const count = Math.min(values.length, maxParameters);
+  w.varint(2 * count + Number(names !== null));
+  for (let i = 0; i < count; i++) {
+    if (names !== null) w.string(cut(names[i] as string, maxParameterLength));
+    writeValue(w, shortened(values[i] as Value));
+  }
+}
+
+export function readParameters(r: Reader): Parameters {
+  const mark = r.varint();
+  const length = mark >> 1;
+  if (mark % 2 === 0) return Array.from({ length }, () => readValue(r));
+  return Object.fromEntries(
+    Array.from({ length }, () => [r.string(maxPayloadBytes), readValue(r)]),
+  );
+}
+
+/** Also gives a number its one stored form: unlike a row's values, a parameter has not passed through SQLite. */
+function shortened(value: Value): Value {
+  if (typeof value === "string") return cut(value, maxParameterLength);
+  if (value instanceof Uint8Array) return value.length > maxParameterLength ? "…" : value;
+  if (typeof value === "bigint") return isInt64(value) ? integerValue(value) : String(value);
+  if (typeof value === "number") return Number.isSafeInteger(value) ? value + 0 : realValue(value);
+  return value === null ? null : realValue(value.real);
+}
+
+export function cut(text: string, length: number): string {
+  return text.length > length ? `${text.slice(0, length)}…` : text;
+}

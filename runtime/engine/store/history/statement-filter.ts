@@ -1,0 +1,37 @@
+/** Keeps the values of tables without history out of the statements that are recorded. */
+import type { TablePlan } from "../tables/table-plan.ts";
+import type { WriteSource } from "./records.ts";
+import type { PendingTable } from "./segment-encoder.ts";
+
+/** It has the secrets of health checks, which only an administrator may read. */
+const secretTable = "catalog_registrations";
+
+export class StatementFilter {
+  #plans: ReadonlyMap<string, TablePlan> | null = null;
+  #unrecorded = /(?:)/;
+
+  /**
+   * Drops all statements of a transaction that changes such a table, perhaps by a trigger, or that names one. Any of
+   * them may have its values.
+   */
+  apply(
+    source: WriteSource,
+    tables: readonly PendingTable[],
+    plans: ReadonlyMap<string, TablePlan>,
+  ): WriteSource {
+    if (plans !== this.#plans) this.#adopt(plans);
+    const { token, statements } = source;
+    const mayTell =
+      tables.some(({ plan }) => plan.schema.noHistory === true) ||
+      statements.some(({ sql }, i) => sql !== statements[i - 1]?.sql && this.#unrecorded.test(sql));
+    return mayTell ? { token, statements: [] } : source;
+  }
+
+  #adopt(plans: ReadonlyMap<string, TablePlan>): void {
+    const names = [...plans].flatMap(([name, { schema }]) => (schema.noHistory ? name : []));
+    // In a quoted name, a quote is doubled.
+    const patterns = [secretTable, ...names].map((name) => name.replaceAll(/\W+/g, "\\W+"));
+    this.#unrecorded = new RegExp(`(?<!\\w)(?:${patterns.join("|")})(?!\\w)`, "i");
+    this.#plans = plans;
+  }
+}
