@@ -40,7 +40,7 @@ export function sickHostsScenario(seed: string, nodes?: number): Scenario {
     wholeNodes: true,
     ...(Object.keys(plan.settings).length > 0 && { nodeSettings: plan.settings }),
     application: {
-      workloads,
+      workloads: [...workloads, ...plan.guests],
       tool: pick(rng, migrationTools),
       allowAbsent: rng.below(2) === 0,
       declares: rng.fork("declaration").below(2) === 0,

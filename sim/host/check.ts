@@ -52,6 +52,7 @@ export const builtInChecks = [
   "omissions",
   "access",
   "erasure",
+  "complete-copy",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];

@@ -25,6 +25,9 @@ export const workloadTasks = {
     "list-files",
     "without-tls",
   ],
+  transfers: [],
+  recovery: ["keep-backup", "restore", "reseed", "join-reseed", "delete-service"],
+  clocks: ["write-in-turn", "order-and-back-up", "check-backups"],
 } as const satisfies Record<string, readonly string[]>;
 
 export type WorkloadName = keyof typeof workloadTasks;

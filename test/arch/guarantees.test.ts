@@ -28,6 +28,11 @@ function guarantees(): string[] {
     });
 }
 
+test("each guarantee has a row", () => {
+  const judged = new Set<string>(rows.map(({ guarantee }) => guarantee));
+  expect(guarantees().filter((guarantee) => !judged.has(guarantee))).toEqual([]);
+});
+
 test("each row is that of a guarantee, and has a bug and an interface", () => {
   for (const { guarantee, bugs: own, interfaces } of rows) {
     expect(guarantees()).toContain(guarantee);

@@ -11,6 +11,7 @@ import {
   type Variant,
 } from "../../scenario/host-faults.ts";
 import type { Fault, OfFile } from "../../scenario/scenario.ts";
+import type { WorkloadName } from "../../scenario/workloads.ts";
 import { range } from "../parts.ts";
 
 export interface WorkloadPlan {
@@ -48,6 +49,8 @@ export class Plan {
   /** How many nodes the run begins with. */
   readonly nodes: number;
   readonly faults: Planned[] = [];
+  /** Workloads that one which is alone admits, because their judges need its faults too. They draw none of their own. */
+  readonly guests: WorkloadName[] = [];
   /** The scenario's `nodeSettings`. */
   readonly settings: Record<string, string | number | boolean> = {};
   /** Each workload draws from a stream of its own. */

@@ -1,5 +1,6 @@
 /** How often `sick-hosts` draws each workload, and with which faults. */
 import type { WorkloadName } from "../../scenario/workloads.ts";
+import { clocksPlan } from "./clocks.ts";
 import { commandsPlan } from "./commands.ts";
 import { erasurePlan, expiryPlan } from "./erasure.ts";
 import { forgeryPlan } from "./forgery.ts";
@@ -7,9 +8,11 @@ import { livePlan } from "./live.ts";
 import { agreedKeysPlan, expressionsPlan, locksPlan, sessionLocksPlan } from "./locks.ts";
 import type { WorkloadPlan } from "./plan.ts";
 import { readsPlan } from "./reads.ts";
+import { recoveryPlan } from "./recovery.ts";
 import { seatsPlan } from "./seats.ts";
 import { servicePlan } from "./service.ts";
 import { talliesPlan } from "./tallies.ts";
+import { transfersPlan } from "./transfers.ts";
 import { waitersPlan } from "./waiters.ts";
 
 export const workloadPlans: Readonly<Record<WorkloadName, WorkloadPlan>> = {
@@ -27,4 +30,7 @@ export const workloadPlans: Readonly<Record<WorkloadName, WorkloadPlan>> = {
   expiry: expiryPlan,
   forgery: forgeryPlan,
   commands: commandsPlan,
+  transfers: transfersPlan,
+  recovery: recoveryPlan,
+  clocks: clocksPlan,
 };

@@ -1,17 +1,25 @@
 /** All rows, in the order of `docs/promises.md`. */
 import type { Row } from "./row.ts";
-import { applicationRows } from "./rows-application.ts";
-import { diskRows } from "./rows-disk.ts";
+import { convergenceRows } from "./rows-convergence.ts";
+import { durabilityRows } from "./rows-durability.ts";
 import { locksRows } from "./rows-locks.ts";
+import { protectionRows } from "./rows-protection.ts";
 import { readsRows } from "./rows-reads.ts";
+import { recoveryRows } from "./rows-recovery.ts";
+import { schemaRows } from "./rows-schema.ts";
+import { sickHostsRows } from "./rows-sick-hosts.ts";
 
 function place({ guarantee }: Row): number {
   return 100 * "GSL".indexOf(guarantee.charAt(0)) + Number(guarantee.slice(1));
 }
 
 export const rows: readonly Row[] = [
-  ...applicationRows,
-  ...diskRows,
+  ...convergenceRows,
+  ...durabilityRows,
   ...locksRows,
+  ...protectionRows,
   ...readsRows,
+  ...recoveryRows,
+  ...schemaRows,
+  ...sickHostsRows,
 ].sort((a, b) => place(a) - place(b));

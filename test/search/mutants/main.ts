@@ -48,6 +48,7 @@ const controlName = "control";
 type WholeCheck =
   | "access"
   | "agreed-keys"
+  | "complete-copy"
   | "erasure"
   | "forgery"
   | "idempotency"

@@ -217,9 +217,12 @@ export class Operator {
 
   /** Runs `patina`. @returns what the command prints @throws Refusal */
   async run(node: HostedNode, command: string | readonly string[]): Promise<string> {
-    const { n, name, host, life } = node;
-    if (life !== "running") throw new Refusal();
-    const words = typeof command === "string" ? command.split(" ") : command;
+    if (node.life !== "running") throw new Refusal();
+    return await this.runOnHost(node, typeof command === "string" ? command.split(" ") : command);
+  }
+
+  /** Like `run`, but also while the node is stopped. The host must have power. */
+  async runOnHost({ n, name, host }: HostedNode, words: readonly string[]): Promise<string> {
     const { code, stdout, stderr } = await host.run(...words);
     const outcome = code === 0 ? "" : `: exit code ${code}: ${stderr.trim().split("\n")[0]}`;
     this.#now.bridge.note(n, `the operator on ${name}`, `patina ${words.join(" ")}${outcome}`);

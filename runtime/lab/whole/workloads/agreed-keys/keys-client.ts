@@ -13,9 +13,7 @@ import {
   sleep,
 } from "../../application/program.ts";
 import { askConsul, type ConsulAnswer, type ConsulRequest, KeyRequests } from "./key-requests.ts";
-import type { Answered, Asked, KeysReport } from "./reports.ts";
-
-const receipts = "locks/receipts/";
+import { type Answered, type Asked, type KeysReport, receiptPrefix } from "./reports.ts";
 
 const draw = new Draw(createRng(String(Math.random())));
 let count = 0;
@@ -42,7 +40,7 @@ function useKeys(): Promise<void> {
 }
 
 function writeReceipt(): Promise<void> {
-  const receipt = receipts + newName();
+  const receipt = receiptPrefix + newName();
   if (draw.chance(70))
     return call({ method: "PUT", path: `kv/${receipt}` }, { sort: "write", receipt });
   const body = JSON.stringify([{ KV: { Verb: "set", Key: receipt } }]);
@@ -50,7 +48,7 @@ function writeReceipt(): Promise<void> {
 }
 
 function listReceipts(): Promise<void> {
-  return call({ method: "GET", path: `kv/${receipts}?keys` }, { sort: "read" }, (text) => ({
+  return call({ method: "GET", path: `kv/${receiptPrefix}?keys` }, { sort: "read" }, (text) => ({
     receipts: JSON.parse(text || "[]") as string[],
   }));
 }

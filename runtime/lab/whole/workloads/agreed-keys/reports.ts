@@ -2,6 +2,8 @@
 import type { ConsulAnswer, KeyRequest } from "./key-requests.ts";
 import type { Input } from "./model.ts";
 
+export const receiptPrefix = "locks/receipts/";
+
 export interface Asked {
   readonly sort: KeyRequest["sort"];
   /** See `KeyRequest.input`. */

@@ -1,12 +1,14 @@
 /** Agreed keys through Consul's API: they are linearizable, writes last, and a write that fails has no effect. */
 import { checkLinearizable } from "../../../../../sim/history/linearizable.ts";
 import type { Operation } from "../../../../../sim/history/operation.ts";
+import { timeoutSignal } from "../../../os/builtins/timers.ts";
 import { Outages } from "../../application/outages.ts";
 import type { Stage } from "../../application/stage.ts";
 import type { Judge, Origin, Workload } from "../../application/workload.ts";
+import { within } from "../../hosts/cluster.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
 import { consulModel } from "./model.ts";
-import type { Answered, Asked, KeysReport } from "./reports.ts";
+import { type Answered, type Asked, type KeysReport, receiptPrefix } from "./reports.ts";
 import { startVoters, VotersProgress } from "./voters.ts";
 
 export const agreedKeys: Workload<KeysReport> = {
@@ -17,6 +19,8 @@ export const agreedKeys: Workload<KeysReport> = {
 
 /** Each unknown outcome can double the checker's work. A history that needs more than this stays unjudged. */
 const budget = 300_000;
+/** As long as the voters may take to serve again after an outage. */
+const listedWithinMs = 30_000;
 
 interface Call extends Asked, Origin {
   answer?: Answered & { readonly atMs: number };
@@ -66,13 +70,33 @@ class KeysJudge implements Judge<KeysReport> {
   }
 
   async finish(): Promise<void> {
+    await this.#listReceipts();
     const history = [...this.#calls.values()].flatMap(operationsOf);
     const found = checkLinearizable(consulModel, history, { budget });
     if (found.verdict === "violation")
       this.#stage.report("agreed-keys", "not-linearizable", null, found.text);
   }
 
-  #judgeReceipts(listing: Call, listed: ReadonlySet<string>): void {
+  /** Writes are also lost if the voters never serve again. A program that has restarted would only wait for them. */
+  async #listReceipts(): Promise<void> {
+    const { now, nowMs: atMs } = this.#stage;
+    const node = now.members.find((one) => this.#progress.mustServe(one));
+    if (node === undefined) return;
+    let last = "";
+    const isOver = async (): Promise<boolean> => {
+      const init = { signal: timeoutSignal(10_000) };
+      const reply = await node.host.consul("GET", `/v1/kv/${receiptPrefix}?keys`, undefined, init);
+      last = reply.toString();
+      if (reply.status !== 200 && reply.status !== 404) return !this.#progress.mustServe(node);
+      this.#judgeReceipts({ node, atMs }, new Set(reply.status === 200 ? reply.json : []));
+      return true;
+    };
+    if (await within(listedWithinMs, isOver)) return;
+    const text = `for ${listedWithinMs / 1000} s, the acknowledged writes could not be read: ${last}`;
+    this.#stage.report("agreed-keys", "lost-write", node, text);
+  }
+
+  #judgeReceipts(listing: Omit<Origin, "boot">, listed: ReadonlySet<string>): void {
     for (const [key, { answer, node }] of this.#receipts) {
       const report = (kind: string, what: string): void => {
         this.#receipts.delete(key);

@@ -1,0 +1,36 @@
+/** A node that is cut off writes and makes a backup under a wrong clock. When that is corrected, all nodes write. */
+import { pick } from "../../kernel/rng.ts";
+import { range } from "../parts.ts";
+import type { WorkloadPlan } from "./plan.ts";
+
+const hourMs = 3_600_000;
+
+export const clocksPlan: WorkloadPlan = {
+  share: 0.04,
+  alone: true,
+  draw(plan) {
+    const { rng, faults } = plan;
+    const node = rng.below(plan.nodes);
+    const others = range(0, plan.nodes).filter((other) => other !== node);
+    // The judge then waits for the next scheduled backup.
+    plan.durationMs = 30_000;
+    plan.settings["backup.target"] = "/var/backups/";
+    plan.settings["backup.interval_minutes"] = 1;
+    const jumpMs = pick(rng, [1, 9, 30, -9]) * hourMs;
+    faults.push(
+      { kind: "partition", atMs: 1000, groups: [[node], others], untilMs: 18_000 },
+      { kind: "clock", atMs: 2000, untilMs: 4000, node, jumpMs },
+    );
+    plan.task("order-and-back-up", 0, node);
+    plan.task("order-and-back-up", 2500, node);
+    // Only then is the backup with the latest date not the fullest.
+    if (jumpMs > 0) plan.task("order-and-back-up", 4500, node);
+    if (rng.below(2) === 0)
+      faults.push(
+        { kind: "crash", atMs: 6000, node, disk: "kept" },
+        { kind: "restart", atMs: 6500, node },
+      );
+    plan.task("check-backups", 7500, node);
+    plan.task("write-in-turn", 13_000, node);
+  },
+};
