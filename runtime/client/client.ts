@@ -55,6 +55,7 @@ export type {
 } from "./wire/node-status.ts";
 import type { RevokeAnswer, RevokeRequest } from "./wire/revocation.ts";
 import type { DecreesAnswer, SignedDecree } from "./wire/decrees.ts";
+import type { TokenUseList } from "./wire/token-uses.ts";
 export type { Parameter } from "./parameter-text.ts";
 export { type ErrorCode, PatinaError } from "./patina-error.ts";
 export { type AskedRows, QueryRows } from "./query-rows.ts";
@@ -477,6 +478,11 @@ export class PatinaClient {
   /** Takes one step of `patina members revoke`, which also makes the signatures. */
   async revokeMember(request: RevokeRequest): Promise<RevokeAnswer> {
     return (await this.#order("/v1/members/revoke", request)) as RevokeAnswer;
+  }
+
+  /** Asks all members when each API token was last used. Needs a token with `admin = true`. */
+  async tokenUses(): Promise<TokenUseList> {
+    return (await this.#get("/v1/tokens/uses")) as TokenUseList;
   }
 
   /** Lists the decrees of the cluster's authority, after publishing the given ones. `patina token --cluster` signs them. */

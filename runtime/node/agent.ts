@@ -10,6 +10,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { loadDetector } from "../engine/config/detector-module.ts";
 import type { Catalog } from "../engine/catalog/catalog.ts";
 import { externalAddress } from "../engine/joining/own-address.ts";
+import { endsWithin } from "../base/process/ends-within.ts";
+import { TokenUseFile } from "./token-use-file.ts";
 import { NodeCertificates } from "./node-certificates.ts";
 import { openCatalog } from "./node-catalog.ts";
 import { type AdminSocket, startAdminSocket } from "../front/admin/admin-socket.ts";
@@ -229,6 +231,8 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const api = fronts.running(httpApi);
   const workers = api?.workers ?? null;
   if (workers !== null) node.joinWorkers(workers);
+  const tokenUses = new TokenUseFile(config.db.path, service, workers);
+  node.tokenUses = () => tokenUses.list();
   let expiring: readonly NodeProblem[] = [];
   const checkExpiry = (): void => {
     expiring = reportExpiry(reloading.config, fronts, log, metrics);
@@ -270,7 +274,10 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
       guard.stop();
       backups?.close();
       admin?.close();
+      // A disk that hangs must not delay the stop.
+      const usesSaved = endsWithin(tokenUses.close(), clientGraceMs);
       await fronts.close(clientGraceMs);
+      await usesSaved;
       catalog?.close();
       service.close();
       metrics.close();

@@ -40,6 +40,7 @@ import type {
   PeerSnapshot,
   Started,
 } from "../engine/replication/net-messages.ts";
+import type { TokenUse } from "../engine/service/member-questions.ts";
 import { NetThread } from "./net-thread.ts";
 import {
   type MemberInfo,
@@ -326,6 +327,10 @@ export class LocalNode implements NodeService {
   get readers(): ReaderPool {
     return this.#readers;
   }
+
+  /** Set once the front ends run. */
+  tokenUses = (): Promise<readonly TokenUse[]> =>
+    Promise.reject(new ServiceError("overloaded", "the node is starting"));
 
   joinWorkers(workers: OtherFronts): void {
     this.#workers = workers;

@@ -15,5 +15,6 @@ export const memberAnswers: {
     request: RequestOf<Kind>,
   ) => AnswerOf<Kind> | Promise<AnswerOf<Kind>>;
 } = {
+  tokenUses: ({ node }) => node.tokenUses(),
   heads: async ({ node }) => (await node.status(true, true)).heads,
 };

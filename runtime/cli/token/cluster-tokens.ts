@@ -1,9 +1,9 @@
 /** `patina token … --cluster`: API tokens that the authority decrees for all members. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { PatinaClient } from "../../client/client.ts";
-import { clusterTokensIn } from "../../engine/config/decree-file.ts";
-import type { TokenConfig } from "../../engine/config/node-config.ts";
+import { type PatinaClient, PatinaError } from "../../client/client.ts";
+import { type ClusterToken, clusterTokensIn } from "../../engine/config/decree-file.ts";
+import { expiryMsOf } from "../../engine/config/lifetime.ts";
 import { ownAuthority } from "../../engine/joining/own-authority.ts";
 import { type Authority, openAuthority } from "../../engine/security/authority.ts";
 import { tokenGranted, tokenRevoked } from "../../engine/security/rulings.ts";
@@ -18,22 +18,24 @@ export interface ClusterFlags extends NodeFlags {
 }
 
 /** @throws CliError */
-export function listClusterTokens(flags: ClusterFlags): Promise<TokenConfig[]> {
+export function listClusterTokens(flags: ClusterFlags): Promise<ClusterToken[]> {
   return withNode(flags, tokensOf);
 }
 
 /** @returns the members that have not confirmed it @throws CliError */
 export function grantClusterToken(
-  entry: Pick<TokenConfig, "name" | "hash">,
+  entry: ClusterToken,
   flags: ClusterFlags,
 ): Promise<readonly string[]> {
   const authority = authorityOf(flags);
   return withNode(flags, async (client) => {
-    if ((await tokensOf(client)).some(({ name }) => name === entry.name))
+    const named = (await tokensOf(client)).filter(({ name }) => name === entry.name);
+    if (named.some((token) => expiryMsOf(token) > Date.now()))
       throw usageError(
-        `the cluster already has a token ${entry.name}; revoke it, or choose another name`,
+        `the cluster already has a token ${entry.name}; rotate or revoke it, or choose another name`,
       );
-    return await publish(client, authority, [tokenGranted(entry)]);
+    const expired = named.map(({ hash }) => tokenRevoked(hash));
+    return await publish(client, authority, [tokenGranted(entry), ...expired]);
   });
 }
 
@@ -41,13 +43,7 @@ export function grantClusterToken(
 export function revokeClusterToken(name: string, flags: ClusterFlags): Promise<readonly string[]> {
   const authority = authorityOf(flags);
   return withNode(flags, async (client) => {
-    // Issuers that were cut off from each other may each have made one.
-    const named = (await tokensOf(client)).filter((token) => token.name === name);
-    if (named.length === 0)
-      throw new CliError(
-        exitCodes.notFound,
-        `no such token: ${name}; see patina token list --cluster`,
-      );
+    const named = await tokensNamed(client, name);
     return await publish(
       client,
       authority,
@@ -56,11 +52,36 @@ export function revokeClusterToken(name: string, flags: ClusterFlags): Promise<r
   });
 }
 
-async function tokensOf(client: PatinaClient): Promise<TokenConfig[]> {
-  return clusterTokensIn((await client.decrees()).decrees);
+/**
+ * A name has several tokens after a rotation, or if issuers that were cut off from each other have each made one.
+ * @throws CliError if it has none; PatinaError
+ */
+export async function tokensNamed(client: PatinaClient, name: string): Promise<ClusterToken[]> {
+  const named = (await tokensOf(client)).filter((token) => token.name === name);
+  if (named.length > 0) return named;
+  throw new CliError(exitCodes.notFound, `no such token: ${name}; see patina token list --cluster`);
 }
 
-function authorityOf({ dir, ...flags }: ClusterFlags): Authority {
+/** By name, and then by expiry. */
+async function tokensOf(client: PatinaClient): Promise<ClusterToken[]> {
+  return clusterTokensIn((await client.decrees()).decrees).toSorted(
+    (a, b) => a.name.localeCompare(b.name) || expiryMsOf(a) - expiryMsOf(b) || 0,
+  );
+}
+
+/** The running members whose release refuses every token that expires. @throws PatinaError */
+export async function olderMembers(client: PatinaClient): Promise<string[]> {
+  try {
+    const { unanswered } = await client.tokenUses();
+    return unanswered.filter(({ reason }) => reason === "older").map(({ node }) => node);
+  } catch (error) {
+    if (!(error instanceof PatinaError) || error.status !== 404) throw error;
+    return [(await client.status()).name];
+  }
+}
+
+/** @throws CliError */
+export function authorityOf({ dir, ...flags }: ClusterFlags): Authority {
   let authority: Authority | null;
   try {
     authority =

@@ -7,7 +7,7 @@ const dirHelp = "with --cluster: folder with ca.pem and ca.key (default: this is
 export const add: AddCommand = (program) => {
   const token = program
     .command("token")
-    .description("Creates, lists and revokes API tokens.")
+    .description("Creates, lists, rotates and revokes API tokens.")
     .enablePositionalOptions()
     .examples("patina token create deployer --read '*' --write services,checks");
 
@@ -35,6 +35,8 @@ export const add: AddCommand = (program) => {
       listText,
     )
     .option("--admin", "allow everything")
+    .option("--expires <TIME>", "how long it is valid, such as 12h or 90d (default: never)")
+    .option("--force", "accept the names of views, and of tables that seem misspelt")
     .option("--max-write <SIZE>", "the most that one transaction may change, such as 10MB")
     .option(
       "--write-rate <SIZE>",
@@ -56,12 +58,30 @@ export const add: AddCommand = (program) => {
 
   token
     .command("list")
-    .description("Lists the tokens of a configuration and their rights.")
+    .description("Lists the tokens of a configuration, with their rights, expiry and last use.")
     .option("--cluster", "list the cluster's tokens instead")
     .nodeOptions()
     .outputOptions()
     .examples("patina token list -c patina.toml")
-    .loads(async () => (await import("./token.ts")).tokenListCommand);
+    .loads(async () => (await import("./list.ts")).tokenListCommand);
+
+  token
+    .command("rotate")
+    .description(
+      "Replaces a token of the cluster by a new one with the same name and rights, and prints it once.",
+    )
+    .argument("<name>", "the token's name")
+    .option("--overlap <TIME>", "how long the old token still works; 0s revokes it at once", "1d")
+    .option(
+      "--expires <TIME>",
+      "how long the new token is valid, or never (default: as long as the old one was)",
+    )
+    .option("--cluster", "required: the token is one of the cluster")
+    .option("--dir <DIR>", dirHelp)
+    .nodeOptions()
+    .outputOptions("print one JSON object with token and hash")
+    .examples("patina token rotate app --cluster --overlap 1h")
+    .loads(async () => (await import("./rotate.ts")).tokenRotateCommand);
 
   token
     .command("revoke")

@@ -1,7 +1,9 @@
-/** `patina token create`, `list` and `revoke`: tokens of the API, and their lines in the configuration. */
+/** `patina token create` and `revoke`: tokens of the API, and their lines in the configuration. */
 import { chmodSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import * as v from "valibot";
+import type { PatinaClient } from "../../client/client.ts";
+import { runningPid } from "../../node/pid-file.ts";
 import { createToken, scramVerifier } from "../../engine/rights/token.ts";
 import {
   type LoadedConfig,
@@ -19,20 +21,22 @@ import {
   usageError,
 } from "../common/exit-codes.ts";
 import { keepOwner, linkTarget, ownerWarning } from "../common/replaced-file.ts";
-import { formatTable } from "../common/table.ts";
+import { withNode } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { asCliError, sourcesOf } from "../common/config-source.ts";
 import { orOfRunningNode } from "../common/running-settings.ts";
 import {
   type ClusterFlags,
   grantClusterToken,
-  listClusterTokens,
+  olderMembers,
   revokeClusterToken,
 } from "./cluster-tokens.ts";
+import { expiryOf } from "./expiry.ts";
+import { doubtsAboutTables } from "./granted-tables.ts";
 import { withoutToken } from "./token-block.ts";
 import { keyForm, keyPattern, tokenEntry, tokenSettings } from "../../engine/config/settings.ts";
 
-const keyRights = ["read_keys", "write_keys", "locks"] as const;
+export const keyRights = ["read_keys", "write_keys", "locks"] as const;
 
 export interface TokenCreateFlags extends ClusterFlags {
   readonly maxWrite?: string;
@@ -43,6 +47,8 @@ export interface TokenCreateFlags extends ClusterFlags {
   readonly writeKeys?: string;
   readonly locks?: string;
   readonly admin?: true;
+  readonly expires?: string;
+  readonly force?: true;
   readonly json?: true;
 }
 
@@ -63,8 +69,16 @@ export async function tokenCreateCommand(
   const keys = keyRightsOf(flags);
   const { token, hash } = createToken();
   const scram = scramVerifier(token);
-  const entry = { name, hash, scram, read, write, admin, ...keys, ...limitsOf(flags) };
-  const unreached = isForCluster(flags) ? await grantClusterToken(entry, flags) : undefined;
+  const { lifetime, ...expiry } = expiryOf(flags.expires);
+  const entry = { name, hash, scram, read, write, admin, ...keys, ...limitsOf(flags), ...expiry };
+  if (!admin && flags.force !== true) await checkTables(entry, flags, terminal);
+  const older =
+    flags.cluster === true && lifetime !== undefined ? await withNode(flags, olderMembers) : [];
+  const unreached = isForCluster(flags)
+    ? await grantClusterToken({ ...entry, ...(lifetime && { lifetime }) }, flags)
+    : undefined;
+  if (older.length > 0)
+    terminal.complain(`${older.join(", ")} will refuse a token that expires until upgraded`);
   terminal.print(flags.json === true ? JSON.stringify({ ...entry, token, unreached }) : token);
   if (unreached === undefined) {
     terminal.talk("# for the node's configuration; the token itself is not shown again");
@@ -76,14 +90,43 @@ export async function tokenCreateCommand(
   return exitCodes.ok;
 }
 
+/** @throws CliError if a right would grant nothing */
+async function checkTables(
+  entry: TokenConfig,
+  flags: TokenFlags,
+  terminal: Terminal,
+): Promise<void> {
+  const ask = (client: PatinaClient) => doubtsAboutTables(client, entry);
+  const doubts =
+    (await (isForCluster(flags) ? withNode(flags, ask) : askOwnNode(flags, ask))) ?? [];
+  const mistake = doubts.find(({ isMistake }) => isMistake);
+  if (mistake !== undefined) throw usageError(`${mistake.text} (--force creates the token anyway)`);
+  // Standard error may be appended to the configuration, so a name must not begin a new line.
+  for (const { text } of doubts) terminal.complain(`# warning: ${text.replace(/\p{Cc}/gu, " ")}`);
+}
+
+/** The tokens of a configuration need no node. @returns null unless the configuration's node runs, and answers. */
+export async function askOwnNode<T>(
+  flags: TokenFlags,
+  ask: (client: PatinaClient) => Promise<T>,
+): Promise<T | null> {
+  try {
+    if (runningPid(configured(flags).config.db.path) === null) return null;
+    return await withNode(flags, ask, 0);
+  } catch (error) {
+    if (error instanceof CliError) return null;
+    throw error;
+  }
+}
+
 /** @throws CliError if an option would be ignored */
-function isForCluster({ cluster, dir, apiAddr }: ClusterFlags): boolean {
+export function isForCluster({ cluster, dir, apiAddr }: ClusterFlags): boolean {
   if (cluster !== true && (dir ?? apiAddr) !== undefined)
     throw usageError("--dir and --api-addr need --cluster");
   return cluster === true;
 }
 
-function warnOfUnreached(names: readonly string[], terminal: Terminal): void {
+export function warnOfUnreached(names: readonly string[], terminal: Terminal): void {
   if (names.length > 0)
     terminal.complain(
       `not confirmed by ${names.join(", ")}; each learns of it when it reconnects, or is upgraded`,
@@ -128,38 +171,6 @@ function tomlLines(token: TokenConfig): string[] {
     "[[api.tokens]]",
     ...Object.entries(token).map(([key, value]) => `${key} = ${text(value)}`),
   ];
-}
-
-/** @throws CliError */
-export async function tokenListCommand(flags: TokenFlags, terminal: Terminal): Promise<ExitCode> {
-  const tokens = isForCluster(flags)
-    ? await listClusterTokens(flags)
-    : configured(flags).config.api.tokens;
-  if (flags.json === true) {
-    const listed = tokens.map((token) => ({ ...token, scram: undefined }));
-    terminal.print(JSON.stringify({ tokens: listed }));
-    return exitCodes.ok;
-  }
-  if (tokens.length === 0) {
-    terminal.talk(
-      flags.cluster
-        ? "the cluster has no tokens"
-        : "no tokens: the API is open to anyone who can reach it",
-    );
-    return exitCodes.ok;
-  }
-  const used = keyRights.filter((right) => tokens.some((token) => token[right]));
-  const rows = tokens.map(({ name, read, write, admin, ...keys }) => [
-    name,
-    read.join(",") || "-",
-    write.join(",") || "-",
-    admin ? "yes" : "no",
-    ...used.map((right) => keys[right]?.join(",") || "-"),
-  ]);
-  const head = ["NAME", "READ", "WRITE", "ADMIN", ...used.map((right) => right.toUpperCase())];
-  const sides = head.map(() => "left" as const);
-  for (const line of formatTable([head, ...rows], sides)) terminal.print(line);
-  return exitCodes.ok;
 }
 
 /** @throws CliError */
@@ -242,7 +253,7 @@ function stillValid(name: string, { origin, file }: SettingInForce): CliError {
 }
 
 /** With the options and environment of the running node, since they override its files. @throws CliError */
-function configured(flags: TokenFlags): LoadedConfig {
+export function configured(flags: TokenFlags): LoadedConfig {
   const sources = orOfRunningNode({ ...sourcesOf(flags), env: {} });
   try {
     const loaded = loadConfig({ ...sources, env: { ...process.env, ...sources.env } });

@@ -11,6 +11,7 @@ import { maxProofBytes } from "../../../core/wire/revocation-messages.ts";
 import { decreeFromJson, decreeToJson, grantsToken } from "../security/rulings.ts";
 import { replaceFile } from "../store/file/sync.ts";
 import { ConfigError } from "./config-error.ts";
+import { lifetimePattern } from "./lifetime.ts";
 import { pathOf } from "./member-files.ts";
 import type { TokenConfig } from "./node-config.ts";
 import { tokenEntry } from "./settings.ts";
@@ -42,10 +43,26 @@ export function writeDecrees(dbPath: string, decrees: readonly Decree[]): void {
   replaceFile(pathOf("decrees", dbPath), JSON.stringify(decrees.map(decreeToJson)), 0o600);
 }
 
-/** A token with a key that this release does not know is left out, since the key may restrict it. */
-export function clusterTokensIn(rulings: readonly Ruling[]): TokenConfig[] {
+export interface ClusterToken extends TokenConfig {
+  /** What `--expires` was, such as "90d". A rotation gives the new token as long. */
+  readonly lifetime?: string;
+  /** Present once a rotation has replaced the token. See `tokenReplaced`. */
+  readonly replaced?: number;
+}
+
+const clusterToken = v.strictObject({
+  ...tokenEntry.entries,
+  lifetime: v.optional(v.pipe(v.string(), v.regex(lifetimePattern))),
+  replaced: v.optional(v.number()),
+});
+
+/**
+ * A token with a key that this release does not know is left out, since the key may restrict it. Earlier releases do
+ * the same, and so refuse a token that expires.
+ */
+export function clusterTokensIn(rulings: readonly Ruling[]): ClusterToken[] {
   return rulings.filter(grantsToken).flatMap(({ body }) => {
-    const entry = v.safeParse(v.pipe(v.string(), v.parseJson(), tokenEntry), body);
-    return entry.success ? (entry.output as TokenConfig) : [];
+    const entry = v.safeParse(v.pipe(v.string(), v.parseJson(), clusterToken), body);
+    return entry.success ? (entry.output as ClusterToken) : [];
   });
 }

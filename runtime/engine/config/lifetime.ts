@@ -9,6 +9,11 @@ const unitMs: Readonly<Record<string, number>> = {
 export const lifetimePattern = /^\d{1,5}[smhd]$/;
 export const lifetimeForm = 'must be a number and a unit, such as "90s", "15m", "12h" or "30d"';
 
+/** When a token stops being valid; Infinity if it does not. */
+export function expiryMsOf({ expires }: { readonly expires?: string }): number {
+  return expires === undefined ? Infinity : Date.parse(expires);
+}
+
 /** @param text matches `lifetimePattern` */
 export function lifetimeMs(text: string): number {
   return Number.parseInt(text, 10) * (unitMs[text.slice(-1)] ?? Number.NaN);

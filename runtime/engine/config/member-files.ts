@@ -1,4 +1,4 @@
-/** The files that joining keeps beside the database. */
+/** The files that joining and the API tokens keep beside the database. */
 import { basename, dirname, join } from "node:path";
 
 const endings = {
@@ -7,6 +7,7 @@ const endings = {
   schema: ".sql",
   decrees: ".json",
   restored: ".json",
+  "token-uses": ".json",
 };
 
 /** Their names begin differently, so that they stay when an operator moves `state.db*` away. */

@@ -185,4 +185,6 @@ export interface TokenConfig {
   /** The most bytes of changes in one transaction, and per second. Default: no limit. */
   readonly max_write?: number;
   readonly write_rate?: number;
+  /** When it stops being valid, in ISO 8601. Default: never. */
+  readonly expires?: string;
 }

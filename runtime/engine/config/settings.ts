@@ -112,6 +112,13 @@ const keyNames = v.optional(
   ),
 );
 
+const expiryForm = 'must be a time in quotes, such as "2027-03-01T00:00:00Z"';
+const expiry = v.pipe(
+  v.string(expiryForm),
+  v.isoTimestamp(expiryForm),
+  v.check((text) => !Number.isNaN(Date.parse(text)), expiryForm),
+);
+
 export const tokenEntry = v.strictObject({
   name: v.pipe(v.string("must be a string"), v.minLength(1, "must not be empty")),
   hash: v.pipe(v.string(hashForm), v.regex(/^sha256:[0-9a-f]{64}$/, hashForm)),
@@ -124,6 +131,7 @@ export const tokenEntry = v.strictObject({
   locks: keyNames,
   max_write: writeSize,
   write_rate: writeSize,
+  expires: v.optional(expiry),
 });
 
 const pgTls = v.pipe(

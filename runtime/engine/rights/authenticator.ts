@@ -1,8 +1,10 @@
 /** Identifies a caller by its token. */
 import { timingSafeEqual } from "node:crypto";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
+import { expiryMsOf } from "../config/lifetime.ts";
 import type { TokenConfig } from "../config/node-config.ts";
 import { hashToken } from "./token.ts";
+import type { TokenUses } from "./token-uses.ts";
 import { type KeyPrefixes, keyPrefixesOf } from "./key-prefixes.ts";
 
 /** Names of tables, folded to lower case; "*" is every table except internal ones. */
@@ -37,12 +39,16 @@ export const operator: Principal = { ...anyone, name: null };
 interface Known {
   readonly hash: Buffer;
   readonly principal: Principal;
+  /** Infinity if it does not expire. */
+  readonly expiryMs: number;
+  /** When this process last accepted it; 0 if it has not. */
+  usedMs: number;
 }
 
 export class Authenticator {
   #known = new Map<string, Known>();
-  /** The principals in `#known`. */
-  #current: ReadonlySet<Principal> = new Set();
+  /** The entries of `#known`, by their principals. */
+  #current: ReadonlyMap<Principal, Known> = new Map();
   #configured: readonly TokenConfig[] = [];
   readonly #mayBeOpen: boolean;
 
@@ -56,7 +62,7 @@ export class Authenticator {
     return this.#mayBeOpen && this.#known.size === 0;
   }
 
-  /** The tokens in force. */
+  /** The tokens that are not revoked. Some may have expired. */
   get configured(): readonly TokenConfig[] {
     return this.#configured;
   }
@@ -73,25 +79,44 @@ export class Authenticator {
             keys: keyPrefixesOf(same),
             limit: limitOf(same),
           };
-          return [hash, { hash: Buffer.from(hash), principal }] as const;
+          const expiryMs = Math.min(...same.map(expiryMsOf));
+          const usedMs = this.#known.get(hash)?.usedMs ?? 0;
+          return [hash, { hash: Buffer.from(hash), principal, expiryMs, usedMs }] as const;
         },
       ),
     );
-    this.#current = new Set([...this.#known.values()].map(({ principal }) => principal));
+    this.#current = new Map(this.#known.values().map((known) => [known.principal, known]));
+  }
+
+  /** The times at which tokens expire, past ones included. */
+  get expiriesMs(): number[] {
+    return Array.from(this.#known.values(), ({ expiryMs }) => expiryMs).filter(Number.isFinite);
+  }
+
+  get uses(): TokenUses {
+    const used = this.#known.entries().filter(([, { usedMs }]) => usedMs > 0);
+    return Object.fromEntries(used.map(([hash, { usedMs }]) => [hash, usedMs]));
+  }
+
+  /** For a token that was refused. @returns null unless it has expired. */
+  whyExpired(hash: string): string | null {
+    const known = this.#known.get(hash);
+    if (known === undefined || known.expiryMs > Date.now()) return null;
+    return `the token ${known.principal.name} expired at ${new Date(known.expiryMs).toISOString()}`;
   }
 
   /** Whether a principal that was authenticated earlier is still valid. */
   isCurrent(principal: Principal): boolean {
     if (principal === operator) return true;
-    return this.open ? principal === anyone : this.#current.has(principal);
+    return this.open ? principal === anyone : this.#use(this.#current.get(principal)) !== null;
   }
 
-  /** For a caller that has proved to hold the token with this hash. @returns null if it is unknown. */
+  /** For a caller that has proved to hold the token with this hash. @returns null if it is unknown or has expired. */
   byHash(hash: string): Principal | null {
-    return this.open ? anyone : (this.#known.get(hash)?.principal ?? null);
+    return this.open ? anyone : this.#use(this.#known.get(hash));
   }
 
-  /** @returns null if the token is missing or unknown. */
+  /** @returns null if the token is missing, unknown or has expired. */
   authenticate(token: string | null): Principal | null {
     if (this.open) return anyone;
     if (token === null) return null;
@@ -99,8 +124,15 @@ export class Authenticator {
     const known = this.#known.get(hash);
     // The map lookup leaks timing about the hashes, but an attacker cannot choose a hash.
     return known !== undefined && timingSafeEqual(known.hash, Buffer.from(hash))
-      ? known.principal
+      ? this.#use(known)
       : null;
+  }
+
+  #use(known: Known | undefined): Principal | null {
+    const nowMs = Date.now();
+    if (known === undefined || known.expiryMs <= nowMs) return null;
+    known.usedMs = nowMs;
+    return known.principal;
   }
 }
 

@@ -40,9 +40,29 @@ export function decreeFromJson(signed: SignedDecree): Decree {
 
 // API tokens
 
-/** @param entry as in `api.tokens` */
-export function tokenGranted(entry: { readonly hash: string }): Ruling {
-  return { subject: `token ${entry.hash}`, generation: begun, body: JSON.stringify(entry) };
+/** As in `api.tokens`. */
+interface TokenEntry {
+  readonly name: string;
+  readonly hash: string;
+}
+
+export function tokenGranted({ name, ...rest }: TokenEntry): Ruling {
+  const body = JSON.stringify({ name, ...rest });
+  return { subject: `token ${rest.hash}`, generation: begun, body };
+}
+
+/**
+ * Ends a token at a time to come (DE07). The generation stays, so that a revocation still wins, and the greater body
+ * decides: `replaced` sorts after the `name` with which a grant begins, and its 16 digits grow as the end comes nearer.
+ */
+export function tokenReplaced(
+  old: TokenEntry & { readonly replaced?: number },
+  endMs: number,
+): Ruling {
+  const { replaced: _, ...entry } = old;
+  const replaced = Number.MAX_SAFE_INTEGER - endMs;
+  const body = JSON.stringify({ replaced, ...entry, expires: new Date(endMs).toISOString() });
+  return { subject: `token ${entry.hash}`, generation: begun, body };
 }
 
 export function tokenRevoked(hash: string): Ruling {

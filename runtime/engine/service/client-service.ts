@@ -28,6 +28,8 @@ import { ConcurrencyLimit } from "./limits/concurrency-limit.ts";
 import { type HeldRight, HeldRights, whileHeld, withCurrentSchema } from "./held-rights.ts";
 import { withoutHiddenValues } from "./hidden-values.ts";
 import { hints } from "./hints.ts";
+import { TokenExpiry } from "./token-expiry.ts";
+import type { TokenUses } from "../rights/token-uses.ts";
 import { LiveService } from "./live-service.ts";
 import {
   type NodeService,
@@ -180,6 +182,7 @@ export class ClientService {
   readonly #inspections: Inspections;
   readonly #binder = new ParameterBinder(() => this.node.schema().statements);
   readonly #held = new HeldRights();
+  readonly #expiry = new TokenExpiry(() => void this.#held.review());
   readonly #host: TransactionHost;
   readonly #forgetSchema: () => void;
 
@@ -189,6 +192,7 @@ export class ClientService {
     this.node = node;
     this.mayBeOpen = mayBeOpen;
     this.tokens = new Authenticator(config.tokens, mayBeOpen);
+    this.#expiry.watch(this.tokens.expiriesMs);
     this.slots = new RequestSlots(config.maxConcurrent, config.heldBytes);
     this.running = this.slots.of.running;
     this.streams = new ConcurrencyLimit(config.maxStreams, "live streams in progress");
@@ -218,10 +222,18 @@ export class ClientService {
   /** Replaces the tokens. Callers without a valid one are refused from now on, and their running requests end. */
   reloadTokens(tokens: readonly TokenConfig[]): void {
     this.tokens.reload(tokens);
+    this.#expiry.watch(this.tokens.expiriesMs);
     void this.#held.review();
   }
 
+  /** When this process last accepted each token. One with an open session, stream or request is in use now. */
+  async tokenUses(): Promise<TokenUses> {
+    await this.#held.review();
+    return this.tokens.uses;
+  }
+
   close(): void {
+    this.#expiry.close();
     this.#forgetSchema();
     this.#inspections.close();
   }

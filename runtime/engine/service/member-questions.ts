@@ -8,8 +8,16 @@
 import type { PlainError } from "./result.ts";
 
 export interface MemberQuestions {
+  /** When the member last accepted each of its API tokens. */
+  tokenUses: { request: null; answer: readonly TokenUse[] };
   /** The last version that the member knows of, for each actor. */
   heads: { request: null; answer: Readonly<Record<string, number>> };
+}
+
+export interface TokenUse {
+  readonly name: string;
+  readonly hash: string;
+  readonly usedMs: number;
 }
 
 export type QuestionKind = keyof MemberQuestions;

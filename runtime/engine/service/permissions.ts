@@ -9,6 +9,7 @@ import type { Inspections } from "../rights/inspections.ts";
 import type { Inspected } from "../rights/inspector-messages.ts";
 import { whyDenied } from "../rights/rights.ts";
 import type { Inspection } from "../rights/sql-inspector.ts";
+import { hashToken } from "../rights/token.ts";
 import { whyDead } from "../store/schema/dead-references.ts";
 import { hints } from "./hints.ts";
 import { ServiceError, type Statement } from "./node-service.ts";
@@ -58,8 +59,9 @@ export class Permissions {
     if (principal === null) throw new ServiceError("internal", "a request without a caller");
     if (this.#tokens.isCurrent(principal)) return principal;
     const now = hash === undefined ? this.#tokens.authenticate(token) : this.#tokens.byHash(hash);
-    if (now === null) throw new ServiceError("unauthorized", "the token was revoked");
-    return now;
+    if (now !== null) return now;
+    const why = this.#tokens.whyExpired(hash ?? hashToken(token ?? ""));
+    throw new ServiceError("unauthorized", why ?? "the token was revoked");
   }
 
   /**

@@ -55,7 +55,7 @@ export class Exchange {
     if (principal !== null) return principal;
     // Consul's clients recognise these beginnings.
     const why = token
-      ? "ACL not found: the token is unknown or was revoked"
+      ? "ACL not found: the token is unknown, has expired or was revoked"
       : "Permission denied: a token is needed";
     throw new ServiceError("unauthorized", why, {
       hint: "send one from patina token create as X-Consul-Token",

@@ -6,6 +6,7 @@ import type { CountedMetrics } from "../../engine/observe/metrics.ts";
 import { Child } from "../../base/process/child.ts";
 import type { NodeService } from "../../engine/service/node-service.ts";
 import type { ToMain, ToWorker, WorkerOptions, WorkerUse } from "./messages.ts";
+import type { TokenUses } from "../../engine/rights/token-uses.ts";
 import { NodeEndpoint } from "./node-endpoint.ts";
 
 export interface ApiWorkerOptions {
@@ -22,6 +23,7 @@ export interface ApiWorkerOptions {
 }
 
 export class ApiWorker {
+  tokenUses: TokenUses = {};
   readonly #child: Child<ToWorker, ToMain>;
   readonly #endpoint: NodeEndpoint;
   #use: WorkerUse = {
@@ -60,6 +62,8 @@ export class ApiWorker {
         } else if (message.type === "counts") {
           this.#count(message.counts);
           counted();
+        } else if (message.type === "tokenUses") {
+          this.tokenUses = message.uses;
         } else if (message.type === "use") {
           this.#onUsage(message.use);
           counted();

@@ -14,6 +14,7 @@ import type { Logger } from "../../engine/observe/logger.ts";
 import type { CountedMetrics, NodeMetrics } from "../../engine/observe/metrics.ts";
 import { ThreadUse } from "../../base/process/thread-use.ts";
 import type { NodeService } from "../../engine/service/node-service.ts";
+import { latestUses, type TokenUses } from "../../engine/rights/token-uses.ts";
 import { ApiWorker } from "./api-worker.ts";
 import { EndedCounts } from "./ended-counts.ts";
 import type { ToWorker, WorkerOptions } from "./messages.ts";
@@ -78,6 +79,7 @@ export class ApiWorkers {
   readonly #ended = new EndedCounts();
   readonly #timer: NodeJS.Timeout;
   #endedKills = 0;
+  #endedUses: TokenUses = {};
   #wanted: number;
   #tokens: ApiConfig["tokens"];
   #level: NodeConfig["log"]["level"];
@@ -289,6 +291,7 @@ export class ApiWorkers {
     this.#lastSent.delete(worker);
     this.#endedKills += worker.use.kills;
     this.#ended.add(worker.counted);
+    this.#endedUses = latestUses([this.#endedUses, worker.tokenUses]);
     if (this.#lastSent.size === 0) {
       api.limits.share(null);
       api.limits.takeElsewhere(noCounts);
@@ -338,6 +341,13 @@ export class ApiWorkers {
         worker.send({ type: "elsewhere", ...news, maxReaders });
       }
     });
+  }
+
+  /** See `ClientService.tokenUses`. It covers the workers that have ended too. */
+  async tokenUses(): Promise<TokenUses> {
+    for (const worker of this.#up) worker.send({ type: "noteOpenRequests" });
+    await endsWithin(Promise.all(this.#up.map((worker) => worker.poll(true, false))), scrapeMs);
+    return latestUses([this.#endedUses, ...Array.from(this.#workers, (one) => one.tokenUses)]);
   }
 
   async #collectMetrics(): Promise<readonly CountedMetrics[]> {

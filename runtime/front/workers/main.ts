@@ -88,6 +88,9 @@ function take(message: ToWorker, all: Parts): void {
     case "tokens":
       service.reloadTokens(message.tokens);
       break;
+    case "noteOpenRequests":
+      polls = polls.then(async () => void (await service.tokenUses()));
+      break;
     case "certificate":
       api.reloadTls(message.tls);
       break;
@@ -111,12 +114,13 @@ function take(message: ToWorker, all: Parts): void {
 }
 
 async function poll(
-  { node, metrics, api }: Parts,
+  { node, service, metrics, api }: Parts,
   { counted: isCounted, isScraped }: Omit<Extract<ToWorker, { type: "poll" }>, "type">,
 ): Promise<void> {
   const busy = use.part();
   const { size: readers, kills, queued: queries } = node.readers;
   const counted = isCounted ? await metrics.counted(isScraped) : null;
+  if (isCounted) send({ type: "tokenUses", uses: service.tokens.uses });
   send({
     type: "use",
     use: { busy, readers, kills, queries, counts: api.limits.own, counted },

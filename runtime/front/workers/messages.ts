@@ -27,6 +27,7 @@ import type {
 } from "../../engine/service/node-service.ts";
 import type { PlainError, PlainResult } from "../../engine/service/result.ts";
 import type { Call, Reply } from "../../base/process/rpc.ts";
+import type { TokenUses } from "../../engine/rights/token-uses.ts";
 import type { Overlay } from "../../engine/readers/overlay.ts";
 
 export interface WorkerOptions {
@@ -129,6 +130,8 @@ export type ToMain =
   /** Acknowledges that all events of this frame were delivered. */
   | { readonly type: "delivered"; readonly frame: number }
   | { readonly type: "counts"; readonly counts: Counts }
+  /** Sent before each `use` that has metrics. */
+  | { readonly type: "tokenUses"; readonly uses: TokenUses }
   | { readonly type: "use"; readonly use: WorkerUse };
 
 export type ToWorker =
@@ -140,6 +143,8 @@ export type ToWorker =
   | { readonly type: "schema"; readonly schema: SchemaInfo }
   | { readonly type: "overlay"; readonly overlay: Overlay | null }
   | { readonly type: "tokens"; readonly tokens: readonly TokenConfig[] }
+  /** Makes the tokens of open requests count as used now, before the next poll is answered. */
+  | { readonly type: "noteOpenRequests" }
   | { readonly type: "certificate"; readonly tls: TlsPem }
   | { readonly type: "level"; readonly level: NodeConfig["log"]["level"] }
   | {

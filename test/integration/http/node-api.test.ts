@@ -474,6 +474,7 @@ describe("health", () => {
         "/v1/subscriptions/{id}",
         "/v1/table_stats",
         "/v1/tables",
+        "/v1/tokens/uses",
         "/v1/origins",
         "/v1/trace",
         "/v1/transactions",

@@ -102,6 +102,14 @@ test("a token of the cluster works on hosts that join later, with its rights onl
   );
 });
 
+test("a token is rotated, and an API worker reports its use", async () => {
+  const old = appToken;
+  const procedure = new Procedure("operate/security.md", "Rotating an API token");
+  appToken = await procedure.on(a, 1);
+  expect([await statusWith(old, member), await statusWith(appToken, member)]).toEqual([200, 200]);
+  expect(await procedure.on(a)).toMatch(/\(replaced\) .* on db-1\napp .* on db-1/);
+});
+
 test("a stolen issuer is revoked, and its tokens admit nobody", async () => {
   const token = await sure(edge, "join-token", "create");
   const writer = await sure(a, "token", "create", "writer", "--cluster", "--write", "kv");

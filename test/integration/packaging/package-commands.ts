@@ -95,6 +95,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "join-token withdraw": { args: ["0", "-c", at("tokens.toml")], says: "not an issuer" },
     "token create": { args: ["reader", "--read", "*", "--json"], says: "sha256:" },
     "token list": { args: ["-c", at("tokens.toml")], says: "old" },
+    "token rotate": { args: ["old", "-c", at("tokens.toml")], says: "add --cluster" },
     "token revoke": { args: ["old", "-c", at("tokens.toml")], says: "revoked old" },
     sim: { args: ["split-heal", "--seed", "1", "--trace", at("run.ndjson")], says: "split-heal" },
     run: {

@@ -20,6 +20,7 @@ export async function leftOutWrites(dir: string): Promise<void> {
     // An entry that is not in the list does not remain in it.
     assert.deepEqual(await client.applyLeftOut([1]), []);
     assert.equal((await client.purge()).erased, true);
+    assert.deepEqual((await client.tokenUses()).uses, []);
   } finally {
     client.close();
     await agent.stop();

@@ -571,6 +571,16 @@ export const schemas = {
       additionalProperties: true,
     }),
   },
+  tokenUses: {
+    summary: "Asks all members when each API token was last used",
+    response: answers(
+      "The latest use of each token, and the members that did not answer",
+      object({
+        uses: listOf(object({ name: text, hash: text, last_used: text, node: text })),
+        unanswered: listOf(object({ node: text, reason: text, message: text })),
+      }),
+    ),
+  },
   decrees: {
     summary: "Publishes decrees that the cluster's authority has signed, and lists all",
     body: operations.decreesBody,

@@ -29,6 +29,7 @@ import { bodyText, flagOf, queryOf } from "./request-options.ts";
 import { memberBody, statusBody } from "./status.ts";
 import { tableStats } from "./table-stats.ts";
 import { origins, tables } from "./tables.ts";
+import { tokenUses } from "./token-uses.ts";
 import { transactions } from "./transactions.ts";
 
 let described: Promise<object> | undefined;
@@ -61,6 +62,7 @@ export const routes: readonly Route[] = [
 
   post("/v1/members/forget", schemas.membersForget, operations.forget, "admin"),
   post("/v1/members/revoke", schemas.membersRevoke, operations.revoke, "admin"),
+  get("/v1/tokens/uses", schemas.tokenUses, tokenUses, "admin"),
   post("/v1/decrees", schemas.decrees, operations.decrees, "admin"),
   post("/v1/leave", schemas.leave, operations.leave, "admin"),
   post("/v1/left-out/apply", schemas.leftOutApply, operations.applyLeftOut, "admin"),

@@ -3,6 +3,7 @@ import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Principal } from "../../../engine/rights/authenticator.ts";
 import { isOwnName } from "../../../engine/config/listen-guard.ts";
+import { hashToken } from "../../../engine/rights/token.ts";
 import { type Access, whyNoAccess } from "../../../engine/service/permissions.ts";
 import type { ApiContext } from "../api-context.ts";
 import { whyForeign } from "../../common/cors.ts";
@@ -63,8 +64,14 @@ export function admit(
   if (foreign !== null) return foreign;
   if (access === "open") return null;
   if (ctx.stopping) return new ServiceError("shutting_down", "the node is being stopped");
-  const principal = ctx.service.tokens.authenticate(bearerToken(headers.authorization));
+  const token = bearerToken(headers.authorization);
+  const principal = ctx.service.tokens.authenticate(token);
   if (principal === null) {
+    const expired = token === null ? null : ctx.service.tokens.whyExpired(hashToken(token));
+    if (expired !== null)
+      return new ServiceError("unauthorized", expired, {
+        hint: "use the token that has replaced it, or get one with patina token rotate",
+      });
     return new ServiceError(
       "unauthorized",
       headers.authorization === undefined ? "a token is required" : "invalid token",

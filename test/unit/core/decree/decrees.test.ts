@@ -7,6 +7,13 @@ import {
   decodeDecreeMessage,
   encodeDecreeMessage,
 } from "../../../../core/wire/decree-messages.ts";
+import { clusterTokensIn } from "../../../../runtime/engine/config/decree-file.ts";
+import { hashToken } from "../../../../runtime/engine/rights/token.ts";
+import {
+  tokenGranted,
+  tokenReplaced,
+  tokenRevoked,
+} from "../../../../runtime/engine/security/rulings.ts";
 import { createRng, pick } from "../../../../sim/kernel/rng.ts";
 
 /** A proof is the number of an authority. */
@@ -155,5 +162,23 @@ test("DE06: a decree outlasts a wrong clock, and is gone everywhere once it has 
     world.run(70);
     expect(addresses.flatMap((address) => world.at(address).get("expiring") ?? [])).toEqual([]);
     expect(world.sent).toEqual([]);
+  }
+});
+
+test("DE07: in any order, a token's revocation holds, then its earliest end, then its grant", () => {
+  const entry = { hash: hashToken("secret"), name: "zed", expires: "2999-01-01T00:00:00.000Z" };
+  const endsMs = [2e13, 9e12, 1e12];
+  const rulings = [
+    tokenGranted(entry),
+    ...endsMs.map((ms) => tokenReplaced(entry, ms)),
+    tokenRevoked(entry.hash),
+  ].map((ruling) => ({ ...ruling, proof: Uint8Array.of(1) }));
+  const expiries = [entry.expires, ...endsMs.map((ms) => new Date(ms).toISOString()), undefined];
+  for (const [i, one] of rulings.entries()) {
+    for (const [j, other] of rulings.entries()) {
+      const node = new World().at(a);
+      node.publish(0, [one, other]);
+      expect(clusterTokensIn(node.list())[0]?.expires).toBe(expiries[Math.max(i, j)]);
+    }
   }
 });

@@ -42,7 +42,7 @@ test("DE05: a member can void its own key, and decree nothing else", () => {
     voidOwnKey(b, cluster),
     { ...ofA, generation: 2 },
     { ...ofA, body: "x" },
-    tokenGranted({ hash: "sha256:0" }),
+    tokenGranted({ name: "app", hash: "sha256:0" }),
   ];
   expect(others.filter(isAccepted)).toEqual([]);
   expect(isProven(ofA, "1 c", trusted)).toBe(false);
@@ -60,7 +60,7 @@ test("DE04, DE05: under a new authority, a void key spreads once an issuer has s
 test("DE06: a key stays void for as long as an issuer would renew its certificate, and other decrees never expire", () => {
   const after = (days: number): number => readCertificate(a.cert).expiresMs + days * dayMs;
   expect([90, 91].map((days) => hasExpired(ofA, after(days)))).toEqual([false, true]);
-  expect(hasExpired(tokenGranted({ hash: "sha256:0" }), after(91))).toBe(false);
+  expect(hasExpired(tokenGranted({ name: "app", hash: "sha256:0" }), after(91))).toBe(false);
   expect(prolonged([ofA], 90 * dayMs)).toEqual([]);
   const longer = prolonged([ofA], 365 * dayMs);
   expect(longer).toMatchObject([{ subject: ofA.subject, generation: after(365) }]);
