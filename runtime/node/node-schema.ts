@@ -230,7 +230,7 @@ export class NodeSchema {
     // The live query process may have just exited, and its queries with it.
     const all = await live.list().catch((): readonly LiveInfo[] => []);
     const queries = all
-      .filter(({ sql }) => namesAny(sql, wanted))
+      .filter(({ sql, listeners }) => listeners > 0 && namesAny(sql, wanted))
       .map((query) => ({ id: query.id, sql: query.sql }));
     net.send({ type: "liveAnswer", peer, id, queries });
   }

@@ -7,6 +7,7 @@ import { existsSync, renameSync } from "node:fs";
 import Database from "better-sqlite3";
 import { carriedFileOf } from "../../engine/catalog/own/carried.ts";
 import type { LoadedConfig } from "../../engine/config/load-config.ts";
+import { carryRetired, knownPeersPath } from "../../engine/replication/thread/peers/known-peers.ts";
 import { makeEmpty } from "../../node/reseeded.ts";
 import { restrictTo } from "../../engine/store/copies/backup-access.ts";
 import { type Regional, regionText } from "../../engine/store/copies/backup-origin.ts";
@@ -26,6 +27,7 @@ import { schemaOutlook, unfitFilesError } from "./backup-schema.ts";
 import {
   configuredRegion,
   warnOfRegion,
+  giveToNode,
   handOverDatabase,
   openToReaders,
   placeFor,
@@ -106,7 +108,7 @@ async function begin(reseed: Reseed, from: string): Promise<Outcome> {
   if (regional !== null) forgetRegionRounds(file, loaded.config);
   writeReseedId(file, id);
   declareComplete(file);
-  const former = await replaceDatabase(path, file);
+  const former = await replaceForReseed(path, file, id);
   handOverDatabase(path);
   prepareFirstStart(loaded, contents, terminal);
   const lines = [
@@ -230,8 +232,17 @@ async function replaceByEmpty(path: string, id: number): Promise<string | null> 
   removeDatabase(file);
   await makeEmpty(file, id);
   openToReaders(file);
-  const former = await replaceDatabase(path, file);
+  const former = await replaceForReseed(path, file, id);
   handOverDatabase(path);
+  return former;
+}
+
+/** @returns where the former database is; null if there was none. */
+async function replaceForReseed(path: string, file: string, id: number): Promise<string | null> {
+  const keepRetired = carryRetired(path);
+  const former = await replaceDatabase(path, file);
+  await keepRetired(id);
+  if (existsSync(knownPeersPath(path))) giveToNode(knownPeersPath(path));
   return former;
 }
 

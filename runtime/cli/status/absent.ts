@@ -2,8 +2,10 @@
 import type { AbsentMember } from "../../client/client.ts";
 import { formatTable } from "../common/table.ts";
 
-export function absentLines(absent: readonly AbsentMember[]): string[] {
+/** @param running how many members the node reaches, itself included */
+export function absentLines(absent: readonly AbsentMember[], running: number): string[] {
   if (absent.length === 0) return [];
+  const mayBeCutOff = absent.filter(({ state }) => state === "down").length >= running;
   const head = ["ABSENT", "ADDR", "STATE", "SINCE", "DECISIONS", "PURGES", "MIGRATIONS"];
   const rows = absent.map(({ name, addr, state, since, waits }) => [
     name ?? "-",
@@ -18,7 +20,9 @@ export function absentLines(absent: readonly AbsentMember[]): string[] {
       [head, ...rows],
       head.map(() => "left"),
     ),
-    "For a host that is gone for good, run: patina members forget NAME",
+    mayBeCutOff
+      ? "This node may be the one that is cut off. If they are really lost, see docs/operate/membership.md#removing-a-node"
+      : "For a host that is gone for good, run: patina members forget NAME",
   ];
 }
 

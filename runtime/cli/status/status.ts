@@ -45,7 +45,8 @@ export async function membersCommand(flags: MembersFlags, terminal: Terminal): P
           terminal.talk(shownLine(`${name} (${addr}) is ${silenceText(silence, names)}`));
       for (const { name, addr, stall } of members)
         if (stall) terminal.talk(shownLine(`${name} (${addr}) is stalled: ${stall.detail}`));
-      for (const line of absentLines(absent)) terminal.talk(line);
+      const running = members.filter(({ state }) => state === "alive").length;
+      for (const line of absentLines(absent, running)) terminal.talk(line);
     }
     return exitCodes.ok;
   });

@@ -265,12 +265,14 @@ export interface SchemaPlan {
   readonly pause?: number;
   /** Nodes that will not apply the change at once, and why. */
   readonly nodes: readonly string[];
-  /** Live queries that read something the plan changes. */
+  /** Live queries that have a client, and read something the plan changes. */
   readonly subscriptions: readonly {
     readonly id: string;
     readonly sql: string;
     /** The node that runs the query, if not the node that was asked. */
     readonly node?: string;
+    /** Why the query will fail under the new schema; absent if it stays valid. */
+    readonly error?: string;
   }[];
 }
 

@@ -31,10 +31,11 @@ export function noteLines(plan: SchemaPlan): string[] {
 export function subscriptionLines({ subscriptions }: SchemaPlan): string[] {
   return subscriptions
     .filter(({ sql }) => !sql.startsWith(consoleMark))
-    .map(({ id, sql, node }) => {
+    .map(({ id, sql, node, error }) => {
       const where = node === undefined ? "" : ` on ${node}`;
       const short = sql.replace(/\s+/g, " ").replace(/^(.{60}).{4,}(.{60})$/u, "$1 … $2");
-      return `subscription ${id}${where} is affected by the change: ${short}`;
+      const fate = error === undefined ? "is run again after the change" : `will fail (${error})`;
+      return `subscription ${id}${where} ${fate}: ${short}`;
     });
 }
 

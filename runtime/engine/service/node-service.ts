@@ -505,6 +505,8 @@ export interface SchemaPlan {
   readonly pause?: number;
   /** Lower-case names of the objects that will change or be dropped, and of the views that read them. */
   readonly touched: readonly string[];
+  /** The schema after the change, as in `SchemaInfo`. */
+  readonly statements: readonly string[];
   /** The affected live queries on other nodes. */
   readonly elsewhere?: {
     readonly queries: readonly {

@@ -1,7 +1,8 @@
 /** Reports to an operator how a change of the cluster's schema would affect rows, nodes and live queries. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { SchemaError, tokenize } from "../../../core/sql/sql-tokens.ts";
-import type { Inspections } from "../rights/inspections.ts";
+import { Inspections } from "../rights/inspections.ts";
+import { TimeSlice } from "../../base/process/time-slice.ts";
 import { type Draft, withoutPlace } from "../../base/sqlite/schema-draft.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
 import type { LiveInfo } from "./live.ts";
@@ -14,8 +15,15 @@ export interface SchemaReport
   > {
   /** The nodes that will not apply the change at once, and why: one line each. */
   readonly nodes: readonly string[];
-  /** Live queries that read something that will change. `node` is set if they run on another node. */
-  readonly subscriptions: readonly (Pick<LiveInfo, "id" | "sql"> & { readonly node?: string })[];
+  /** Live queries that have a client, and read something that will change. */
+  readonly subscriptions: readonly AffectedQuery[];
+}
+
+interface AffectedQuery extends Pick<LiveInfo, "id" | "sql"> {
+  /** Set if it runs on another node. */
+  readonly node?: string;
+  /** Set if the new schema will refuse it. */
+  readonly error?: string;
 }
 
 /** @throws ServiceError */
@@ -23,7 +31,7 @@ export async function reportOf(
   node: NodeService,
   schema: readonly SchemaSource[],
 ): Promise<SchemaReport> {
-  const { touched, elsewhere, ...plan } = await node.planSchema(schema);
+  const { touched, statements, elsewhere, ...plan } = await node.planSchema(schema);
   const names = new Set(touched);
   const live = names.size === 0 ? [] : await node.live.list();
   const { schemaDifferences } = await node.status(true);
@@ -37,11 +45,35 @@ export async function reportOf(
       ...schemaDifferences.map((line) => `schema differs on ${line}`),
       ...(elsewhere?.silent ?? []).map((name) => `${name} did not report its live queries`),
     ],
-    subscriptions: [
-      ...live.filter(({ sql }) => namesAny(sql, names)).map(({ id, sql }) => ({ id, sql })),
+    subscriptions: await withErrors(statements, [
+      ...live
+        .filter(({ sql, listeners }) => listeners > 0 && namesAny(sql, names))
+        .map(({ id, sql }) => ({ id, sql })),
       ...(elsewhere?.queries ?? []),
-    ],
+    ]),
   };
+}
+
+/** Prepares each query against the schema to come. Those that fail are listed first. */
+async function withErrors(
+  statements: readonly string[],
+  queries: readonly AffectedQuery[],
+): Promise<AffectedQuery[]> {
+  if (queries.length === 0) return [];
+  const inspections = new Inspections(() => statements);
+  const slice = new TimeSlice();
+  const [failing, others]: [AffectedQuery[], AffectedQuery[]] = [[], []];
+  try {
+    for (const query of queries) {
+      const { inspection } = await inspections.inspect(query.sql, null);
+      if (inspection.type === "error") failing.push({ ...query, error: inspection.message });
+      else others.push(query);
+      if (slice.isOver) await slice.next();
+    }
+  } finally {
+    inspections.close();
+  }
+  return [...failing, ...others];
 }
 
 /** The plan of a change with the files that apply it, or the statement that failed. */

@@ -69,6 +69,21 @@ export function* memberProblems(
     );
 }
 
+/** The problems whose remedy is to forget the members that are down. */
+const blamingAbsent: ReadonlySet<string> = new Set([
+  "member_down",
+  "purge_blocked",
+  "versions_waiting",
+]);
+
+/** For a node without a majority: the members that it takes for down may all be running, and must not be forgotten. */
+export function asSeenFromMinority(found: NodeProblem): NodeProblem {
+  if (!blamingAbsent.has(found.code) || !found.remedy.includes("members forget")) return found;
+  const remedy =
+    "this node reaches no majority, so it may be the one that is cut off: check its network; if the others are really lost, see docs/operate/membership.md#removing-a-node";
+  return { ...found, remedy };
+}
+
 /** @param names the members that run an older release, although the cluster's purges erase (CT32) */
 export function* olderMemberProblems(names: readonly string[]): Generator<NodeProblem> {
   if (names.length === 0) return;

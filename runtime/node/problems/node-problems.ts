@@ -8,6 +8,7 @@ import { Backlog } from "./backlog.ts";
 import { catalogProblems, voterProblems } from "./catalog.ts";
 import { fileProblems, liveProblems, vitalProblems } from "./host.ts";
 import {
+  asSeenFromMinority,
   memberProblems,
   olderMemberProblems,
   oldNodeProblems,
@@ -85,7 +86,10 @@ export class NodeProblems {
     ]);
     const unapplied = [...new Set(status.schemaTrouble).difference(new Set(unlikeLoaded))];
     problems.push(...schemaProblems(unlike, unapplied), ...ofVoters, ...ofLive);
-    const { error = [], warning = [] } = Object.groupBy(problems, ({ severity }) => severity);
+    const mayBeCutOff =
+      node.withoutMajorityMs > 0 && problems.some(({ code }) => code === "member_down");
+    const advised = mayBeCutOff ? problems.map(asSeenFromMinority) : problems;
+    const { error = [], warning = [] } = Object.groupBy(advised, ({ severity }) => severity);
     return {
       ...status,
       schemaTrouble: [...unlike, ...unapplied],

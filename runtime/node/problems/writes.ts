@@ -106,7 +106,7 @@ export function* sequenceProblems(
   const publicMessage = `numbers left on this node: ${left}`;
   const message = `${publicMessage}, for ${sequences.find((one) => one.left === left)?.name}`;
   const remedy = away
-    ? `new ones may wait for members that are away: ${away} (${listed(awaited.map(({ address }) => address))}); start them, or run patina members forget with each of these addresses, and --force if the rest are no majority`
+    ? `new ones may wait for members that are away: ${away} (${listed(awaited.map(({ address }) => address))}); start or reconnect them; only if they are gone for good, run patina members forget with each of these addresses, and --force if the rest are no majority`
     : "run patina doctor on the other members, since one may wait for a member that is away; if no node has numbers left, give the sequence a wider type";
   const code = left === 0 ? "sequence_exhausted" : "sequence_low";
   yield { ...problem(code, message, remedy), publicMessage };

@@ -59,7 +59,7 @@ export const stateDigits = 6;
 /** @throws SchemaRefusedError */
 export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]): SchemaPlan {
   refuseChange(store, schema);
-  const { steps, rewrites: always, touched: names } = tryOnEmptyCopy(store, schema);
+  const { steps, rewrites: always, touched: names, statements } = tryOnEmptyCopy(store, schema);
   const { rewrites, pause } = rewritesOf(store, schema, always);
   const backfilled = backfillsOf(store, schema).map(({ table }) => {
     const name = store.engine.byId.get(table)?.schema.name;
@@ -75,6 +75,7 @@ export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]):
     rewrites,
     ...(rewrites.length > 0 && { pause }),
     touched: names,
+    statements,
   };
 }
 
@@ -171,7 +172,7 @@ export function restrictedRegionalTables(
 export function tryOnEmptyCopy(
   store: SqliteStore,
   schema: readonly SchemaSource[],
-): Pick<SchemaPlan, "steps" | "rewrites" | "touched"> {
+): Pick<SchemaPlan, "steps" | "rewrites" | "touched" | "statements"> {
   const { db } = store.engine;
   const actor = "0".repeat(32) as ActorId;
   const copy = new SqliteStore({ path: ":memory:", actor, schema: storedStatements(db) });
@@ -188,6 +189,7 @@ export function tryOnEmptyCopy(
         return begun.has(name) || (was !== undefined && was.n !== n) ? [name] : [];
       }),
       touched: touched(before, after),
+      statements: storedStatements(copy.engine.db),
     };
   } finally {
     copy.close();

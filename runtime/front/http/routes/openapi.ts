@@ -498,7 +498,7 @@ export const schemas = {
         rewrites: { ...texts, description: "Tables that must be rewritten" },
         pause: { ...real, description: "Estimated seconds for which the rewrites block writes" },
         nodes: texts,
-        subscriptions: listOf(object({ id: text, sql: text, node: text })),
+        subscriptions: listOf(object({ id: text, sql: text, node: text, error: text })),
       }),
     ),
   },

@@ -85,6 +85,11 @@ async function keyAndBack(cluster: PlannedCluster): Promise<void> {
   const plan = await cluster.client(one).planSchema(files);
   expect(plan).toMatchObject({ rewrites: ["kv"] });
   expect(plan.subscriptions).toMatchObject([{ sql: "SELECT k FROM kv", node: expect.any(String) }]);
+  expect(plan.subscriptions[0]?.error).toBeUndefined();
+  const renamed = [{ name: "key.sql", text: text.replace("(k TEXT", "(other TEXT") }];
+  expect((await cluster.client(one).planSchema(renamed)).subscriptions).toMatchObject([
+    { error: "no such column: k" },
+  ]);
   await cluster.client(one).applySchema(files, { plan: plan.plan, allowDestructive: true });
   const keyOn = (node: RunningNode) => () =>
     node.rows("SELECT k, name FROM kv, pragma_table_info('kv') WHERE pk = 1").catch(() => []);

@@ -152,6 +152,24 @@ test("DE05: a host that has left is refused by every member, also by one that wa
     await awaitRow(off, "back");
   }));
 
+test("MR02: a host that has left since the backup stays gone after a reseed", () =>
+  simulated(async () => {
+    const { issuer, gone, other } = await founded("gone", "other");
+    await command(issuer, "backup", "copy.db");
+    await command(gone, "leave");
+    await sleep(5000);
+    await Promise.all([issuer.stop(), other.stop()]);
+    const reseeded = await command(issuer, "reseed", "copy.db", "--json");
+    const { reseed_id: id } = JSON.parse(reseeded) as { reseed_id: number };
+    await command(other, "reseed", "--join", String(id));
+    issuer.args = [];
+    issuer.start();
+    await start(other, []);
+    await sleep(90_000);
+    for (const host of [issuer, other])
+      expect([await absentAt(host), await host.problems()]).toEqual([[], []]);
+  }));
+
 test("DE06: an issuer that renews certificates for longer keeps a void key for longer", () =>
   simulated(async () => {
     const issuer = newHost();

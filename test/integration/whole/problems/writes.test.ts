@@ -25,6 +25,9 @@ test("an update whose row is lost is reported as waiting, and as left out once t
     c.machine.powerOff();
     await lists(a, "versions_waiting", "1 version of c");
     await lists(a, "member_down", "members b, c");
+    // From here, a cannot tell whether they are lost or it is cut off.
+    for (const { remedy } of await a.problems()) expect(remedy).not.toContain("members forget");
+    expect((await a.run("members")).stderr).toContain("may be the one that is cut off");
     for (const { name } of [b, c]) await command(a, "members", "forget", name, "--force");
     await lists(a, "writes_left_out", "1 acknowledged write");
     await command(a, "left-out", "discard", "--all");

@@ -100,6 +100,21 @@ export function knownPeersPath(dbPath: string): string {
   return `${dbPath}-peers`;
 }
 
+/**
+ * For a reseed, which replaces the file: the members that were gone for good stay so, although the backup or the list of
+ * contacts still names them. Call before the database is replaced.
+ * @returns a function to call afterwards, with the reseed id
+ */
+export function carryRetired(dbPath: string): (reseedId: number) => Promise<void> {
+  const path = knownPeersPath(dbPath);
+  const { retired } = read(path, null);
+  return async (reseedId) => {
+    if (retired.length === 0) return;
+    const file = { cluster_id: reseedId, protocol: protocolVersion, seen: {}, retired };
+    await replace(path, `${JSON.stringify(file)}\n`);
+  };
+}
+
 export class KnownPeers {
   /** The members that the previous run saved. */
   readonly members: readonly FormerMember[];
@@ -234,9 +249,10 @@ function latest(seen: ReadonlyMap<Address, number>): Map<Address, number> {
   return new Map(sorted.slice(0, 2 * maxRemembered).filter(([, ms]) => newest - ms <= keptMs));
 }
 
+/** @param clusterId null accepts any */
 function read(
   path: string,
-  clusterId: number,
+  clusterId: number | null,
 ): {
   readonly seen: Map<Address, number>;
   readonly absent: readonly AbsentMember[];
@@ -264,7 +280,8 @@ function read(
       rolls?: unknown;
     };
     // The node was moved to another cluster, so these peers are irrelevant.
-    if (file.cluster_id !== clusterId) return { seen, absent: [], members: [], retired: [] };
+    if (clusterId !== null && file.cluster_id !== clusterId)
+      return { seen, absent: [], members: [], retired: [] };
     for (const [address, ms] of Object.entries(file.seen as object)) {
       if (typeof ms === "number" && parseHostPort(address) !== null) {
         seen.set(address as Address, ms);
