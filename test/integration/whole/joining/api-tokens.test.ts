@@ -43,7 +43,7 @@ function follow<T>(items: AsyncIterable<T>): { last?: T; error?: PatinaError } {
 }
 
 test("both tokens work during a rotation; then the old one's streams and sessions end, and clients with the new one go on", () =>
-  onWholeNodes({ hosts: 2, schema }, async ([a, b], cluster) => {
+  onWholeNodes({ hosts: 2, schema, catalog: true }, async ([a, b], cluster) => {
     await cluster.startVoters(["locks/"]);
     const rights = ["--read", "kv", "--locks", "job"];
     const old = await token(a, "create", "app", ...rights, "--expires", "90d");
