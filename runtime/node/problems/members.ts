@@ -78,7 +78,7 @@ const blamingAbsent: ReadonlySet<string> = new Set([
 
 /** For a node without a majority: the members that it takes for down may all be running, and must not be forgotten. */
 export function asSeenFromMinority(found: NodeProblem): NodeProblem {
-  if (!blamingAbsent.has(found.code) || !found.remedy.includes("members forget")) return found;
+  if (!blamingAbsent.has(found.code)) return found;
   const remedy =
     "this node reaches no majority, so it may be the one that is cut off: check its network; if the others are really lost, see docs/operate/membership.md#removing-a-node";
   return { ...found, remedy };
