@@ -139,7 +139,12 @@ describe("differences", () => {
 
   test("SI37: others lack a write only until its last copy is lost", () => {
     const trace = traceOf(commit(1, 0, 1), { t: 2, k: "crash", n: 0, disk: "lost" });
-    expect(shownApart(trace, 0)).toEqual(["n1 differs in kv", "n2 differs in kv"]);
+    expect(shownApart(trace, 0)).toEqual([
+      "n1 is behind",
+      "n1 differs in kv",
+      "n2 is behind",
+      "n2 differs in kv",
+    ]);
     expect(shownApart(trace, 1)).toEqual([]);
   });
 
