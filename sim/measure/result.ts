@@ -25,6 +25,8 @@ export interface RunResult {
   readonly stretchMs?: number;
   /** Whether the live nodes ended with the same data and correct member lists. */
   readonly converged: boolean;
+  /** Set if a violation has ended a run of whole nodes before they could be compared. */
+  readonly endedEarly?: true;
   /** The time from the last disturbance until all live nodes held the same data; null if they never did. */
   readonly convergedAfterMs: number | null;
   /** The state hash that all live nodes share; empty if they differ. */

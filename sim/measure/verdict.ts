@@ -9,7 +9,14 @@ import type { RunResult } from "./result.ts";
 /** The part of a result that decides the verdict. */
 export type Outcome = Pick<
   RunResult,
-  "converged" | "convergedAfterMs" | "stateHash" | "apart" | "stopped" | "untested" | "ownProtocol"
+  | "converged"
+  | "endedEarly"
+  | "convergedAfterMs"
+  | "stateHash"
+  | "apart"
+  | "stopped"
+  | "untested"
+  | "ownProtocol"
 > & { readonly violations: readonly { readonly check: string }[] };
 
 const namesListed = 5;
@@ -39,9 +46,11 @@ export function traceResultOf(result: RunResult): TraceResult {
   return { verdict: verdictOf(result), ok, convergedAfterMs, ...notCompared, writes };
 }
 
-/** Whether an exception has ended the run, so that the nodes were not compared. */
+/** Whether an exception or a violation has ended the run, so that the nodes were not compared. */
 export function wasEndedEarly(outcome: Outcome): boolean {
-  return hasFailed(outcome, "module") || hasFailed(outcome, "no-crash") || programFailed(outcome);
+  return (
+    outcome.endedEarly === true || hasFailed(outcome, "module") || hasFailed(outcome, "no-crash")
+  );
 }
 
 /** A side of one node agrees with nobody. */
@@ -62,6 +71,7 @@ function disagreement(outcome: Outcome): string {
   if (hasFailed(outcome, "module")) return "the run was ended by an error in the module";
   if (hasFailed(outcome, "no-crash")) return "the run was ended by an exception in a node";
   if (programFailed(outcome)) return "the run was ended by the failure of a program";
+  if (outcome.endedEarly === true) return "the run was ended at its first violation";
   if (hasFailed(outcome, "converge")) {
     return sameHash
       ? "the nodes have the same state hash, but differ in versions or in data that it does not cover"

@@ -685,6 +685,7 @@ export class Run {
         (expected > 0 || this.#converged) &&
         this.#module?.code.failed !== true,
       converged: this.#converged,
+      ...(world.broken && this.#whole !== null && { endedEarly: true }),
       convergedAfterMs: this.#convergedAfterMs(),
       stateHash: this.#stateHash(),
       traceHash: world.trace.hash.digest(),

@@ -60,6 +60,9 @@ export const staleRead = join(import.meta.dirname, "stale-read.ndjson.gz");
 /** One with the bug `old-append-truncates`, whose header says that it is shrunk. */
 export const lateAppend = join(import.meta.dirname, "late-append.ndjson.gz");
 
+/** The example worker with the bug that repeats a credit, on whole nodes. */
+export const retriedCredit = join(import.meta.dirname, "retried-credit.ndjson.gz");
+
 export async function openFile(page: Page, path: string): Promise<void> {
   await page.keyboard.press("o");
   await page.getByRole("dialog").locator('input[type="file"]').setInputFiles(path);

@@ -8,6 +8,7 @@ import { forkCases } from "./cases/fork.ts";
 import { labelCases } from "./cases/labels.ts";
 import { linkCases } from "./cases/links.ts";
 import { liveCases } from "./cases/live.ts";
+import { logCases } from "./cases/log.ts";
 import { nodeCases } from "./cases/node.ts";
 import { serverCases } from "./cases/server.ts";
 import { sourceCases } from "./cases/sources.ts";
@@ -45,6 +46,7 @@ for (const cases of [
   exportCases,
   everyoneCases,
   labelCases,
+  logCases,
   storyCases,
   serverCases,
 ])

@@ -24,6 +24,7 @@ export async function exportView(kind: ExportKind, runs: readonly Shown[]): Prom
     case "page.png": {
       const width = kind.startsWith("column") ? "column" : "page";
       const figures = runs.flatMap(({ view }) => view.figure(width) ?? []);
+      if (runs[0]?.state.view === "log") return "This view is text, and has no figure.";
       if (figures.length === 0) return "This view is a table; export it as CSV.";
       const captions = runs.map(({ loaded }, i) => `${letters[i]}: ${loaded.name}`);
       const figure = stacked(figures, runs.length > 1 ? captions : []);

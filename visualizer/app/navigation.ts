@@ -21,7 +21,9 @@ export function openingTime({ index, trace, end, failure }: Loaded): number {
 
 /** The nodes of a module's protocol report neither members nor rows. */
 export function hasView({ trace, index }: Loaded, view: ViewId): boolean {
-  if (view === "history") return index.module.calls.size > 0;
+  const { calls, notes, hasOutput } = index.module;
+  if (view === "history") return calls.size > 0;
+  if (view === "log") return calls.size + notes.length > 0 || hasOutput;
   return trace.header.module !== "protocol" || (view !== "members" && view !== "data");
 }
 
@@ -55,17 +57,24 @@ function stepsWindow(loaded: Loaded, widthPx: number): readonly [number, number]
  * reset.
  */
 export function freshState(
-  { view, split: below, speed, planes, layout, inspector }: AppState,
+  { view, split: below, speed, planes: before, layout, inspector }: AppState,
   loaded: Loaded,
   widthPx = Infinity,
 ): AppState {
-  if (loaded.trace.header.options["shrunk"] === true && hasSteps(loaded)) {
+  const { hasOutput } = loaded.index.module;
+  // The steps of whole nodes are too many to show what a program did.
+  const isShrunk = loaded.trace.header.options["shrunk"] === true && !hasOutput;
+  if (isShrunk && hasSteps(loaded)) {
     const [from, to] = stepsWindow(loaded, widthPx);
     // The picture has the violation and its calls, and needs the room of the panels that would repeat them.
     return { ...initialState, axis: "steps", inspector: false, speed, layout, from, to };
   }
   const [from, to] = openingWindow(loaded);
-  const split = loaded.failure?.calls.size ? "history" : below;
+  const usual = hasOutput ? "log" : below === "log" ? null : below;
+  const split = loaded.failure?.calls.size ? "history" : usual;
+  // The nodes' messages would bury the calls of a program that has failed.
+  const isOfProgram = /^(always|eventually|finally|program):/.test(loaded.failure?.text ?? "");
+  const planes = isOfProgram && hasOutput ? 0 : before || initialState.planes;
   // In a trace of a single node, that node's view is all that is known of the others.
   const alone = loaded.trace.header.source === "live" && loaded.told.length === 1;
   const observer = alone ? (loaded.told[0] as number) : initialState.observer;

@@ -8,6 +8,7 @@ export const viewIds = [
   "convergence",
   "data",
   "history",
+  "log",
 ] as const;
 export type ViewId = (typeof viewIds)[number];
 

@@ -6,6 +6,7 @@ import { ClusterView } from "../views/cluster/view.ts";
 import { ConvergenceView } from "../views/convergence/view.ts";
 import { DataView } from "../views/data/view.ts";
 import { HistoryView } from "../views/history/view.ts";
+import { LogView } from "../views/log/view.ts";
 import { MembersView } from "../views/members/view.ts";
 import { StepsView } from "../views/space-time/steps/view.ts";
 import { SpaceTimeView } from "../views/space-time/view.ts";
@@ -23,6 +24,7 @@ export const viewNames: Readonly<Record<ViewId, string>> = {
   convergence: "Convergence",
   data: "Data",
   history: "History",
+  log: "Log",
 };
 
 function createView(id: ViewId, bySteps: boolean, app: Actions): View {
@@ -39,6 +41,8 @@ function createView(id: ViewId, bySteps: boolean, app: Actions): View {
       return new DataView(app);
     case "history":
       return new HistoryView(app);
+    case "log":
+      return new LogView(app);
   }
 }
 

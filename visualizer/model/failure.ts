@@ -1,6 +1,7 @@
 /** Finds the part of a run that explains its first violation. */
 import { finalName } from "../../sim/workloads/final-client.ts";
 import { Kind } from "./kinds.ts";
+import { isRoutineCall } from "./log.ts";
 import { isFailure, type ModuleEvents } from "./module-events.ts";
 import { sideObject, type Trace } from "./trace.ts";
 import type { TraceIndex } from "./trace-index.ts";
@@ -35,7 +36,8 @@ const routine: readonly number[] = [
   Kind.lift,
 ];
 
-export function failureOf(trace: Trace, { marks, module }: TraceIndex): Failure | null {
+export function failureOf(trace: Trace, index: TraceIndex): Failure | null {
+  const { marks, module } = index;
   const mark = marks.find(({ kind }) => kind === "violation");
   if (mark === undefined) return null;
   const { event, text } = mark;
@@ -47,7 +49,9 @@ export function failureOf(trace: Trace, { marks, module }: TraceIndex): Failure 
   const events =
     framed.length > 0
       ? framed.flatMap((call) => [call, module.otherEnd.get(call) ?? call])
-      : stepsBefore(trace, event);
+      : module.hasOutput
+        ? programStepsBefore(trace, index, event)
+        : stepsBefore(trace, event);
   const times = events.map((i) => trace.t[i] as number).sort((a, b) => a - b);
   const [from, last] = [times[0] ?? 0, times.at(-1) ?? mark.t];
   const isNear = framed.length === 0 && (mark.t - last <= 2 * (last - from) || last === from);
@@ -75,6 +79,19 @@ function stallOf(
     if (i > (served.at(-1) ?? -1)) break;
   }
   return [...served, ...faults.slice(-maxBeforeStall), ...named.filter(isEarly)];
+}
+
+/** The programs' last calls and printed lines. What the nodes did in between rarely explains a program's mistake. */
+function programStepsBefore(trace: Trace, index: TraceIndex, violation: number): number[] {
+  const steps: number[] = [];
+  for (let i = violation - 1; i >= 0 && steps.length < maxSteps; i--) {
+    const kind = trace.kind[i];
+    if (
+      kind === Kind.call ? !isRoutineCall(trace, index, i) : kind === Kind.log || kind === Kind.exit
+    )
+      steps.push(i);
+  }
+  return steps;
 }
 
 function stepsBefore({ kind, t, header }: Trace, violation: number): number[] {

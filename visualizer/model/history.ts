@@ -2,7 +2,7 @@
 import { isObject } from "../../core/base/is-object.ts";
 import type { Operation } from "../../sim/history/operation.ts";
 import type { JsonObject } from "./ingest/line-fields.ts";
-import { type ModuleEvents, stateText, statementsOf } from "./module-events.ts";
+import { type ModuleEvents, requestText, statementsOf } from "./module-events.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 
 /** The call that begins at `event`, with times in milliseconds. */
@@ -25,7 +25,7 @@ export function operationAt(trace: Trace, { otherEnd }: ModuleEvents, event: num
 function requestOf(call: JsonObject): Pick<Operation, "op" | "key" | "value"> {
   const { data } = call;
   const { op, key, ...others } = isObject(data) ? data : ({} as JsonObject);
-  if (typeof op !== "string") return { op: statementsOf(call).join("; ") || stateText(data) };
+  if (typeof op !== "string") return { op: statementsOf(call).join("; ") || requestText(call) };
   const values =
     "from" in others && op === "cas" ? [others["from"], others["to"]] : Object.values(others);
   return { op, key, value: values.length > 1 ? values : values[0] };

@@ -35,6 +35,9 @@ export const kindNames = [
   "merge",
   "silent",
   "cleared",
+  "log",
+  "exit",
+  "stream",
 ] as const;
 
 export type KindName = (typeof kindNames)[number];
@@ -73,6 +76,9 @@ export const Kind = {
   merge: 29,
   silent: 30,
   cleared: 31,
+  log: 32,
+  exit: 33,
+  stream: 34,
 } as const satisfies Record<KindName, number>;
 
 export const planeNames = ["swim", "gossip", "sync"] as const;

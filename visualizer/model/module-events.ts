@@ -1,5 +1,6 @@
 /** What a module adds to a trace: its clients' calls, its notes, and the states of its own protocol. */
 import { isObject } from "../../core/base/is-object.ts";
+import { exitText } from "../../sim/module/event-text.ts";
 import { finalName } from "../../sim/workloads/final-client.ts";
 import { formatValue } from "./format.ts";
 import { Kind } from "./kinds.ts";
@@ -21,6 +22,8 @@ export interface ModuleEvents {
   /** From a call to its answer and back, as events. A call without an answer is not here. */
   readonly otherEnd: ReadonlyMap<number, number>;
   readonly notes: readonly number[];
+  /** Whether a program has printed a line or has ended. */
+  readonly hasOutput: boolean;
   readonly locals: readonly LocalSpan[];
   /** What states are coloured by: the first text among their fields, such as a role, or else all of it. */
   readonly phases: readonly string[];
@@ -33,11 +36,13 @@ export function buildModuleEvents(trace: Trace): ModuleEvents {
   const locals: LocalSpan[] = [];
   const phases = new Map<string, number>();
   const open: (LocalSpan | undefined)[] = [];
+  let hasOutput = false;
   for (let i = 0; i < trace.count; i++) {
     const kind = trace.kind[i] as number;
     if (kind < Kind.crash) continue;
     const n = trace.node[i] as number;
     if (kind === Kind.note) notes.push(i);
+    else if (kind === Kind.log || kind === Kind.exit) hasOutput = true;
     else if (kind === Kind.call) calls.set(trace.aux[i] as number, i);
     else if (kind === Kind.answer) {
       const call = calls.get(trace.aux[i] as number);
@@ -55,7 +60,7 @@ export function buildModuleEvents(trace: Trace): ModuleEvents {
       locals.push((open[n] = { event: i, text, phase: phases.get(name) as number, to: Infinity }));
     }
   }
-  return { calls, otherEnd, notes, locals, phases: [...phases.keys()] };
+  return { calls, otherEnd, notes, hasOutput, locals, phases: [...phases.keys()] };
 }
 
 /** The state of node `n` just after `event`; null if it has none then. */
@@ -80,14 +85,14 @@ export function isFailure({ kind, value }: Trace, i: number): boolean {
 /** The sentence for one of these events; null for any other. */
 export function moduleTitle(trace: Trace, i: number): string | null {
   const kind = trace.kind[i] as number;
-  if (kind < Kind.call || kind > Kind.local) return null;
+  if (kind < Kind.call || (kind > Kind.local && kind < Kind.log)) return null;
   const line = lineOf(trace, i);
   const name = nodeName(trace, trace.node[i] as number);
   const { client, error } = line;
   const caller = client === finalName ? "the final client" : String(client);
   switch (kind) {
     case Kind.call:
-      return short(`${caller} calls ${name}: ${statementsOf(line)[0] ?? stateText(line["data"])}`);
+      return short(`${caller} calls ${name}: ${statementsOf(line)[0] ?? requestText(line)}`);
     case Kind.answer: {
       // A protocol of one's own knows no HTTP statuses.
       const text =
@@ -104,9 +109,36 @@ export function moduleTitle(trace: Trace, i: number): string | null {
       const who = typeof client === "string" ? client : trace.node[i] === -1 ? "note" : name;
       return short(`${who}: ${String(line["text"])}`);
     }
+    case Kind.log:
+      return short(`${String(line["program"])}@${name} prints: ${String(line["text"])}`);
+    case Kind.exit:
+      return short(`${String(line["program"])}@${name} ${exitText(line)}`);
+    case Kind.stream:
+      return line["end"] === undefined
+        ? `${name} sends ${caller} more of a stream`
+        : short(`a stream of ${caller} ends: ${stateText(line["end"])}`);
     default:
       return short(`${name}: ${stateText(line["state"])}`);
   }
+}
+
+/** Whether a note is a line of a whole node's own log. */
+export function isNodeLog(trace: Trace, note: number): boolean {
+  return (
+    lineOf(trace, note)["client"] === `the log of ${nodeName(trace, trace.node[note] as number)}`
+  );
+}
+
+/** A call without SQL: a program's route, or else the data. */
+export function requestText({ route, data }: JsonObject): string {
+  return typeof route === "string" ? route : stateText(data);
+}
+
+/** The text beside the flag of a note, a printed line or the end of a program. */
+export function flagText(trace: Trace, i: number): string {
+  const line = lineOf(trace, i);
+  if (trace.kind[i] !== Kind.exit) return String(line["text"]);
+  return `${String(line["program"])} ${exitText(line)}`;
 }
 
 /** The statements of a call, each with its parameters. */

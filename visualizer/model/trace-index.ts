@@ -179,6 +179,8 @@ function isMark(kind: number): boolean {
     kind === Kind.member ||
     kind === Kind.silent ||
     kind === Kind.cleared ||
+    kind === Kind.log ||
+    kind === Kind.exit ||
     (kind >= Kind.call && kind <= Kind.fail)
   );
 }

@@ -4,7 +4,7 @@ import type { Loaded } from "../app/loaded.ts";
 import { titleOf } from "../model/words/describe.ts";
 import { formatCount, formatDuration, formatTime } from "../model/format.ts";
 import { Kind } from "../model/kinds.ts";
-import { isFailure } from "../model/module-events.ts";
+import { isFailure, isNodeLog } from "../model/module-events.ts";
 import { type Episode, longestFirst, meetingText, peakText } from "../model/story.ts";
 import { statusText } from "../model/timeline.ts";
 import { nodeName } from "../model/trace.ts";
@@ -28,6 +28,8 @@ export function storyList(loaded: Loaded, app: AppApi): Child[] {
     text,
     show: () => app.selectHere({ type: "event", event }),
   });
+  // The view Log has room for the lines of the nodes' own logs.
+  const notes = module.notes.filter((event) => !isNodeLog(trace, event));
   const lines = [
     ...story
       .toSorted(longestFirst)
@@ -41,7 +43,16 @@ export function storyList(loaded: Loaded, app: AppApi): Child[] {
         text: `${nodeName(trace, n)} ${statusText[status]}, to the end`,
         show: () => app.moveTo(from),
       })),
-    ...module.notes.slice(0, notesListed).map((event) => ofEvent(event)),
+    ...timeline.bands
+      .filter(({ sickness }) => sickness !== null)
+      .toSorted(longestFirst)
+      .slice(0, episodesListed)
+      .map(({ from, to, text }) => ({
+        t: from,
+        text: `${text}, ${lengthText(from, to)}`,
+        show: () => app.moveTo(from),
+      })),
+    ...notes.slice(0, notesListed).map((event) => ofEvent(event)),
   ];
   const calls =
     trace.header.module === "none"
@@ -80,8 +91,12 @@ export function storyList(loaded: Loaded, app: AppApi): Child[] {
         ),
     ),
     more(story.length - episodesListed, "shorter disturbance"),
-    more(module.notes.length - notesListed, "later note"),
+    more(notes.length - notesListed, "later note"),
   ];
+}
+
+function lengthText(from: number, to: number): string {
+  return to === Infinity ? "to the end" : `for ${formatDuration(to - from)}`;
 }
 
 function linesOf({ trace, end }: Loaded, episode: Episode, app: AppApi): Line[] {
@@ -96,10 +111,14 @@ function linesOf({ trace, end }: Loaded, episode: Episode, app: AppApi): Line[] 
     },
   });
   const others = faults.length > faultsListed ? `, and ${faults.length - faultsListed} more` : "";
-  const length = to === Infinity ? "to the end" : `for ${formatDuration(to - from)}`;
   const last = Math.min(end, metAt ?? to);
   const lines = [
-    line(from, `${faults.slice(0, faultsListed).join("; ")}${others}, ${length}`, from, last),
+    line(
+      from,
+      `${faults.slice(0, faultsListed).join("; ")}${others}, ${lengthText(from, to)}`,
+      from,
+      last,
+    ),
   ];
   if (peak !== null)
     lines.push(line(peak.t, `${nodeName(trace, peak.n)} ${peakText(peak.versions)}`, from, last));

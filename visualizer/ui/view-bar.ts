@@ -165,7 +165,10 @@ export class ViewBar {
       ],
       String(state.observer),
     );
-    this.#split.update(splitOptions(loaded, state), state.split ?? "");
+    this.#split.update(
+      splitOptions(loaded, state),
+      state.split === state.view ? "" : (state.split ?? ""),
+    );
   }
 }
 

@@ -3,11 +3,11 @@ import { isObject } from "../../../core/base/is-object.ts";
 import { parseTraceLine, type TraceEvent } from "../../../core/trace/trace-event.ts";
 import { operationText } from "../../../sim/history/operation.ts";
 import type { Call } from "../../../sim/module/api.ts";
+import { isRoutine, settingOf, textOf } from "../../../sim/module/event-text.ts";
 import { operationsOf } from "../../../sim/module/operations.ts";
 import type { Run } from "../../../sim/run/run.ts";
 import { finalName } from "../../../sim/workloads/final-client.ts";
 import type { Violation } from "../../../sim/world/world.ts";
-import { settingOf, textOf } from "./event-text.ts";
 
 const maxWidth = 110;
 /** A request with other fields than these is printed as JSON. */
@@ -82,10 +82,8 @@ function verdictOf({ world }: Run, { check, node, detail, calls = [] }: Violatio
   return `✗ ${check}${where}: ${calls.length > 0 ? detail.split("\n")[0] : detail}`;
 }
 
-/** Whether it is one of the calls that a program's libraries make all the time. */
-function isRoutine({ route = "", answer }: Call): boolean {
-  const isLost = answer?.ok === true && answer.value?.state === "lost";
-  return /^connect$|\/(livez|readyz|locks\/(open|renew))$/.test(route) && !isLost;
+function isRoutineCall({ route = "", data, answer }: Call): boolean {
+  return isRoutine(route, data, answer?.ok === true ? answer.value : undefined);
 }
 
 function fieldsText(data: unknown): string {
@@ -146,7 +144,7 @@ function linesOf(
       case "call":
       case "answer": {
         const call = history[event.id];
-        if (call === undefined || (isRoutine(call) && !conflicts.includes(call.id)))
+        if (call === undefined || (isRoutineCall(call) && !conflicts.includes(call.id)))
           return line(ranks.message);
         const usual =
           call.answer?.ok === false && !call.answer.mayHaveRun ? ranks.failedCall : ranks.call;

@@ -195,5 +195,29 @@ export function sourceCases(here: Here): void {
       },
       { empty: true },
     );
+
+    pageTest(
+      here,
+      "the run dialog keeps what was typed, and a reload shows that run instead of the first file",
+      (world) => world.server.url,
+      async (one) => {
+        await one.keyboard.press("r");
+        const dialog = one.getByRole("dialog");
+        const field = (name: string) => dialog.getByLabel(new RegExp(`^${name}`)).first();
+        await dialog.getByLabel("Scenario", { exact: true }).selectOption("control");
+        await field("Loss").fill("10");
+        await field("Nodes").fill("3");
+        await field("Nodes").blur();
+        expect(await field("Loss").inputValue()).toBe("10");
+        await dialog.getByRole("button", { name: "Run", exact: true }).click();
+        await eventually(() => one.locator(".trace-name").textContent()).toBe("control");
+        await linkOf(one, "scenario");
+        await one.keyboard.press("r");
+        expect(await field("Loss").inputValue()).toBe("10");
+        await one.reload();
+        await whenOpen(one);
+        expect(await one.locator(".trace-name").textContent()).toBe("control");
+      },
+    );
   });
 }

@@ -6,7 +6,9 @@ import { afterAll, expect, test, vi } from "vitest";
 import { bugs } from "../../../experiments/examples/worker/bugs.ts";
 import checks from "../../../experiments/examples/worker/checks.ts";
 import { assertCluster } from "../../../packaging/exports/testing.ts";
+import { logOf } from "../../../visualizer/model/log.ts";
 import { deep } from "../../depth.ts";
+import { loadLines } from "../../unit/visualizer/same-story.ts";
 import { examplesOf } from "../manual/examples.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "patina-worker-"));
@@ -18,16 +20,32 @@ const source = readFileSync(checks.programs.worker, "utf8").replace(
   client.pathname,
 );
 
+/** What the story and the page must show of each bug. */
+const causes = {
+  "runs-once": /(worker@n\d) gets 202.*\1 prints: \{"ran"/s,
+  "credits-once":
+    /(worker@n\d) asks n\d: UPDATE wallet[^\n]*key (\w{8}).*has committed.*\1 asks n\d: UPDATE wallet[^\n]*key (?!\2)/s,
+  "pays-once":
+    /(worker@n\d) asks n\d: SELECT earned - paid.*\1 asks n\d: POST \/v1\/locks\/acquire "payout".*\1 prints: \{"paid"/s,
+};
+
 test.each(bugs)("a default test fails a worker that $name", async ({ property, right, wrong }) => {
   using _quiet = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   expect(source).toContain(right);
   const worker = join(folder, `${property}.mts`);
   writeFileSync(worker, source.replace(right, wrong));
+  const trace = join(folder, "trace.ndjson");
   const done = assertCluster(
-    { ...checks, programs: { worker }, trace: join(folder, "trace.ndjson") },
+    { ...checks, programs: { worker }, trace },
     { seed: 1, endOnFailure: true },
   );
   await expect(done).rejects.toThrow(`✗ always:${property}`);
+
+  const page = loadLines([readFileSync(trace, "utf8")]);
+  expect(page.outcome?.verdict).toBe("the run was ended at its first violation");
+  const log = logOf(page.trace, page.index).map(({ text }) => text);
+  expect(log.join("\n")).toMatch(causes[property]);
+  expect(await done.catch(String)).toMatch(causes[property]);
 });
 
 test("the worker without them passes", async () => {

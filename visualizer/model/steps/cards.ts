@@ -1,7 +1,7 @@
 /** The few words that stand on a lane for each step: the node's new state, or what else happened to it. */
 import { isObject } from "../../../core/base/is-object.ts";
 import { diskNames, Kind, kindName, stateNames } from "../kinds.ts";
-import { stateText } from "../module-events.ts";
+import { flagText, stateText } from "../module-events.ts";
 import { nodeName, sideObject, type Trace } from "../trace.ts";
 import { versionName } from "../words/describe.ts";
 import type { Step } from "./split.ts";
@@ -81,6 +81,9 @@ function wordsOf(trace: Trace, i: number): string | null {
         /^handles the timer/,
         "timer",
       );
+    case Kind.log:
+    case Kind.exit:
+      return flagText(trace, i);
     case Kind.crash:
       return crashWords[diskNames[trace.label[i] as number] ?? "kept"];
     case Kind.commit:

@@ -107,6 +107,7 @@ function typeOf(
     case Kind.drop:
     case Kind.state:
     case Kind.merge:
+    case Kind.stream:
     case Kind.end:
       return null;
     case Kind.recv:

@@ -5,7 +5,9 @@ import type { Ctx } from "../../draw/ctx.ts";
 import { fitEnds, fitStart } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { operationAt } from "../../model/history.ts";
-import { isFailure } from "../../model/module-events.ts";
+import { Kind } from "../../model/kinds.ts";
+import { isRoutineCall } from "../../model/log.ts";
+import { flagText, isFailure } from "../../model/module-events.ts";
 import { isOnLanes } from "../../model/timeline.ts";
 import { sideObject } from "../../model/trace.ts";
 import { messageLook } from "../signs.ts";
@@ -79,13 +81,16 @@ export function drawLabels(
   }
   if (g.laneHeight < 30) return;
 
-  for (const i of some(marks.get("note") ?? [])) {
-    const { text, client } = sideObject(trace, trace.ref[i] as number);
-    if (client === "trigger") beside(i, "note", String(text), palette.fault, 2);
-    else if (opacity > 0) beside(i, "note", String(text), palette.ink);
+  const isOutput = (i: number): number => Number(trace.kind[i] === Kind.log);
+  for (const i of some(marks.get("note") ?? []).sort((a, b) => isOutput(b) - isOutput(a))) {
+    const text = flagText(trace, i);
+    if (sideObject(trace, trace.ref[i] as number)["client"] === "trigger")
+      beside(i, "note", text, palette.fault, 2);
+    else if (trace.kind[i] !== Kind.note) beside(i, "note", text, palette.ink, 2);
+    else if (opacity > 0) beside(i, "note", text, palette.ink);
   }
   ctx.font = font(10);
-  const others = calls.filter((i) => !failure?.calls.has(i));
+  const others = calls.filter((i) => !failure?.calls.has(i) && !isRoutineCall(trace, index, i));
   const served = others.filter((i) => !isFailure(trace, index.module.otherEnd.get(i) ?? i));
   const room = (g.lanes * (g.right - g.left)) / callPx;
   for (const i of [others, served].find(({ length }) => length <= room) ?? [])

@@ -62,6 +62,8 @@ export function sortOf(trace: Trace, i: number): Sort | null {
     case Kind.fail:
       return isFailure(trace, i) ? "failure" : "answer";
     case Kind.note:
+    case Kind.log:
+    case Kind.exit:
       return "note";
     case Kind.crash:
     case Kind.restart:

@@ -24,7 +24,8 @@ export function legendOf(scene: Scene, { messages, marks }: Detail): LegendItem[
   const items = messageSigns(scene, [...messages.outcomes]);
   if (marks.get("call")?.some((call) => loaded.failure?.calls.has(call)))
     items.push(["conflicting call", fillSign(palette.drop, (ctx) => callShape(ctx, -8, 8, 0))]);
-  const hasNote = index.module.notes.some((i) => i >= messages.first && i < messages.last);
+  const hasNote =
+    marks.has("note") || index.module.notes.some((i) => i >= messages.first && i < messages.last);
   const hasViolation = index.marks.some(
     ({ kind, t }) => kind === "violation" && isSeen({ from: t, to: t }),
   );

@@ -1,7 +1,8 @@
-/** The setting and the events of a run in words. */
-import type { TraceEvent } from "../../../core/trace/trace-event.ts";
-import { clientName } from "../../../sim/module/programs.ts";
-import type { Fault, Scenario } from "../../../sim/scenario/scenario.ts";
+/** The setting and the events of a run in words, for the story of a failed test and for the visualizer. */
+import { isObject } from "../../core/base/is-object.ts";
+import type { TraceEvent } from "../../core/trace/trace-event.ts";
+import type { Fault, Scenario } from "../scenario/scenario.ts";
+import { clientName } from "./programs.ts";
 
 const maxCharacters = 200;
 
@@ -41,8 +42,20 @@ export function textOf(event: TraceEvent, name: (n: number) => string): string |
   }
 }
 
+/** Whether it is one of the calls that a program's libraries make all the time. */
+export function isRoutine(route: string, request: unknown, reply: unknown): boolean {
+  const state = isObject(reply) ? reply["state"] : undefined;
+  // The first request for a lock does not wait. Those that follow it matter once the lock is granted.
+  if (route.endsWith("/locks/acquire"))
+    return state === "waiting" && isObject(request) && request["wait"] !== 0;
+  return /^connect$|\/(livez|readyz|locks\/(open|renew))$/.test(route) && state !== "lost";
+}
+
 function callText(call: Extract<TraceEvent, { k: "call" }>): string {
   const { op, via, route, data, wait } = call;
+  // The rest of a lock's request is the client library's bookkeeping.
+  if (route?.includes("/v1/locks/") === true && isObject(data))
+    return short(`${route} ${JSON.stringify(data["name"]) ?? ""}`);
   if (op === "request") return short([route, JSON.stringify(data)].filter(Boolean).join(" "));
   const statements = call.statements.map(({ sql, params }) =>
     params === undefined ? sql : `${sql} ${JSON.stringify(params)}`,
@@ -72,9 +85,13 @@ function answerText(answer: Extract<TraceEvent, { k: "answer" }>): string {
   return `${outcome}: ${what}${status === 202 ? ", but the wait ran out of time" : ""}`;
 }
 
-function exitText({ code, signal, error }: Extract<TraceEvent, { k: "exit" }>): string {
-  if (error !== undefined) return `crashes: ${short(error.split("\n")[0] ?? "")}`;
-  return signal === undefined ? `exits with ${code}` : `is killed by ${signal}`;
+export function exitText({
+  code,
+  signal,
+  error,
+}: { readonly [key in "code" | "signal" | "error"]?: unknown }): string {
+  if (typeof error === "string") return `crashes: ${short(error.split("\n")[0] ?? "")}`;
+  return typeof signal === "string" ? `is killed by ${signal}` : `exits with ${String(code)}`;
 }
 
 function faultText(fault: Fault, begins: boolean, name: (n: number) => string): string | null {
