@@ -1,7 +1,7 @@
 /** Finds the part of a run that explains its first violation. */
 import { finalName } from "../../sim/workloads/final-client.ts";
 import { Kind } from "./kinds.ts";
-import { isRoutineCall } from "./log.ts";
+import { isRoutineCall } from "./words/log.ts";
 import { isFailure, type ModuleEvents } from "./module-events.ts";
 import { sideObject, type Trace } from "./trace.ts";
 import type { TraceIndex } from "./trace-index.ts";

@@ -19,6 +19,11 @@ export class LimitedShrinking<T> extends fc.Arbitrary<T> {
     if (this.#untilMs === Infinity) this.#failure = report;
   }
 
+  /** Call if every further case would fail unseen. fast-check then reports this one, and not the smallest that it can draw. */
+  stop(): void {
+    this.#untilMs = -Infinity;
+  }
+
   generate(random: fc.Random, bias: number | undefined): fc.Value<T> {
     // A property may be run again.
     [this.#failure, this.#untilMs] = [null, Infinity];

@@ -13,6 +13,7 @@ import {
   usualDurationMs,
 } from "../../../sim/built-in/fault-plans.ts";
 import type { CheckName } from "../../../sim/host/check.ts";
+import { createRng } from "../../../sim/kernel/rng.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { isMistake } from "../../../sim/measure/sql-errors.ts";
 import { excused } from "../../../sim/measure/untested.ts";
@@ -60,7 +61,7 @@ const testKeys = [
 /** The least common multiple of 1 to 6: taken modulo their number, the nodes of small clusters are equally likely. */
 const nodeDraws = 60;
 /** How many values of an arbitrary tell what sort of test it makes. */
-const sampled = { numRuns: 100, seed: 1 };
+const sampled = 100;
 
 export class TestCases {
   readonly arbitrary: LimitedShrinking<ClusterCase>;
@@ -166,6 +167,7 @@ export class TestCases {
       if (!clients.isSkipped) this.tally.add(result, run, clients);
     } catch (error) {
       this.#fatal = error as Error;
+      this.arbitrary.stop();
       throw error;
     } finally {
       stores?.dispose();
@@ -213,10 +215,15 @@ export class TestCases {
   }
 }
 
+/** Not `fc.sample`, which returns a promise since fast-check 5. */
 function samplesOf<T>(arbitrary: fc.Arbitrary<T> | undefined): T[] {
-  return arbitrary === undefined
-    ? []
-    : fc.sample(arbitrary, { ...sampled, examples: [], path: "" });
+  if (arbitrary === undefined) return [];
+  const rng = createRng("samples");
+  const next = (): number => rng.uint32() | 0;
+  // Early releases of fast-check 4 call `unsafeNext`.
+  const source = { next, unsafeNext: next, clone: () => source, jump() {}, getState: () => [] };
+  const random = new fc.Random(source);
+  return Array.from({ length: sampled }, () => arbitrary.generate(random, undefined).value);
 }
 
 function plansOf(

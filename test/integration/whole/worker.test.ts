@@ -6,7 +6,7 @@ import { afterAll, expect, test, vi } from "vitest";
 import { bugs } from "../../../experiments/examples/worker/bugs.ts";
 import checks from "../../../experiments/examples/worker/checks.ts";
 import { assertCluster } from "../../../packaging/exports/testing.ts";
-import { logOf } from "../../../visualizer/model/log.ts";
+import { logOf } from "../../../visualizer/model/words/log.ts";
 import { deep } from "../../depth.ts";
 import { loadLines } from "../../unit/visualizer/same-story.ts";
 import { examplesOf } from "../manual/examples.ts";
@@ -50,6 +50,13 @@ test.each(bugs)("a default test fails a worker that $name", async ({ property, r
 
 test("the worker without them passes", async () => {
   await expect(assertCluster(checks, { seed: 1, numRuns: 1 + deep(2) })).resolves.toBeUndefined();
+});
+
+test("the voters start on a network so bad that the first attempt fails", async () => {
+  const network = { latencyMs: { min: 50, max: 200 }, loss: 0.2 };
+  const cluster = { nodes: 3, durationMs: 100, start: "warm", network, seed: 77 } as const;
+  const done = assertCluster({ ...checks, sometimes: {}, cluster }, { numRuns: 1 });
+  await expect(done).resolves.toBeUndefined();
 });
 
 test.each(["worker.ts", "checks.ts", "worker.test.ts"])("the manual shows the real %s", (name) => {

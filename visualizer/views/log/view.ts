@@ -1,7 +1,7 @@
 /** Log view: the calls, answers, printed lines and faults of a run, one below the other. */
 import type { Loaded } from "../../app/loaded.ts";
 import { formatCount, formatTime } from "../../model/format.ts";
-import { type LogLine, logOf } from "../../model/log.ts";
+import { type LogLine, logOf } from "../../model/words/log.ts";
 import { h, replace } from "../../ui/dom.ts";
 import type { Actions, Scene, View } from "../view.ts";
 

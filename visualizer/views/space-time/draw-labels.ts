@@ -6,7 +6,7 @@ import { fitEnds, fitStart } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
 import { operationAt } from "../../model/history.ts";
 import { Kind } from "../../model/kinds.ts";
-import { isRoutineCall } from "../../model/log.ts";
+import { isRoutineCall } from "../../model/words/log.ts";
 import { flagText, isFailure } from "../../model/module-events.ts";
 import { isOnLanes } from "../../model/timeline.ts";
 import { sideObject } from "../../model/trace.ts";

@@ -5,6 +5,9 @@ import { running } from "../../os/kernel/thread.ts";
 import type { Simulation } from "../../os/simulation.ts";
 import { nodeFolder, type NodeSettings, ports, WholeHost } from "./host.ts";
 
+/** On a network that loses a fifth of its packets, a voter may not answer in time. An operator would repeat the command. */
+const initAttempts = 8;
+
 export interface ClusterOptions {
   /** The text of the first host's schema file. */
   readonly schema?: string;
@@ -102,8 +105,12 @@ export class WholeCluster {
     const names = this.hosts.slice(0, this.hosts.length < 3 ? 1 : 3).map(({ name }) => name);
     const options = prefixes.flatMap((prefix) => ["--prefix", prefix]);
     const founder = this.hosts[0] as WholeHost;
-    const { code, stderr } = await founder.run("agreement", "init", ...names, ...options);
-    if (code !== 0) throw new Error(stderr.trim());
+    for (let attempt = 1; ; attempt++) {
+      const { code, stderr } = await founder.run("agreement", "init", ...names, ...options);
+      if (code === 0) return;
+      if (attempt === initAttempts) throw new Error(stderr.trim());
+      await sleep(1000 * attempt);
+    }
   }
 
   /** Starts a new host's node, with the join token. */

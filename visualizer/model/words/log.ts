@@ -1,11 +1,11 @@
 /** What the programs and clients of a run did and suffered, in the words of the story that a failed test prints. */
-import type { TraceEvent } from "../../core/trace/trace-event.ts";
-import { isRoutine, textOf } from "../../sim/module/event-text.ts";
-import { Kind } from "./kinds.ts";
-import { isFailure, isNodeLog } from "./module-events.ts";
-import { nodeName, sideObject, type Trace } from "./trace.ts";
-import type { TraceIndex } from "./trace-index.ts";
-import { titleOf } from "./words/describe.ts";
+import type { TraceEvent } from "../../../core/trace/trace-event.ts";
+import { isRoutine, textOf } from "../../../sim/module/event-text.ts";
+import { Kind } from "../kinds.ts";
+import { isFailure, isNodeLog } from "../module-events.ts";
+import { nodeName, sideObject, type Trace } from "../trace.ts";
+import type { TraceIndex } from "../trace-index.ts";
+import { titleOf } from "./describe.ts";
 
 export interface LogLine {
   readonly event: number;
