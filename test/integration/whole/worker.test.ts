@@ -55,7 +55,12 @@ test("the worker without them passes", async () => {
 test("the voters start on a network so bad that the first attempt fails", async () => {
   const network = { latencyMs: { min: 50, max: 200 }, loss: 0.2 };
   const cluster = { nodes: 3, durationMs: 100, start: "warm", network, seed: 77 } as const;
-  const done = assertCluster({ ...checks, sometimes: {}, cluster }, { numRuns: 1 });
+  const setup = ["INSERT INTO job (id) VALUES (1)", "INSERT INTO wallet (id) VALUES (1)"];
+  const programs = { worker: { run: checks.programs.worker, hosts: [0] } };
+  const done = assertCluster(
+    { ...checks, setup, programs, sometimes: {}, cluster },
+    { numRuns: 1 },
+  );
   await expect(done).resolves.toBeUndefined();
 });
 
