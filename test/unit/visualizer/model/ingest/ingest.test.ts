@@ -169,7 +169,7 @@ describe("events", () => {
   });
 
   test("every kind of the format is known", () => {
-    expect(new Set(kindNames).size).toBe(32);
+    expect(new Set(kindNames).size).toBe(35);
   });
 });
 
