@@ -20,6 +20,8 @@ export {
   PatinaError,
   type Problem,
   type PurgeReport,
+  type RevertAnswer,
+  type RevertOptions,
   type QueryOptions,
   QueryRows,
   type RowChange,

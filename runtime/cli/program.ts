@@ -24,6 +24,7 @@ import { add as leftOut } from "./left-out/command.ts";
 import { add as lock } from "./lock/command.ts";
 import { add as members } from "./status/members-command.ts";
 import { add as ping } from "./status/ping-command.ts";
+import { add as revert } from "./revert/command.ts";
 import { add as purge } from "./status/purge-command.ts";
 import { add as quarantine } from "./quarantine/command.ts";
 import { add as query } from "./query/command.ts";
@@ -55,7 +56,7 @@ import { type CommandGroups, programOf, runCommands } from "./common/command-lin
 
 const groups: CommandGroups = {
   "Get started:": [dev, demo, init, docs],
-  "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows, purge],
+  "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows, revert, purge],
   "Manage the schema:": [schema, canary, types],
   "Discover services:": [services, template, consul, lock],
   "Run a node:": [agent, setup, joinToken, config, reload, leave, tls, token, agreement],

@@ -53,6 +53,10 @@ export type {
   TableList,
   ValueOrigin,
 } from "./wire/node-status.ts";
+import { parseExactJson } from "./wire/exact-json.ts";
+import type { RevertAnswer } from "./wire/revert.ts";
+import type { RevertOptions } from "./revert-options.ts";
+export type { RevertAnswer, RevertOptions };
 import type { RevokeAnswer, RevokeRequest } from "./wire/revocation.ts";
 import type { DecreesAnswer, SignedDecree } from "./wire/decrees.ts";
 import type { TokenUseList } from "./wire/token-uses.ts";
@@ -473,6 +477,21 @@ export class PatinaClient {
    */
   async purge({ timeout }: { readonly timeout?: number | undefined } = {}): Promise<PurgeReport> {
     return (await this.#order("/v1/purge", { timeout })) as PurgeReport;
+  }
+
+  /**
+   * Undoes transactions, or what a token or a node wrote in a period, and leaves later writes as they are. Without `apply`
+   * it only returns the plan. Repeating it does no harm.
+   */
+  async revert(options: RevertOptions): Promise<RevertAnswer> {
+    const { transactions, token, node: name, since, until, apply, limit } = options;
+    const period = { token, node: name, since, until };
+    const allowed = { allow_incomplete: options.allowIncomplete };
+    const body = JSON.stringify({ transactions, ...period, apply, ...allowed, limit });
+    const read = (text: string) => parseExactJson(text, valueReader(options)) as RevertAnswer;
+    const attempt = (node: URL) =>
+      this.#connection.json({ method: "POST", path: "/v1/revert", body, node }, read);
+    return await this.#once.send({ retries: 0, hasKey: false, attempt });
   }
 
   /** Takes one step of `patina members revoke`, which also makes the signatures. */

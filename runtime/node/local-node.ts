@@ -69,6 +69,7 @@ import type { DecreesAnswer, SignedDecree } from "../client/wire/decrees.ts";
 import { decreeFromJson } from "../engine/security/rulings.ts";
 import { CurrentOverlay } from "../engine/readers/overlay.ts";
 import { Notes } from "../engine/catalog/unstored/notes.ts";
+import type { RevertMember } from "../engine/revert/revert-member.ts";
 import { DamageWatch } from "./damage-watch.ts";
 
 export interface LocalNodeOptions {
@@ -129,6 +130,7 @@ export class LocalNode implements NodeService {
   #isComplete = false;
   #needsRebuild = false;
   #leaves: Promise<readonly string[]> | null = null;
+  #reverts: Promise<RevertMember> | null = null;
   #hasLeft = false;
   /** After a stop: what could not be handed over to other members. */
   handedOver: HandedOver | null = null;
@@ -453,6 +455,24 @@ export class LocalNode implements NodeService {
     const { answerMember } = await import("./ask-members.ts");
     return await answerMember({ node: this, region }, question);
   };
+
+  /** Its code is loaded on first use. */
+  reverts(): Promise<RevertMember> {
+    return (this.#reverts ??= import("./node-revert.ts").then(({ revertMemberOf }) =>
+      revertMemberOf({
+        node: this,
+        net: this.#net,
+        name: this.#options.net.name,
+        path: this.#options.net.db.path,
+        region: () => this.#region,
+        mayWrite: async () => {
+          await this.#gate.pass();
+          this.#refuseIfClockIsWrong();
+        },
+        wrote: () => this.#carryAllWrites(),
+      }),
+    ));
+  }
 
   async forgetMember(name: string, force = false): Promise<readonly string[]> {
     const answer = await this.#net.call("forgetMember", name, force);

@@ -17,4 +17,8 @@ export const memberAnswers: {
 } = {
   tokenUses: ({ node }) => node.tokenUses(),
   heads: async ({ node }) => (await node.status(true, true)).heads,
+  revert: async ({ node }, request) => (await node.reverts()).revert(request),
+  revertSearch: async ({ node, region }, search) => (await node.reverts()).search(search, region),
+  revertPage: async ({ node }, handle) => (await node.reverts()).nextPage(handle),
+  revertIncrements: async ({ node }, request) => (await node.reverts()).takeBack(request),
 };

@@ -53,6 +53,7 @@ export const builtInChecks = [
   "access",
   "erasure",
   "complete-copy",
+  "revert",
 ] as const;
 
 export type BuiltInCheck = (typeof builtInChecks)[number];

@@ -15,6 +15,7 @@ export const workloadTasks = {
   live: [],
   erasure: ["erase"],
   expiry: ["overwrite"],
+  reverts: ["spoil-and-revert"],
   forgery: ["alter-messages", "alter-rows"],
   commands: [
     "partial-export",

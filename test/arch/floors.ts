@@ -29,7 +29,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "import",
     "backup",
     "agent export token",
-    "agreement completion consul docs experiment left-out lock quarantine query replay schema sim status template tls",
+    "agreement completion consul docs experiment left-out lock quarantine query replay revert schema sim status template tls",
     "common",
   ],
   "runtime/lab": ["repeat", "study real", "run", "whole", "os", "cluster disk loader plot"],
@@ -39,7 +39,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   "runtime/engine": [
     "joining replication",
     "agreement",
-    "backup catalog live",
+    "backup catalog live revert",
     "observe readers writer",
     "service",
     "rights",
@@ -49,7 +49,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   ],
   "runtime/engine/store": [
     ".",
-    "erase plan",
+    "erase plan revert",
     "check local migration",
     "copies merge schema",
     "database",

@@ -32,7 +32,7 @@ import { formatBytes, formatCount } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { checkRows } from "./backup-rows.ts";
-import { parseTime, timeText } from "./backup-time.ts";
+import { parseTime, timeText } from "../common/time-text.ts";
 
 export interface SourceFlags {
   readonly at?: string;

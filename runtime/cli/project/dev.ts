@@ -15,7 +15,7 @@ import {
 } from "../common/exit-codes.ts";
 import { plural } from "../common/format.ts";
 import { givenAddress } from "../common/find-node.ts";
-import { askOnce } from "../shell/prompt.ts";
+import { askOnce } from "../common/ask-once.ts";
 import { changeSchema } from "../schema/schema-change.ts";
 import { ownStatements } from "../schema/schema-model.ts";
 import type { Terminal } from "../common/terminal.ts";

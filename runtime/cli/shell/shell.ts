@@ -6,7 +6,8 @@ import type { Terminal } from "../common/terminal.ts";
 import { runFile, runLines } from "./dot-commands.ts";
 import { linesOf } from "./input-lines.ts";
 import type { Mode } from "./modes.ts";
-import { askOnce, Prompt } from "./prompt.ts";
+import { askOnce } from "../common/ask-once.ts";
+import { Prompt } from "./prompt.ts";
 import { Session } from "./session.ts";
 
 export interface SqlFlags extends NodeFlags {

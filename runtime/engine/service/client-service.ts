@@ -14,6 +14,8 @@ import { Inspections } from "../rights/inspections.ts";
 import { isForQueries } from "../rights/own-tables.ts";
 import type { ResultColumn } from "../rights/sql-inspector.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
+import type { RevertAnswer } from "../../client/wire/revert.ts";
+import { revertAnswerOf, type RevertRequest, revertMs } from "./revert/questions.ts";
 import type { OperatorCommand } from "./operator-command.ts";
 import {
   reportOf,
@@ -692,6 +694,14 @@ export class ClientService {
     throw new ServiceError("not_found", `no such member: ${name}`, {
       hint: "give a name or gossip address that patina members or patina doctor shows",
     });
+  }
+
+  /** A revert shows and writes whatever the reverted transactions did, so it takes an administrator. @throws ServiceError */
+  async revert(caller: Caller, request: Omit<RevertRequest, "token">): Promise<RevertAnswer> {
+    this.permissions.access(caller, "admin");
+    const { name: token } = this.permissions.principalOf(caller);
+    const options = { only: "self", timeoutMs: revertMs } as const;
+    return revertAnswerOf(await this.node.askMembers("revert", { ...request, token }, options));
   }
 
   /** See `NodeService.purge`. */

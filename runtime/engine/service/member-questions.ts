@@ -6,8 +6,9 @@
  * the node that asks does so for its client.
  */
 import type { PlainError } from "./result.ts";
+import type { RevertQuestions } from "./revert/questions.ts";
 
-export interface MemberQuestions {
+export interface MemberQuestions extends RevertQuestions {
   /** When the member last accepted each of its API tokens. */
   tokenUses: { request: null; answer: readonly TokenUse[] };
   /** The last version that the member knows of, for each actor. */
@@ -31,7 +32,7 @@ export interface AskOptions {
   /** Default: 5 s. */
   readonly timeoutMs?: number;
   /** The names or addresses of the members to ask. Default: all, this node included. */
-  readonly only?: readonly string[];
+  readonly only?: readonly string[] | "self";
 }
 
 export interface AskedMember {

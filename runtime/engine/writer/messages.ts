@@ -17,6 +17,7 @@ import type {
 import type { AllocatorInput, AllocatorOutput } from "../../../core/sequence/allocator.ts";
 import type { SocketKey } from "../../base/process/private-socket.ts";
 import type { Value } from "../../../core/crdt/value.ts";
+import type { JobReport, RevertJob } from "../store/revert/jobs.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
 import type { WriteLimit } from "../rights/authenticator.ts";
 import type { RowsWritten } from "../store/database/table-writes.ts";
@@ -28,7 +29,7 @@ import type { SigningKey } from "./signing-key.ts";
 import type { CanaryInfo, NodeStatus, Replay, SchemaPlan } from "../service/node-service.ts";
 import type { Backfill } from "../store/migration/backfill.ts";
 import type { OperatorCommand } from "../service/operator-command.ts";
-import type { PlainResult, PlainStatement } from "../service/result.ts";
+import type { PlainError, PlainResult, PlainStatement } from "../service/result.ts";
 import type { History } from "../../../core/lineage/greeting.ts";
 import type { SavedLineage } from "../../../core/lineage/lineage.ts";
 import type { Revocation } from "../../../core/wire/revocation-messages.ts";
@@ -140,6 +141,7 @@ export type StoreCommand =
       readonly isCutOff?: boolean;
     }
   | { readonly type: "tablesOf"; readonly command: OperatorCommand }
+  | { readonly type: "revert"; readonly job: RevertJob }
   | { readonly type: "backfill"; readonly work: Backfill }
   /** Report what changing the whole cluster to this schema would do. */
   | { readonly type: "planSchema"; readonly schema: readonly SchemaSource[] }
@@ -387,6 +389,12 @@ export type StoreAnswer =
       readonly type: "backfilled";
       readonly versions: readonly CommittedVersion[];
       readonly rest: Backfill | null;
+    }
+  | {
+      readonly type: "reverted";
+      /** A failure means that nothing was changed. */
+      readonly result: JobReport | { readonly failure: PlainError };
+      readonly versions: readonly CommittedVersion[];
     }
   | { readonly type: "own"; readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }
   /** `now` means that more upkeep is ready to run at once; `later` means that some becomes due in a while. */

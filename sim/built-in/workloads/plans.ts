@@ -9,6 +9,7 @@ import { agreedKeysPlan, expressionsPlan, locksPlan, sessionLocksPlan } from "./
 import type { WorkloadPlan } from "./plan.ts";
 import { readsPlan } from "./reads.ts";
 import { recoveryPlan } from "./recovery.ts";
+import { revertsPlan } from "./reverts.ts";
 import { seatsPlan } from "./seats.ts";
 import { servicePlan } from "./service.ts";
 import { talliesPlan } from "./tallies.ts";
@@ -28,6 +29,7 @@ export const workloadPlans: Readonly<Record<WorkloadName, WorkloadPlan>> = {
   live: livePlan,
   erasure: erasurePlan,
   expiry: expiryPlan,
+  reverts: revertsPlan,
   forgery: forgeryPlan,
   commands: commandsPlan,
   transfers: transfersPlan,

@@ -19,6 +19,8 @@ export async function leftOutWrites(dir: string): Promise<void> {
   try {
     // An entry that is not in the list does not remain in it.
     assert.deepEqual(await client.applyLeftOut([1]), []);
+    const plan = await client.revert({ token: "nobody", since: new Date(0) });
+    assert.deepEqual(plan.selected, []);
     assert.equal((await client.purge()).erased, true);
     assert.deepEqual((await client.tokenUses()).uses, []);
   } finally {

@@ -6,6 +6,7 @@ import { locksRows } from "./rows-locks.ts";
 import { protectionRows } from "./rows-protection.ts";
 import { readsRows } from "./rows-reads.ts";
 import { recoveryRows } from "./rows-recovery.ts";
+import { revertsRows } from "./rows-reverts.ts";
 import { schemaRows } from "./rows-schema.ts";
 import { sickHostsRows } from "./rows-sick-hosts.ts";
 
@@ -20,6 +21,7 @@ export const rows: readonly Row[] = [
   ...protectionRows,
   ...readsRows,
   ...recoveryRows,
+  ...revertsRows,
   ...schemaRows,
   ...sickHostsRows,
 ].sort((a, b) => place(a) - place(b));

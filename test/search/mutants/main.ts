@@ -50,6 +50,7 @@ type WholeCheck =
   | "agreed-keys"
   | "complete-copy"
   | "erasure"
+  | "revert"
   | "forgery"
   | "idempotency"
   | "live-queries"

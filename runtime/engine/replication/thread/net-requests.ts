@@ -39,6 +39,9 @@ import { endsWithin } from "../../../base/process/ends-within.ts";
 import { WaitHost } from "./wait-host.ts";
 import type { PeersWanted } from "../../service/node-service.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
+import type { JobReport, RevertJob } from "../../store/revert/jobs.ts";
+import { runAgain } from "../../service/revert/questions.ts";
+import type { PlainError } from "../../service/result.ts";
 import type { CellOrigin } from "../../store/merge/row-origins.ts";
 import { handlingOf, type OperatorCommand } from "../../service/operator-command.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -465,6 +468,14 @@ export class NetRequests {
   ): Promise<readonly CellOrigin[] | null | undefined> {
     const answer = await this.#parts.store?.call({ type: "origins", table, key });
     return answer?.type === "origins" ? answer.origins : undefined;
+  }
+
+  /** The store's client has passed the job's versions on by the time that this returns. */
+  async revert(job: RevertJob): Promise<JobReport | { readonly failure: PlainError }> {
+    const answer = await this.#parts.store?.call({ type: "revert", job });
+    if (answer?.type === "reverted") return answer.result;
+    const message = refused(answer).why;
+    return { failure: { code: "store_failed", message, hint: runAgain, sqlite: null } };
   }
 
   awaitedMembers(): AwaitedMember[] {

@@ -50,6 +50,11 @@ export class Fence {
     }
   }
 
+  /** @param table its id */
+  has(table: string): boolean {
+    return this.#tables.has(table);
+  }
+
   /** @throws OpError */
   check({ streams }: CapturedChanges): void {
     if (this.#tables.size === 0) return;

@@ -37,6 +37,7 @@
  * - `patina_baseline`: the versions that may have inserted rows without a name (`baseline.ts`).
  * - `patina_former_actor`: the actors under which this node has written before (`former-actors.ts`).
  * - `patina_erased`: the last era that this actor has erased from its files (`writer/erase/erase-files.ts`).
+ * - `patina_reverted`: the increments of this node that it has taken back (`revert/own-increments.ts`).
  * - `patina_began`: when the database was last empty (`began.ts`).
  * - `patina_revoked`: the revoked members (`revocation-table.ts`).
  * - `patina_lineage`: the marks by which the node recognizes its cluster (`lineage-table.ts`).

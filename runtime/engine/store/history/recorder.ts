@@ -4,6 +4,7 @@
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
+import { originsOf, type Row } from "../../../../core/crdt/row.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
 import type { RowChange } from "../capture/row-changes.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -46,11 +47,15 @@ export class HistoryRecorder {
     this.#room = this.files.maxTransactionBytes;
   }
 
-  /** Call before the row is merged, which overwrites its `before`. */
-  changed(plan: TablePlan, row: RowChange): void {
+  /**
+   * Call before the row is merged, which overwrites its `before`.
+   * @param stored for a row with counters that is deleted: its state until now
+   */
+  changed(plan: TablePlan, row: RowChange, stored: Row | null): void {
     if (row.alive && row.aliveBefore && !row.born) {
       if (row.values.some((_, i) => writesColumn(row, i))) this.add(plan, "update", row);
     } else if (row.alive) this.add(plan, row.aliveBefore ? "replace" : "insert", row);
+    else if (stored !== null) this.add(plan, "delete", deleted(row, stored));
     else if (row.aliveBefore) this.add(plan, "delete", row);
   }
 
@@ -70,7 +75,11 @@ export class HistoryRecorder {
   }
 
   /** Call when the transaction has become a version. */
-  end({ actor, version, hlc }: Origin, wallMs: number, source: WriteSource): void {
+  end(
+    { actor, version, hlc }: Pick<Origin, "actor" | "version" | "hlc">,
+    wallMs: number,
+    source: WriteSource,
+  ): void {
     this.#endPiece();
     const tables = this.#tables;
     this.#pending.push({
@@ -115,4 +124,18 @@ export class HistoryRecorder {
     this.#tables.at(-1)?.pieces.push(this.#rows.finish());
     this.#rows.reset();
   }
+}
+
+/** With the writes that the delete has seen, a revert can add the increments that were on their way. */
+export function deleted(
+  { key, before }: Pick<ChangedRow, "key" | "before">,
+  stored: Row,
+): ChangedRow {
+  const counted = new Map<ActorId, number>();
+  for (const origin of originsOf(stored)) {
+    // A cell that came by repair has no version number.
+    const version = origin.version || Number.MAX_SAFE_INTEGER;
+    counted.set(origin.actor, Math.max(version, counted.get(origin.actor) ?? 0));
+  }
+  return { key, before, values: [], counted };
 }

@@ -10,6 +10,8 @@ export interface WriteSource {
   /** The token's name; null if there was none. */
   readonly token: string | null;
   readonly statements: readonly Pick<HistoryStatement, "sql" | "parameters">[];
+  /** If a revert writes the transaction: its `RevertNote`, as JSON. */
+  readonly reverts?: string;
 }
 
 /** A table as it was when a transaction wrote it. Ids are those of versions, so they outlast a rename. */
@@ -51,6 +53,8 @@ export interface RecordedTransaction extends RecordedAuthor {
   /** The timestamp of the cells that it wrote. */
   readonly hlc: Hlc;
   readonly token: string | null;
+  /** See `WriteSource`. */
+  readonly reverts: string | null;
   /** By name. */
   readonly tables: readonly (Readonly<RowCounts> & { readonly table: RecordedTable })[];
   statements(): HistoryStatement[];
@@ -72,6 +76,8 @@ export interface RecordedRow {
   readonly after: readonly (Value | undefined)[] | null;
   /** For a counter that an update has reset: the value that it was reset to. The rest up to `after` is an increment. */
   readonly resets: readonly (Value | undefined)[] | null;
+  /** For a deleted row with counters: by actor, the last version that it had a value of. */
+  readonly counted?: ReadonlyMap<ActorId, number> | undefined;
 }
 
 /** A period in which the node wrote versions that its history lacks. */

@@ -6,8 +6,9 @@ import {
   type Value,
   valuesEqual,
 } from "../../../../core/crdt/value.ts";
+import type { ActorId } from "../../../../core/base/ids.ts";
 import { maxPayloadBytes } from "../../../../core/wire/limits.ts";
-import type { Reader } from "../../../../core/wire/reader.ts";
+import { Reader } from "../../../../core/wire/reader.ts";
 import { readValue, writeValue } from "../../../../core/wire/values.ts";
 import type { Writer } from "../../../../core/wire/writer.ts";
 import type { HistoryStatement } from "../../../client/wire/history.ts";
@@ -19,8 +20,17 @@ import type { RecordedRow, RecordedTable } from "./records.ts";
 const maxParameters = 32;
 const maxParameterLength = 100;
 
-export type ChangedRow = Pick<RowChange, "key" | "before" | "values"> &
-  Partial<Pick<RowChange, "assigned" | "whole" | "resets">>;
+/** As in `RowChange`. A value is undefined if the transaction has not touched its column. */
+export interface ChangedRow extends Partial<Pick<RecordedRow, "resets" | "counted">> {
+  readonly key: readonly Value[];
+  readonly before: readonly (Value | undefined)[];
+  readonly values: readonly (Value | undefined)[];
+  readonly assigned?: RowChange["assigned"];
+  readonly whole?: boolean;
+}
+
+/** Added to the type of a row that begins with `counted`. */
+const hasCounted = 0x80;
 
 /** Whether an update writes data column `i`. An assignment is a write even if the value stays. */
 export function writesColumn({ values, before, assigned, whole }: ChangedRow, i: number): boolean {
@@ -30,8 +40,9 @@ export function writesColumn({ values, before, assigned, whole }: ChangedRow, i:
 }
 
 export function writeRow(w: Writer, type: RecordedRow["type"], row: ChangedRow): void {
-  const { key, before, values, resets } = row;
-  w.u8(rowTypes.indexOf(type));
+  const { key, before, values, resets, counted } = row;
+  w.u8(rowTypes.indexOf(type) + (counted === undefined ? 0 : hasCounted));
+  if (counted !== undefined) writeCounted(w, counted);
   writeValues(w, key);
   if (type === "delete" || type === "replace") writeValues(w, before);
   if (type === "insert" || type === "replace") writeValues(w, values);
@@ -48,17 +59,45 @@ export function writeRow(w: Writer, type: RecordedRow["type"], row: ChangedRow):
   w.u8(0);
 }
 
-function writeValues(w: Writer, values: readonly Value[]): void {
+/** Writes a row as it was read. */
+export function writeRecorded(w: Writer, { type, before, after, ...row }: RecordedRow): void {
+  writeRow(w, type, {
+    ...row,
+    before: before ?? [],
+    values: after ?? [],
+    whole: true,
+  });
+}
+
+function writeCounted(w: Writer, counted: ReadonlyMap<ActorId, number>): void {
+  w.varint(counted.size);
+  for (const [actor, version] of counted) {
+    w.id(actor);
+    w.varint(version);
+  }
+}
+
+function readCounted(r: Reader): Map<ActorId, number> {
+  return new Map(Array.from({ length: r.varint() }, () => [r.id() as ActorId, r.varint()]));
+}
+
+function writeValues(w: Writer, values: ChangedRow["values"]): void {
   for (let i = 0; i < values.length; i++) writeValue(w, values[i] as Value);
 }
 
+export function* rowsIn(table: RecordedTable, bytes: Uint8Array): Generator<RecordedRow> {
+  for (const r = new Reader(bytes); r.remaining > 0; ) yield readRow(r, table);
+}
+
 export function readRow(r: Reader, table: RecordedTable): RecordedRow {
-  const type = rowTypes[r.u8()] as RecordedRow["type"];
+  const tag = r.u8();
+  const type = rowTypes[tag % hasCounted] as RecordedRow["type"];
+  const counted = tag >= hasCounted ? { counted: readCounted(r) } : null;
   const key = table.keys.map(() => readValue(r));
   if (type !== "update") {
     const before = type === "insert" ? null : table.columns.map(() => readValue(r));
     const after = type === "delete" ? null : table.columns.map(() => readValue(r));
-    return { table, type, key, before, after, resets: null };
+    return { table, type, key, before, after, resets: null, ...counted };
   }
   const unwritten = (): (Value | undefined)[] => table.columns.map(() => undefined);
   const [before, after] = [unwritten(), unwritten()];

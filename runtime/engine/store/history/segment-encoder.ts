@@ -51,6 +51,7 @@ export class SegmentEncoder {
     w.varint(hlc.ms);
     w.varint(hlc.counter);
     w.varint(token);
+    w.string(source.reverts ?? "");
     w.varint(tables.length);
     for (const { plan, inserted, updated, deleted, isRecorded, pieces } of tables) {
       w.varint(this.#table(plan));

@@ -99,6 +99,7 @@ export class SegmentReader {
     const [version, ms] = [r.varint(), r.varint()];
     const hlc = { ms: r.varint(), counter: r.varint() };
     const token = this.#texts[r.varint() - 1] ?? null;
+    const reverts = readText(r) || null;
     const tables: (RecordedTransaction["tables"][number] & { pieces: number })[] = [];
     for (let left = r.varint(); left > 0; left--) {
       tables.push({
@@ -114,7 +115,19 @@ export class SegmentReader {
     const statements = (): HistoryStatement[] => this.#statements(new Reader(rest));
     const rows = (): Iterable<RecordedRow> => this.#rows(rowsAt, tables);
     return {
-      transaction: { actor, node, region, version, ms, hlc, token, tables, statements, rows },
+      transaction: {
+        actor,
+        node,
+        region,
+        version,
+        ms,
+        hlc,
+        token,
+        reverts,
+        tables,
+        statements,
+        rows,
+      },
       pieces: tables.reduce((sum, { pieces }) => sum + pieces, 0),
     };
   }

@@ -20,11 +20,11 @@ export class StatementFilter {
     plans: ReadonlyMap<string, TablePlan>,
   ): WriteSource {
     if (plans !== this.#plans) this.#adopt(plans);
-    const { token, statements } = source;
+    const { statements } = source;
     const mayTell =
       tables.some(({ plan }) => plan.schema.noHistory === true) ||
       statements.some(({ sql }, i) => sql !== statements[i - 1]?.sql && this.#unrecorded.test(sql));
-    return mayTell ? { token, statements: [] } : source;
+    return mayTell ? { ...source, statements: [] } : source;
   }
 
   #adopt(plans: ReadonlyMap<string, TablePlan>): void {

@@ -319,7 +319,11 @@ class LocalCommit {
       this.#noteAsideChange(plan, pending);
     }
     if (pending.alive) normaliseRow(this.#engine, plan, pending, cell);
-    this.#history?.changed(plan, pending);
+    if (this.#history !== null) {
+      const endsCounters = plan.rules.hasCounters && pending.aliveBefore && !pending.alive;
+      const stored = endsCounters ? rowBefore(this.#engine, plan, pending, cell) : null;
+      this.#history.changed(plan, pending, stored);
+    }
     const { changes } = this.#engine;
     if (changes.isOn && !pending.looksTheSame) changes.add(plan, pending.rowKey, pending.key);
     if (pending.touches === 1 && !plan.hasPolicies && !pending.whole) {

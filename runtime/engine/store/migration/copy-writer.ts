@@ -82,13 +82,13 @@ export class CopyWriter {
       (versions[at] ??= []).push(change);
     }
     for (const version of versions)
-      this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.#tick(null)), version);
+      this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.tick(null)), version);
   }
 
   /** Adds one version with the current stamp. Unlike a copy it replaces what clients have written. */
   overwrite(table: TableSchema, plan: TablePlan, changes: readonly RowChange[]): void {
     if (changes.length === 0) return;
-    const stamp = this.#tick(this.#latestIn(plan, changes));
+    const stamp = this.tick(this.#latestIn(plan, changes));
     this.#add(this.#engine.authorOf({ schema: table }), stamp, changes);
   }
 
@@ -119,7 +119,7 @@ export class CopyWriter {
     const plan = this.#engine.plans.get(schemaTable) as TablePlan;
     const changes = ops.map(changeOfOp);
     const overwritten = this.#latestIn(plan, changes);
-    const stamp = isCutOff ? yieldingStamp(overwritten) : this.#tick(overwritten);
+    const stamp = isCutOff ? yieldingStamp(overwritten) : this.tick(overwritten);
     this.#add(this.#engine.identity.actor, stamp, changes);
   }
 
@@ -132,7 +132,8 @@ export class CopyWriter {
     return stamps.toSorted(compareHlc).at(-1) ?? null;
   }
 
-  #tick(overwritten: Hlc | null): Hlc {
+  /** The current stamp, or one after `overwritten` if that is later. */
+  tick(overwritten: Hlc | null): Hlc {
     this.#engine.followWallClock(this.#wallMs);
     const stamp = this.#engine.clock.tick(this.#wallMs, overwritten);
     assert(stamp !== null, "a stamp is available for the schema change");

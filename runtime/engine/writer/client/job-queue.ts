@@ -15,6 +15,7 @@ export interface Job {
 
 /** Whether the command may change the database. */
 export function changes(command: StoreCommand): boolean {
+  if (command.type === "revert") return command.job.applies;
   if (command.type !== "protocol") return ["migrate", "operate", "backfill"].includes(command.type);
   const { type } = command.request;
   // A round of tombstone collection leaves upkeep to do.
@@ -28,11 +29,14 @@ export function changes(command: StoreCommand): boolean {
 export function afterBug(command: StoreCommand): "continue" | "restart" | "end" {
   if (["info", "check", "planSchema", "origins", "actorOf", "upkeep"].includes(command.type))
     return "continue";
+  if (command.type === "revert") return "restart";
   return changes(command) || command.type === "ranges" ? "restart" : "end";
 }
 
 /** Whether the command is safe to resend after a crash of the writer process, which may already have run it. */
 export function mayRepeat(sent: StoreCommand): boolean {
+  // Its plan would not know of the first run's versions.
+  if (sent.type === "revert") return false;
   return sent.type !== "operate" || handlingOf[sent.command.type].isRepeatable;
 }
 

@@ -77,10 +77,12 @@ const lockWaitAgainMs = 2000;
 const reopenAfterMs = 3000;
 const mayPass = ({ code, sqlite }: FailedAnswer): boolean =>
   code === "disk" || ["full", "disk", "locked"].includes(classOfCode(sqlite) ?? "");
-const uncertain = (sent: StoreCommand): string =>
-  sent.type === "operate" && sent.command.type === "retryVersions"
+function uncertain(sent: StoreCommand): string {
+  if (sent.type === "revert") return "the writer process exited during the revert";
+  return sent.type === "operate" && sent.command.type === "retryVersions"
     ? "the writer process exited during the retry: run patina quarantine to see which versions still fail"
     : "the writer process exited during this change, which was applied completely or not at all: run patina schema plan FILE… to see which";
+}
 
 export class StoreClient {
   readonly #options: StoreClientOptions;
@@ -283,6 +285,8 @@ export class StoreClient {
     const job = this.#inFlight.shift();
     assert(job !== undefined, "every answer belongs to a command in flight");
     this.#busySinceMs = machineMs();
+    if (answer.type === "reverted")
+      for (const { chunks, summary } of answer.versions) this.#options.committed(chunks, summary);
     job.done(answer);
     if (answer.type === "failed") this.#jobFailed(job, answer);
     this.#pump();

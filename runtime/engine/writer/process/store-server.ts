@@ -40,6 +40,7 @@ import type {
 import { ChangeReports } from "./change-reports.ts";
 import { HistoryWatch } from "./history-watch.ts";
 import { NodeStore } from "./node-store.ts";
+import { runRevertJob } from "./revert-job.ts";
 import { CommandRefusedError } from "./command-refusals.ts";
 import type { UpgradeCopy } from "../../store/copies/upgrade-copy.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
@@ -310,6 +311,8 @@ export class StoreServer {
           type: "schemaChanged",
           ...node.operate(command.command, command.backfills, command.isCutOff),
         };
+      case "revert":
+        return runRevertJob(store, command.job);
       case "tablesOf":
         return { type: "tables", tables: node.tablesOf(command.command) };
       case "backfill":

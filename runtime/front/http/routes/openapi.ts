@@ -10,6 +10,7 @@ import { openings } from "../streams/shared-streams.ts";
 import { orderBody } from "./agreement.ts";
 import { lockBody, openBody } from "./locks.ts";
 import * as operations from "./operations.ts";
+import { revertBody } from "./revert.ts";
 import { tableStatsBody } from "./table-stats.ts";
 
 interface Fields {
@@ -601,6 +602,51 @@ export const schemas = {
       "The entries that remain in the list",
       object({
         failed: listOf(object({ id: integer, error: text })),
+      }),
+    ),
+  },
+  revert: {
+    summary: "Plans or applies the revert of transactions, or of what a token or a node wrote",
+    body: revertBody,
+    response: answers(
+      "What the revert changes, and what it leaves as it is",
+      object({
+        applied: flag,
+        selected: listOf(object({ node: text, transactions: integer, from: text, to: text })),
+        until: { type: ["string", "null"] },
+        tables: listOf(
+          object({
+            table: text,
+            inserted: integer,
+            updated: integer,
+            deleted: integer,
+            counters: integer,
+            kept: integer,
+          }),
+        ),
+        changes: listOf(
+          object({
+            table: text,
+            type: choice("insert", "update", "delete"),
+            key: { type: "object" },
+            old: { type: ["object", "null"] },
+            new: { type: ["object", "null"] },
+          }),
+        ),
+        increments: listOf(
+          object({ table: text, key: { type: "object" }, column: text, amount: integer }),
+        ),
+        kept: listOf(
+          object({
+            table: text,
+            key: { type: "object" },
+            column: { type: ["string", "null"] },
+            reason: text,
+            by: { type: ["string", "null"] },
+          }),
+        ),
+        written: listOf(text),
+        notes: listOf(text),
       }),
     ),
   },

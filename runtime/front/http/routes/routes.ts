@@ -26,6 +26,7 @@ import { describeApi, type RouteSchema, schemas } from "./openapi.ts";
 import * as operations from "./operations.ts";
 import { queries } from "./queries.ts";
 import { bodyText, flagOf, queryOf } from "./request-options.ts";
+import { revert } from "./revert.ts";
 import { memberBody, statusBody } from "./status.ts";
 import { tableStats } from "./table-stats.ts";
 import { origins, tables } from "./tables.ts";
@@ -66,6 +67,7 @@ export const routes: readonly Route[] = [
   post("/v1/decrees", schemas.decrees, operations.decrees, "admin"),
   post("/v1/leave", schemas.leave, operations.leave, "admin"),
   post("/v1/left-out/apply", schemas.leftOutApply, operations.applyLeftOut, "admin"),
+  post("/v1/revert", schemas.revert, revert, "admin"),
   post("/v1/purge", schemas.purge, operations.purge, "admin"),
   post("/v1/quarantine/retry", schemas.quarantineRetry, operations.retry, "admin"),
   get("/v1/agreement", schemas.agreement, agreement),

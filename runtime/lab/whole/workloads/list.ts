@@ -11,6 +11,7 @@ import { live } from "./live/workload.ts";
 import { locks } from "./locks/workload.ts";
 import { reads } from "./reads/workload.ts";
 import { recovery } from "./recovery/workload.ts";
+import { reverts } from "./reverts/workload.ts";
 import { seats } from "./seats/workload.ts";
 import { service } from "./service/workload.ts";
 import { sessionLocks } from "./session-locks/workload.ts";
@@ -31,6 +32,7 @@ export const workloads: Readonly<Record<WorkloadName, Workload>> = {
   live,
   erasure,
   expiry,
+  reverts,
   forgery,
   commands,
   transfers,

@@ -55,9 +55,10 @@ export class MemberPoll {
   /** @returns a reply for each member, in order of their names */
   async ask(question: Uint8Array, options: AskOptions): Promise<MemberReply<Uint8Array>[]> {
     const { only, timeoutMs = defaultTimeoutMs } = options;
-    const targets = this.#targets().filter(
-      ({ member }) =>
-        only === undefined || only.includes(member.name) || only.includes(member.addr),
+    const targets = this.#targets().filter(({ member }) =>
+      only === "self"
+        ? member.isSelf
+        : (only?.some((one) => one === member.name || one === member.addr) ?? true),
     );
     const asked = targets.filter(({ failure }) => failure === null).map(({ member }) => member);
     const answers = await this.#collect(asked, question, timeoutMs);

@@ -7,7 +7,7 @@ import { beginsAnew } from "../../../../../runtime/engine/backup/lineage.ts";
 import { encodeManifest, readManifest } from "../../../../../runtime/engine/backup/manifest.ts";
 import { collect } from "../../../../../runtime/engine/backup/retention.ts";
 import { backupListCommand } from "../../../../../runtime/cli/backup/list.ts";
-import { parseTime } from "../../../../../runtime/cli/backup/backup-time.ts";
+import { parseTime } from "../../../../../runtime/cli/common/time-text.ts";
 import { backupVerifyCommand } from "../../../../../runtime/cli/backup/verify.ts";
 import { reseedCommand } from "../../../../../runtime/cli/backup/reseed.ts";
 import { restoreCommand } from "../../../../../runtime/cli/backup/restore.ts";

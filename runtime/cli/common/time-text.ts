@@ -1,5 +1,5 @@
-/** Parses `--at`. It takes every form in which this program prints a time, and a time before now. */
-import { usageError } from "../common/exit-codes.ts";
+/** Parses an option such as `--at`. It takes every form in which this program prints a time, and a time before now. */
+import { usageError } from "./exit-codes.ts";
 
 const timeForm =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?))? ?(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?)?$/i;
@@ -15,14 +15,14 @@ const unitsMs: readonly (readonly [RegExp, number])[] = [
 ];
 
 /** A time without a zone is UTC, like all times that this program prints. @throws CliError */
-export function parseTime(given: string, nowMs: number): number {
+export function parseTime(given: string, nowMs: number, option = "--at"): number {
   const text = given.trim();
   // Seconds since 1970, as in the metrics.
   if (/^@?\d{10}$/.test(text)) return Number(text.slice(-10)) * 1000;
   const ms = dateMs(text.replace(compactForm, "$1-$2-$3T$4:$5:$6")) ?? nowMs - spanMs(text);
   if (!Number.isNaN(new Date(ms).getTime())) return ms;
   throw usageError(
-    `--at must be a valid time such as "2026-12-24 03:00" (UTC) or 2026-12-24T03:00+01:00, or a time before now such as 10m, 2h or 1d`,
+    `${option} must be a valid time such as "2026-12-24 03:00" (UTC) or 2026-12-24T03:00+01:00, or a time before now such as 10m, 2h or 1d`,
   );
 }
 

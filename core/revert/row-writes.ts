@@ -1,0 +1,99 @@
+/** What the members have recorded about one row, and which of those writes count once a revert is done (UN01). */
+import type { ActorId } from "../base/ids.ts";
+import { compareHlc, type Hlc } from "../clock/hlc.ts";
+import type { Value } from "../crdt/value.ts";
+import type { VersionSet } from "../sync/version-set.ts";
+
+/** The transactions that a revert takes back, and those that it brings back because it reverts their revert. */
+export interface Reversal {
+  readonly undone: VersionSet;
+  readonly redone: VersionSet;
+}
+
+/** One transaction's change to one row. */
+export interface RowWrite {
+  readonly actor: ActorId;
+  readonly version: number;
+  readonly stamp: Hlc;
+  readonly kind: "insert" | "update" | "delete" | "replace";
+  /** By data column; undefined where the transaction found no value, or left the column alone. */
+  readonly before: readonly (Value | undefined)[];
+  readonly after: readonly (Value | undefined)[];
+  /** By data column: the value to which an update has reset a counter. */
+  readonly resets?: readonly (Value | undefined)[] | undefined;
+  /** For a delete: by actor, the last version that the row had a value of. Absent if that is not known. */
+  readonly counted?: ReadonlyMap<ActorId, number> | undefined;
+  /** Set if a revert made the write. */
+  readonly revert?: EarlierRevert | undefined;
+}
+
+export interface EarlierRevert extends Reversal {
+  /** When it ran. Its stamp does not tell. */
+  readonly atMs: number;
+  /** Whether it changed counters by increments. Otherwise it changed their bases. */
+  readonly adds: boolean;
+}
+
+type Stamped = Pick<RowWrite, "actor" | "stamp">;
+
+export class RowWrites {
+  /** In the order in which the merge ranks them. */
+  readonly all: readonly RowWrite[];
+  /** Those that this revert takes back, or brings back. */
+  readonly asked: readonly RowWrite[];
+  readonly #asked: Reversal;
+  readonly #void = new Set<RowWrite>();
+  readonly #ownStamps = new Set<string>();
+
+  constructor(writes: readonly RowWrite[], asked: Reversal) {
+    this.all = writes.toSorted(compareWrites);
+    this.#asked = asked;
+    this.asked = this.all.filter((write) => names(asked, write));
+    const earlier = writes.flatMap(({ revert }) => revert ?? []).sort((a, b) => a.atMs - b.atMs);
+    const reversals = [...earlier, asked];
+    for (const write of writes) {
+      const last = reversals.findLast((one) => names(one, write));
+      const isVoid = write.revert !== undefined || last?.undone.has(write.actor, write.version);
+      if (isVoid) this.#void.add(write);
+      if (isVoid || last === asked) this.#ownStamps.add(stampText(write));
+    }
+  }
+
+  /** Whether the row is to be as if the write had not happened. A revert only stands for other writes, so it never counts. */
+  isVoid(write: RowWrite): boolean {
+    return this.#void.has(write);
+  }
+
+  /** Whether this revert takes the write back, or brings it back. */
+  isAsked(write: RowWrite): boolean {
+    return names(this.#asked, write);
+  }
+
+  /** Whether a piece of the stored row is from a write after `stamp` that the revert has to respect. */
+  isLater(origin: { actor: ActorId; hlc: Hlc } | null | undefined, stamp: Hlc): boolean {
+    if (!origin || compareHlc(origin.hlc, stamp) <= 0) return false;
+    return !this.#ownStamps.has(stampText({ actor: origin.actor, stamp: origin.hlc }));
+  }
+}
+
+function names({ undone, redone }: Reversal, { actor, version }: RowWrite): boolean {
+  return undone.has(actor, version) || redone.has(actor, version);
+}
+
+/** A cell that came by repair has no version number, so origins are recognized by their stamps. */
+function stampText({ actor, stamp }: Stamped): string {
+  return `${actor} ${stamp.ms} ${stamp.counter}`;
+}
+
+function compareWrites(a: RowWrite, b: RowWrite): number {
+  const byActor = Number(a.actor > b.actor) - Number(a.actor < b.actor);
+  return compareHlc(a.stamp, b.stamp) || byActor || a.version - b.version;
+}
+
+/** The first stamp after all of these. A value with it replaces theirs, and loses to whatever was written later (UN02). */
+export function stampAfter(stamps: readonly (Hlc | undefined)[]): Hlc {
+  let last: Hlc = { ms: 0, counter: 0 };
+  for (const stamp of stamps) if (stamp && compareHlc(stamp, last) > 0) last = stamp;
+  const { ms, counter } = last;
+  return counter < 0xffff ? { ms, counter: counter + 1 } : { ms: ms + 1, counter: 0 };
+}

@@ -1,0 +1,61 @@
+/** The answer of `POST /v1/revert`. `V` is how a value is represented. */
+import type { Value } from "../../../core/crdt/value.ts";
+import type { HistoryChange } from "./history.ts";
+
+/** What a revert would do, or has done. The lists of rows end at the request's limit; `tables` counts all. */
+export interface RevertAnswer<V = Value> {
+  /** False for a plan. */
+  readonly applied: boolean;
+  /** The transactions that it reverts, by the node that wrote them. */
+  readonly selected: readonly RevertSelection[];
+  /** The end of the period; null if transactions were named. Send it again to apply the plan to the same transactions. */
+  readonly until: string | null;
+  readonly tables: readonly RevertTable[];
+  readonly changes: readonly HistoryChange<V>[];
+  readonly increments: readonly RevertIncrement<V>[];
+  readonly kept: readonly RevertKept<V>[];
+  /** The transactions that the revert has written, as `NODE:VERSION` or `NODE:FIRST-LAST`. Revert them to undo it. */
+  readonly written: readonly string[];
+  /** What it could not see, such as the writes of a member that is down. */
+  readonly notes: readonly string[];
+}
+
+/** The reverted transactions of one node. */
+export interface RevertSelection {
+  readonly node: string;
+  readonly transactions: number;
+  /** The times of the first and the last. */
+  readonly from: string;
+  readonly to: string;
+}
+
+/** How many rows of a table a revert changes. */
+export interface RevertTable {
+  readonly table: string;
+  readonly inserted: number;
+  readonly updated: number;
+  readonly deleted: number;
+  /** How many counters it adds to. */
+  readonly counters: number;
+  /** How many cells or whole rows it leaves as they are. */
+  readonly kept: number;
+}
+
+/** What a revert adds to a counter. */
+export interface RevertIncrement<V = Value> {
+  readonly table: string;
+  readonly key: Readonly<Record<string, V>>;
+  readonly column: string;
+  readonly amount: V;
+}
+
+/** A cell or a row that a revert leaves as it is. */
+export interface RevertKept<V = Value> {
+  readonly table: string;
+  readonly key: Readonly<Record<string, V>>;
+  /** Null for the whole row. */
+  readonly column: string | null;
+  readonly reason: string;
+  /** The later transaction, if there is one and it is known. */
+  readonly by: string | null;
+}

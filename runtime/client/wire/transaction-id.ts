@@ -1,0 +1,27 @@
+/** How the history names a transaction: `NODE:VERSION`, or `NODE:VERSION@MARK` unless the node's present actor wrote it. */
+
+export interface TransactionId {
+  readonly node: string;
+  readonly version: number;
+  /** Null for the actor under which the node now writes the tables of all regions. */
+  readonly mark: string | null;
+}
+
+/**
+ * Each actor counts its versions from 1. These digits tell apart a node's actors, also those for regional tables,
+ * which differ only in their ends.
+ * @param present the node's present actor
+ */
+export function markOfActor(actor: string, present: string): string | null {
+  return actor === present ? null : actor.slice(-16, -8);
+}
+
+export function transactionIdText({ node, version, mark }: TransactionId): string {
+  return `${node}:${version}${mark === null ? "" : `@${mark}`}`;
+}
+
+/** @returns null if the text is no id */
+export function parseTransactionId(text: string): TransactionId | null {
+  const [, node, version, mark = null] = /^(.+):(\d{1,15})(?:@([\da-f]{8}))?$/s.exec(text) ?? [];
+  return node === undefined ? null : { node, version: Number(version), mark };
+}

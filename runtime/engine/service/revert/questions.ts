@@ -1,0 +1,114 @@
+/** What members ask each other for a revert. `engine/revert` has the answers. */
+import type { VersionRange } from "../../../../core/node/store.ts";
+import type { VersionName } from "../../../../core/wire/changes.ts";
+import { formatCount } from "../../../base/plural.ts";
+import type { RevertAnswer } from "../../../client/wire/revert.ts";
+import {
+  fromBackup,
+  type HistoryPage,
+  type IncrementsJob,
+  type JobReport,
+} from "../../store/revert/jobs.ts";
+import type { MemberReply } from "../member-questions.ts";
+import { ServiceError } from "../node-service.ts";
+import { errorOf } from "../result.ts";
+
+export interface RevertQuestions {
+  /** Carry out a whole revert. */
+  revert: { request: RevertRequest; answer: RevertAnswer };
+  revertSearch: { request: HistorySearch; answer: SearchResult };
+  /** The page that a result's `more` stands for. */
+  revertPage: { request: number; answer: Pick<SearchResult, "page" | "more"> };
+  /** Take back increments of your own, once you have these versions. */
+  revertIncrements: {
+    request: { after: readonly VersionName[]; job: Omit<IncrementsJob, "historyFromMs"> };
+    answer: NamedReport;
+  };
+}
+
+export interface RevertRequest {
+  readonly target:
+    | { readonly type: "named"; readonly ids: readonly string[] }
+    | (PeriodSearch & { readonly node: string | null });
+  /** False for a plan. */
+  readonly applies: boolean;
+  readonly allowsIncomplete: boolean;
+  /** How many rows to list. */
+  readonly limit: number;
+  /** For the history: the operator's token, and the command. */
+  readonly token: string | null;
+  readonly command: string;
+  readonly isForwarded?: boolean;
+}
+
+/** Both ends count. */
+interface PeriodSearch {
+  readonly type: "period";
+  /** Null for all. */
+  readonly token: string | null;
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+export interface TransactionRange {
+  readonly node: string;
+  readonly from: number;
+  readonly to: number;
+  readonly suffix: string;
+}
+
+export type HistorySearch =
+  | PeriodSearch
+  | { readonly type: "named"; readonly ranges: readonly TransactionRange[] }
+  | { readonly type: "versions"; readonly ranges: readonly VersionRange[] }
+  /** All writes to some rows. Of the updates after `lastMs`, the older ones may be left out. */
+  | {
+      readonly type: "rows";
+      readonly sinceMs: number;
+      readonly lastMs: number;
+      /** A `KeyFilter`. */
+      readonly keys: Uint8Array;
+      /** The ids of tables, each with the ids of the columns whose updates matter; null for all. */
+      readonly tables: readonly (readonly [string, readonly string[] | null])[];
+    };
+
+export interface SearchResult {
+  readonly page: HistoryPage | null;
+  /** Null after the last page. */
+  readonly more: number | null;
+  /** What the history lacks, in words that follow the member's name; null if nothing. */
+  readonly lacks: string | null;
+  /** When the history begins; null if the member keeps none. */
+  readonly fromMs: number | null;
+  /** How many transactions are left out, because their rows must not leave their region. */
+  readonly elsewhere: number;
+}
+
+export interface NamedReport extends JobReport {
+  /** `written`, as operators name it. */
+  readonly ids: readonly string[];
+}
+
+/** How long a node waits for a revert. */
+export const revertMs = 300_000;
+
+/** A revert is planned in memory, and written in one transaction. */
+export const maxRevertedRows = 250_000;
+
+export function tooManyRows(): ServiceError {
+  const limit = `${formatCount(maxRevertedRows)} changes of rows, or 64 MiB`;
+  return new ServiceError("refused", `this is too much for one revert, which takes ${limit}`, {
+    hint: `revert a shorter period at a time, the latest first, or ${fromBackup}`,
+  });
+}
+
+export const runAgain = "run the command again; it does nothing twice";
+
+/** @param replies of the one member that was asked to revert @throws ServiceError */
+export function revertAnswerOf([reply]: readonly MemberReply<RevertAnswer>[]): RevertAnswer {
+  if (reply === undefined) throw new ServiceError("refused", "the node is no member of a cluster");
+  const { member, answer, failure } = reply;
+  if (failure === undefined) return answer;
+  if (failure.error !== undefined) throw errorOf(failure.error);
+  throw new ServiceError("timeout", `${member.name} ${failure.message}`, { hint: runAgain });
+}

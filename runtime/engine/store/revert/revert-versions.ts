@@ -1,0 +1,172 @@
+/**
+ * Turns a revert into versions. They are not run as statements but merged like a peer's, so no trigger fires and no
+ * foreign key cascades: what those did was recorded too, and is reverted by itself.
+ */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
+import type { ActorId } from "../../../../core/base/ids.ts";
+import { compareHlc, formatHlc, type Hlc } from "../../../../core/clock/hlc.ts";
+import { endOf, lifeBornIn, nameOfLife } from "../../../../core/crdt/life.ts";
+import { mainLifeOf } from "../../../../core/crdt/main-life.ts";
+import type { Row } from "../../../../core/crdt/row.ts";
+import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
+import { livesOf } from "../../../../core/crdt/slots.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { Chunk } from "../../../../core/node/store.ts";
+import { isBracket } from "../../../../core/order/brackets.ts";
+import type { Reversal } from "../../../../core/revert/row-writes.ts";
+import { VersionSet } from "../../../../core/sync/version-set.ts";
+import type { Life, RowChange, VersionName } from "../../../../core/wire/changes.ts";
+import type { Engine } from "../database/engine.ts";
+import { deleted } from "../history/recorder.ts";
+import type { RecordedRow } from "../history/records.ts";
+import type { ChangedRow } from "../history/row-codec.ts";
+import { CopyWriter, copiedCell, newLife } from "../migration/copy-writer.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+import type { JobOptions, JobReport, RevertNote } from "./jobs.ts";
+import type { RowRevert } from "./row-revert.ts";
+
+/** What one version does to one row. */
+export interface RowPart {
+  readonly table: TablePlan;
+  readonly row: Row;
+  readonly changes: readonly RowChange[];
+  /** For the history. */
+  readonly type: RecordedRow["type"];
+  readonly recorded: ChangedRow;
+  /** The writes that it takes back or brings back. */
+  readonly reverts: readonly VersionName[];
+}
+
+interface Version {
+  readonly chunk: Chunk;
+  readonly parts: readonly RowPart[];
+  readonly adds: boolean;
+}
+
+export class RevertVersions {
+  readonly #engine: Engine;
+  readonly #wallMs: number;
+  readonly #writer: CopyWriter;
+  readonly #versions: Version[] = [];
+  /** The rows that return, with their new lives and values. */
+  readonly #returned = new Map<Row, { readonly life: Life; readonly values: readonly Value[] }>();
+
+  constructor(engine: Engine, wallMs: number) {
+    this.#engine = engine;
+    this.#wallMs = wallMs;
+    this.#writer = new CopyWriter(engine, wallMs);
+  }
+
+  /**
+   * Writes a version for each stamp that the rows need.
+   * @param isFollowed whether increments follow, which peers are to apply together with the rows
+   */
+  restore(rows: readonly RowRevert[], isFollowed: boolean): void {
+    const groups = new Map<string, { stamp: Hlc; parts: RowPart[] }>();
+    const add = (stamp: Hlc, part: RowPart): void => {
+      const name = `${formatHlc(stamp)} ${this.#engine.authorOf(part.table)}`;
+      getOrAdd(groups, name, () => ({ stamp, parts: [] })).parts.push(part);
+    };
+    // A delete wins whatever its stamp, so all can share one.
+    let last: Hlc = { ms: 0, counter: 0 };
+    for (const { plan } of rows)
+      if (plan.ends.length > 0 && compareHlc(plan.stamp, last) > 0) last = plan.stamp;
+    for (const row of rows) {
+      const { ends, insert, stamp, cells } = row.plan;
+      if (ends.length > 0) add(last, ending(row));
+      if (insert !== null) add(stamp, inserting(row, insert));
+      for (const some of Map.groupBy(cells, (cell) => formatHlc(cell.stamp)).values())
+        add(some[0]?.stamp as Hlc, updating(row, some));
+    }
+    if (groups.size > 1 || (groups.size > 0 && isFollowed)) this.#writer.beginWhole();
+    for (const name of [...groups.keys()].sort()) {
+      const { stamp, parts } = groups.get(name) as { stamp: Hlc; parts: RowPart[] };
+      const chunk = this.#write(stamp, parts, false);
+      for (const { type, row, recorded } of parts)
+        if (type === "insert")
+          this.#returned.set(row, { life: lifeBornIn(chunk), values: recorded.values as Value[] });
+    }
+  }
+
+  /** The life and the values of a row that `restore` has brought back. */
+  returned(row: Row): { readonly life: Life; readonly values: readonly Value[] } | undefined {
+    return this.#returned.get(row);
+  }
+
+  /** @param replaced the latest stamp of the running totals that they replace */
+  add(parts: readonly RowPart[], replaced: Hlc): void {
+    for (const some of Map.groupBy(parts, ({ table }) => this.#engine.authorOf(table)).values())
+      this.#write(this.#writer.tick(replaced), some, true);
+  }
+
+  #write(stamp: Hlc, parts: readonly RowPart[], adds: boolean): Chunk {
+    const changes = parts.flatMap((part) => part.changes);
+    this.#writer.writeAt((parts[0] as RowPart).table.schema, changes, stamp);
+    const chunk = this.#writer.chunks.at(-1) as Chunk;
+    this.#versions.push({ chunk, parts, adds });
+    return chunk;
+  }
+
+  finish(): readonly Chunk[] {
+    this.#writer.endWhole();
+    return this.#writer.chunks;
+  }
+
+  /** Call in the transaction that stores the versions. */
+  record({ redone }: Pick<Reversal, "redone">, { token, command }: JobOptions): void {
+    const { history } = this.#engine;
+    if (history === null) return;
+    for (const { chunk, parts, adds } of this.#versions) {
+      const [back, again] = [new VersionSet(), new VersionSet()];
+      history.begin();
+      for (const { table, type, recorded, reverts } of parts) {
+        history.add(table, type, recorded);
+        for (const { actor, version } of reverts)
+          (redone.has(actor, version) ? again : back).add({ actor, from: version, to: version });
+      }
+      const note: RevertNote = { undone: back.ranges(), redone: again.ranges(), adds };
+      const statements = [{ sql: command, parameters: [] }];
+      history.end(chunk, this.#wallMs, { token, statements, reverts: JSON.stringify(note) });
+    }
+  }
+
+  get written(): JobReport["written"] {
+    const byActor = Map.groupBy(this.#writer.chunks, ({ actor }): ActorId => actor);
+    return Array.from(byActor, ([actor, chunks]) => {
+      const versions = chunks.filter((chunk) => !isBracket(chunk)).map(({ version }) => version);
+      const head = (chunks.at(-1) as Chunk).version;
+      return { actor, from: versions[0] as number, to: versions.at(-1) as number, head };
+    });
+  }
+}
+
+function ending({ table, row, plan, asked: reverts, values }: RowRevert): RowPart {
+  const changes = plan.ends.map((life) => ({
+    table: table.id,
+    key: row.key,
+    ...endOf(life),
+    cells: [],
+  }));
+  const found = { key: row.key, before: row.values };
+  const recorded = values === null ? deleted(found, row) : { ...found, values };
+  return { table, row, changes, type: values === null ? "delete" : "update", recorded, reverts };
+}
+
+function inserting({ table, row, asked: reverts }: RowRevert, values: readonly Value[]): RowPart {
+  const cells = table.rules.dataColumns.map((column, i) => copiedCell(column, values[i] as Value));
+  const changes = [{ table: table.id, key: row.key, ...newLife, cells }];
+  const recorded = { key: row.key, before: [], values };
+  return { table, row, changes, type: "insert", recorded, reverts };
+}
+
+function updating({ table, row, asked }: RowRevert, cells: RowRevert["plan"]["cells"]): RowPart {
+  const sent = cells.map(({ column, written }) =>
+    copiedCell(table.rules.dataColumns[column] as ColumnSchema, written),
+  );
+  const life = nameOfLife(mainLifeOf(livesOf(row)) as Row);
+  const values = row.values.slice();
+  for (const { column, value } of cells) values[column] = value;
+  const changes = [{ table: table.id, key: row.key, ...life, cells: sent }];
+  const recorded = { key: row.key, before: row.values, values };
+  return { table, row, changes, type: "update", recorded, reverts: asked };
+}

@@ -1,0 +1,54 @@
+/** A row with its plan, for as long as later steps may still decide to leave it alone. */
+import { livesOf } from "../../../../core/crdt/slots.ts";
+import type { Row } from "../../../../core/crdt/row.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { RowPlan } from "../../../../core/revert/row-plan.ts";
+import type { RowWrite } from "../../../../core/revert/row-writes.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+export class RowRevert {
+  readonly table: TablePlan;
+  readonly row: Row;
+  readonly plan: RowPlan;
+  /** The writes to the row that the revert is about. */
+  readonly asked: readonly RowWrite[];
+  /** If a transaction has changed the row's key: the row under its other key. Neither is reverted without the other. */
+  twin: RowRevert | null = null;
+  /** Why the plan is not carried out; null if it is. */
+  refusal: string | null = null;
+
+  constructor(table: TablePlan, row: Row, plan: RowPlan, asked: readonly RowWrite[]) {
+    this.table = table;
+    this.row = row;
+    this.plan = plan;
+    this.asked = asked;
+  }
+
+  /** Whether it writes anything but increments. */
+  get writes(): boolean {
+    const { ends, insert, cells } = this.plan;
+    return this.refusal === null && (ends.length > 0 || insert !== null || cells.length > 0);
+  }
+
+  /** Whether the row is gone afterwards. */
+  get removes(): boolean {
+    return this.plan.ends.length > 0 && this.plan.ends.length === livesOf(this.row).length;
+  }
+
+  /** The data columns afterwards, without increments; null if the row is gone. */
+  get values(): readonly Value[] | null {
+    const { insert, cells, ends } = this.plan;
+    if (this.removes) return null;
+    const lasting = ends.length > 0 ? livesOf(this.row).find((life) => !ends.includes(life)) : null;
+    const values = (insert ?? (lasting ?? this.row).values).slice();
+    for (const { column, value } of cells) values[column] = value;
+    return values;
+  }
+
+  refuse(why: string): void {
+    this.refusal ??= why;
+    if (this.twin?.writes === true) this.twin.refuse(keyChanged);
+  }
+}
+
+export const keyChanged = "its key was changed, and the row under the other key has to stay";

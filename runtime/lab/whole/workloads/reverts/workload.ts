@@ -1,0 +1,130 @@
+/** A bad transaction is followed by good ones on every node, and two operators revert it at once. */
+import { pick } from "../../../../../sim/kernel/rng.ts";
+import { sleep, timeoutSignal } from "../../../os/builtins/timers.ts";
+import { Refusal, type Task } from "../../application/operator.ts";
+import type { Stage } from "../../application/stage.ts";
+import type { Judge, Workload } from "../../application/workload.ts";
+import { within } from "../../hosts/cluster.ts";
+import type { HostedNode } from "../../nodes/hosted-node.ts";
+
+/** More than all good increments together. */
+const badAmount = 1000;
+const mistake = [
+  `UPDATE shelves SET label = 'bad', n = n + ${badAmount}`,
+  "DELETE FROM crates",
+  "INSERT INTO shelves (id) VALUES (100)",
+];
+/** Each node writes to the shelf with its number. Nobody writes to the last. */
+const shelves = [0, 1, 2, 3, 4, 5, 99];
+const restored = "SELECT count(*), sum(weight) FROM crates JOIN books ON crate = crates.id";
+/** Longer than clocks differ, so that the good writes are later than the bad one. */
+const pauseMs = 600;
+const patienceMs = 20_000;
+
+class RevertsJudge implements Judge {
+  readonly tasks: Record<string, Task> = { "spoil-and-revert": (node) => this.#spoil(node) };
+  readonly #stage: Stage;
+  #bad: { readonly id: string; readonly author: HostedNode } | null = null;
+  #isReverted = false;
+  #refusal = "";
+  /** The nodes that were sent a good write, and whether they have acknowledged it. */
+  readonly #good = new Map<HostedNode, boolean>();
+
+  constructor(stage: Stage) {
+    this.#stage = stage;
+  }
+
+  async #spoil(author: HostedNode): Promise<void> {
+    const { now, rng } = this.#stage;
+    if (this.#bad !== null || !now.runs(author)) return;
+    const version = await write(author, mistake);
+    if (version === null) return;
+    this.#bad = { id: `${author.name}:${version}`, author };
+    await sleep(pauseMs + rng.below(2000));
+    await Promise.all(
+      now.members.map(async (node) => {
+        const sql = `UPDATE shelves SET label = 'later', n = n + 1 WHERE id = ${node.n}`;
+        this.#good.set(node, (await write(node, [sql])) !== null);
+      }),
+    );
+    await sleep(rng.below(1000));
+    await Promise.all([author, pick(rng, now.members)].map((node) => this.#revert(node)));
+  }
+
+  async #revert(node: HostedNode): Promise<void> {
+    const command = this.#stage.operator.run(node, `revert ${this.#bad?.id} --yes`).then(
+      () => void (this.#isReverted = true),
+      (error: unknown) => {
+        if (!(error instanceof Refusal)) throw error;
+        this.#refusal = error.message;
+      },
+    );
+    // Like any write, it waits for as long as the node's writer is busy.
+    await Promise.race([command, sleep(patienceMs)]);
+  }
+
+  async finish(): Promise<void> {
+    const { now } = this.#stage;
+    const author = this.#bad?.author;
+    const side = now.sides.find((nodes) => nodes.some((node) => node === author));
+    // A write that is revoked, or lost with its disk, may never reach the others.
+    const isDurable = now.nodes.every((node) => !node.isRemoved && node.lostDiskAfter === null);
+    if (author === undefined || side === undefined || !isDurable) return;
+    if (!this.#isReverted && !now.hasHadFaults)
+      return this.#stage.report("revert", "refused", author, this.#refusal);
+    // Once more, as an operator would who is unsure.
+    await this.#revert(author);
+    for (const node of this.#isReverted ? side : []) {
+      let wrong: string | null = null;
+      const isRight = async (): Promise<boolean> => {
+        wrong = await this.#whatIsWrong(node, side).catch(() => "the node answers no query");
+        return wrong === null;
+      };
+      if (await within(patienceMs, isRight)) continue;
+      return this.#stage.report("revert", "rows", node, `after patina revert, ${String(wrong)}`);
+    }
+  }
+
+  async #whatIsWrong({ host }: HostedNode, side: readonly HostedNode[]): Promise<string | null> {
+    const { now } = this.#stage;
+    const [[books, weight] = []] = await host.rows(restored);
+    if (books !== 3 || weight !== 19) return `${books} books are in crates that weigh ${weight}`;
+    const rows = (await host.rows("SELECT id, label, n FROM shelves")) as [
+      number,
+      string,
+      number,
+    ][];
+    if (rows.length !== shelves.length) return `there are ${rows.length} shelves`;
+    for (const [id, label, n] of rows) {
+      const writer = now.nodes[id];
+      const mayBeLater = writer !== undefined && this.#good.has(writer);
+      const isLater = mayBeLater && this.#good.get(writer) === true && side.includes(writer);
+      const mayBeFirst = !isLater || now.hasHad("clock");
+      if (!(label === "later" ? mayBeLater : label === "first" && mayBeFirst))
+        return `shelf ${id} has the label ${label}${isLater ? ", despite a later write" : ""}`;
+      if (n < Number(isLater) || n > Number(mayBeLater)) return `shelf ${id} has the count ${n}`;
+    }
+    return null;
+  }
+}
+
+/** @returns its version; null if it has failed, or its outcome is unknown */
+async function write({ host }: HostedNode, statements: readonly string[]): Promise<number | null> {
+  const { status, json } = await host.write(statements, "", { signal: timeoutSignal(3000) });
+  return status === 200 ? (json as { version: number | null }).version : null;
+}
+
+export const reverts: Workload = {
+  tables: [
+    "CREATE TABLE shelves (id INTEGER PRIMARY KEY, label TEXT DEFAULT 'first', n INTEGER COUNTER NOT NULL DEFAULT 0)",
+    "CREATE TABLE crates (id INTEGER PRIMARY KEY, weight INTEGER COUNTER NOT NULL DEFAULT 0)",
+    "CREATE TABLE books (title TEXT NOT NULL PRIMARY KEY, crate INTEGER REFERENCES crates ON DELETE CASCADE)",
+  ],
+  setup: [
+    `INSERT INTO shelves (id) VALUES ${shelves.map((id) => `(${id})`).join()}`,
+    "INSERT INTO crates VALUES (1, 5), (2, 7)",
+    "INSERT INTO books VALUES ('a', 1), ('b', 2), ('c', 2)",
+  ],
+  programs: {},
+  judge: (stage) => new RevertsJudge(stage),
+};
