@@ -95,8 +95,6 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "docs/operate/recover.md: patina join-token create --name db-1   # on an issuer; add --issuer if db-1 was one":
     procedure,
   "docs/operate/recover.md: patina restore s3://backups/payments --dir /var/lib/patina": procedure,
-  "docs/operate/security.md: patina token rotate app --cluster --overlap 1h": procedure,
-  "docs/operate/security.md: patina token list --cluster": procedure,
   "docs/operate/security.md: patina tls replace-authority": procedure,
   "docs/start/from/postgresql.md: patina export back.sql --format postgres":
     "it needs PostgreSQL; test/integration/postgres/export.test.ts does the same",
