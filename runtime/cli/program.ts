@@ -52,6 +52,7 @@ import { add as syncState } from "./status/sync-state-command.ts";
 import { add as template } from "./template/command.ts";
 import { add as token } from "./token/command.ts";
 import { add as types } from "./schema/types-command.ts";
+import { add as why } from "./why/command.ts";
 import { type CommandGroups, programOf, runCommands } from "./common/command-line.ts";
 
 const groups: CommandGroups = {
@@ -60,7 +61,7 @@ const groups: CommandGroups = {
   "Manage the schema:": [schema, canary, types],
   "Discover services:": [services, template, consul, lock],
   "Run a node:": [agent, setup, joinToken, config, reload, leave, tls, token, agreement],
-  "Inspect a cluster:": [status, members, doctor, ping, syncState, subs],
+  "Inspect a cluster:": [status, members, doctor, why, ping, syncState, subs],
   "Back up and recover:": [backup, restore, reseed, leftOut, quarantine],
   "Simulate and trace:": [sim, run, repeat, check, experiment, record, replay],
   "Other commands:": [jsonSchema, completion],

@@ -60,6 +60,8 @@ export type { RevertAnswer, RevertOptions };
 import type { RevokeAnswer, RevokeRequest } from "./wire/revocation.ts";
 import type { DecreesAnswer, SignedDecree } from "./wire/decrees.ts";
 import type { TokenUseList } from "./wire/token-uses.ts";
+import type { RowDiagnosis, ServiceDiagnosis } from "./wire/why.ts";
+export type { RowDiagnosis, ServiceDiagnosis } from "./wire/why.ts";
 export type { Parameter } from "./parameter-text.ts";
 export { type ErrorCode, PatinaError } from "./patina-error.ts";
 export { type AskedRows, QueryRows } from "./query-rows.ts";
@@ -291,11 +293,18 @@ export class PatinaClient {
 
   /**
    * Returns the status of the node that answers.
-   * @param options `allHeads`: whether `heads` lists all former actors, and not just a few
+   * @param options `allHeads`: whether `heads` lists all former actors, and not just a few.
+   * `askMembers`: whether to ask each member what it has written, for `asked`
    */
-  async status(options?: { readonly allHeads?: boolean }): Promise<Status> {
-    const query = options?.allHeads === true ? "?all_heads=true" : "";
-    return (await this.#get(`/v1/status${query}`)) as Status;
+  async status(options?: {
+    readonly allHeads?: boolean;
+    readonly askMembers?: boolean;
+  }): Promise<Status> {
+    const query = {
+      ...(options?.allHeads === true && { all_heads: "true" }),
+      ...(options?.askMembers === true && { ask_members: "true" }),
+    };
+    return (await this.#get(withQuery("/v1/status", query))) as Status;
   }
 
   /** Lists the members of the cluster that the node knows. */
@@ -341,12 +350,22 @@ export class PatinaClient {
 
   /** Returns which node wrote each value of a row, and when. @param key the values of its primary key. */
   async origins(table: string, key: readonly Parameter[]): Promise<readonly ValueOrigin[]> {
-    const path = withQuery("/v1/origins", { table });
-    const body = `[${key.map((value) => parameterText(value, "the key")).join(",")}]`;
-    const answer = await this.#withRetries((node) =>
-      this.#connection.json({ method: "POST", path, body, node }),
-    );
+    const answer = await this.#askAboutRow("/v1/origins", table, key);
     return (answer as { readonly origins: readonly ValueOrigin[] }).origins;
+  }
+
+  /** Asks all members what they have of a row, and why they lack it or differ. @param key the values of its primary key. */
+  async whyRow(table: string, key: readonly Parameter[]): Promise<RowDiagnosis> {
+    return (await this.#askAboutRow("/v1/why", table, key)) as RowDiagnosis;
+  }
+
+  /** Asks all members which instances of a service they offer, and why they omit others. @param options `node`: only its instances. */
+  async whyService(
+    service: string,
+    options: { readonly node?: string } = {},
+  ): Promise<ServiceDiagnosis> {
+    const path = withQuery("/v1/why", { service, node: options.node });
+    return (await this.#ask(path, [])) as ServiceDiagnosis;
   }
 
   /** Returns the total row count of these tables, and the names of any that do not exist. */
@@ -590,7 +609,7 @@ export class PatinaClient {
    * @returns the changes, one line each.
    */
   async changeServices(
-    action: "register" | "deregister" | "maintenance" | "heartbeat",
+    action: "register" | "deregister" | "maintenance" | "heartbeat" | "confirm",
     body: object,
   ): Promise<readonly string[]> {
     const { changes } = (await this.#post(`/v1/services/${action}`, body)) as { changes: string[] };
@@ -623,6 +642,12 @@ export class PatinaClient {
   /** Posts a request that changes nothing. */
   #ask(path: string, body: unknown): Promise<unknown> {
     return this.#withRetries((node) => this.#post(path, body, node));
+  }
+
+  #askAboutRow(route: string, table: string, key: readonly Parameter[]): Promise<unknown> {
+    const path = withQuery(route, { table });
+    const body = `[${key.map((value) => parameterText(value, "the key")).join(",")}]`;
+    return this.#withRetries((node) => this.#connection.json({ method: "POST", path, body, node }));
   }
 
   /** Posts a change of the whole cluster, which any node can make. */

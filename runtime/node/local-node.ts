@@ -256,7 +256,7 @@ export class LocalNode implements NodeService {
       self: () => {
         const { name, gossip } = options.net;
         const at = address(this.#started?.address ?? gossip.addr);
-        return { address: at, name, region: this.#region, actor: this.actorId };
+        return { address: at, name, region: this.region, actor: this.actorId };
       },
       node: (address) => this.#members.node(address),
       schema: () => this.#schema.now.statements,
@@ -274,7 +274,7 @@ export class LocalNode implements NodeService {
   }
 
   /** The region in effect. It becomes the configured one once the node has moved there. */
-  get #region(): string {
+  get region(): string {
     return this.#started?.region ?? this.#options.net.gossip.region;
   }
 
@@ -445,6 +445,17 @@ export class LocalNode implements NodeService {
 
   readonly awaitedMembers = this.#ofNet("awaitedMembers");
 
+  readonly actorNames = this.#ofNet("actorNames");
+
+  readonly ownHeads = this.#ofNet("ownHeads");
+
+  readonly rowState = this.#ofNet("rowState");
+
+  /** Why the store makes no progress; null if it does. */
+  get stall(): StoreHealth["stall"] {
+    return this.#health.stall;
+  }
+
   readonly askMembers: NodeService["askMembers"] = async (kind, request, options = {}) => {
     const { askMembers } = await import("./ask-members.ts");
     if (this.#stopping) throw stopping();
@@ -584,7 +595,7 @@ export class LocalNode implements NodeService {
         freshAuthor: this.#started?.freshAuthor ?? null,
         nodeId: this.#started?.nodeId ?? "",
         clusterId: gossip.reseedId ?? gossip.clusterId,
-        region: this.#region,
+        region: this.region,
         addr: this.#started?.address ?? gossip.addr,
         uptimeSeconds: (machineMs() - this.#beganMs) / 1000,
         unready: this.unready,
@@ -629,7 +640,7 @@ export class LocalNode implements NodeService {
     return {
       made: new Date().toISOString(),
       version: this.#options.version,
-      node: { name, id: this.#started?.nodeId ?? "", region: this.#region },
+      node: { name, id: this.#started?.nodeId ?? "", region: this.region },
       cluster: { id: gossip.clusterId, name: cluster, reseedId: gossip.reseedId ?? undefined },
     };
   }
@@ -780,7 +791,7 @@ export class LocalNode implements NodeService {
         this.#schemas.take(report.schema, true);
         break;
       case "author": {
-        const { actorId, why: freshAuthor, region = this.#region } = report;
+        const { actorId, why: freshAuthor, region = this.region } = report;
         if (this.#started !== null)
           this.#started = { ...this.#started, actorId, freshAuthor, region };
         break;

@@ -1,6 +1,7 @@
 /** How this node answers each kind of question of `service/member-questions.ts`. */
 import type { AnswerOf, QuestionKind, RequestOf } from "../engine/service/member-questions.ts";
 import type { LocalNode } from "./local-node.ts";
+import { rowView, serviceAnswer } from "./why-answers.ts";
 
 export interface Asked {
   readonly node: LocalNode;
@@ -16,9 +17,15 @@ export const memberAnswers: {
   ) => AnswerOf<Kind> | Promise<AnswerOf<Kind>>;
 } = {
   tokenUses: ({ node }) => node.tokenUses(),
-  heads: async ({ node }) => (await node.status(true, true)).heads,
   revert: async ({ node }, request) => (await node.reverts()).revert(request),
   revertSearch: async ({ node, region }, search) => (await node.reverts()).search(search, region),
   revertPage: async ({ node }, handle) => (await node.reverts()).nextPage(handle),
   revertIncrements: async ({ node }, request) => (await node.reverts()).takeBack(request),
+  heads: async ({ node }) => {
+    const written = (await node.ownHeads()).filter(({ version }) => version > 0);
+    return Object.fromEntries(written.map(({ actor, version }) => [actor, version]));
+  },
+  row: ({ node, region }, question) => rowView(node, region, question),
+  service: ({ node }, question) => serviceAnswer(node, question),
+  maintenance: ({ node }, change) => node.catalog?.progressOf(change) ?? null,
 };

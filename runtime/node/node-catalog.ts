@@ -27,7 +27,7 @@ export async function openCatalog(
     log,
     limits: { heldBytes: config.memoryBytes / 8 },
   });
-  node.catalog = new CatalogApi(catalog);
+  node.catalog = new CatalogApi(catalog, node);
   node.agreement.follow(catalog);
   return catalog;
 }

@@ -15,7 +15,7 @@ import { kvRoutes } from "../../runtime/front/consul/routes/kv.ts";
 import { Zone } from "../../runtime/front/dns/zone.ts";
 import { commit } from "../../runtime/engine/catalog/write-behind.ts";
 import { deep } from "../depth.ts";
-import { member, smallCatalog } from "../support/small-catalog.ts";
+import { lone, member, smallCatalog } from "../support/small-catalog.ts";
 
 const node = fc.constantFrom("a", "b", "c");
 const id = fc.constantFrom("x", "y", "z");
@@ -206,7 +206,7 @@ test.for([
     const { catalog, node, reports, gate, rows } = await lagging(limits);
     const answers = new Answers(catalog.state, 2 ** 30);
     const zone = new Zone(catalog, () => true);
-    const api = new CatalogApi(catalog);
+    const api = new CatalogApi(catalog, lone);
     onTestFinished(() => [answers, zone].forEach((one) => one.close()));
     const clients = reads.map((read) => new Client(catalog, answers, read));
     const lines = (text: string) =>

@@ -1,4 +1,5 @@
 /** A catalog on a database in this process. Tests stand in for the other nodes. */
+import type { Fleet } from "../../runtime/engine/catalog/maintenance.ts";
 import { pino } from "pino";
 import { onTestFinished } from "vitest";
 import type { Value } from "../../core/crdt/value.ts";
@@ -113,3 +114,11 @@ export function ttlCheck(
     ...more,
   };
 }
+
+/** For a `CatalogApi` that has nobody to ask. */
+export const lone: Fleet = {
+  askMembers: async () => [],
+  awaitedMembers: async () => [],
+  members: () => [],
+  waitPeers: async () => ({ wanted: 0, applied: 0 }),
+};

@@ -1,4 +1,5 @@
 /** The statements that make a host's rows equal to what its Consul agent has: in the catalog, and in Corrosion's tables. */
+import { remoteMaintenanceName } from "../../engine/catalog/own/definitions.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { mirrorCheckId } from "../../engine/catalog/mirror-watch.ts";
 import { upsert } from "../../engine/catalog/statements.ts";
@@ -52,7 +53,8 @@ export async function catalogChanges(
   sendsHeartbeats: boolean,
 ): Promise<Changes[]> {
   const instances = await read(client, "catalog_instances", node, "registration = ''");
-  const ownChecks = await read(client, "catalog_checks", node, "registration = ''");
+  const isMirrored = `(registration = '' AND name <> '${remoteMaintenanceName}')`;
+  const ownChecks = await read(client, "catalog_checks", node, isMirrored);
   const wantedInstances = services.map((one) => ({
     id: one.ID,
     compared: {

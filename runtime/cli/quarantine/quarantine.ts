@@ -19,13 +19,13 @@ export async function quarantineCommand(
   if (flags.retry === true)
     for (const line of await withNode(flags, (client) => client.retryVersions(), 0))
       terminal.talk(line);
-  const { db } = await withNode(flags, (client) => client.status());
+  const { db, actor_names: names } = await withNode(flags, (client) => client.status());
   const { failed, failed_versions: versions } = db;
   if (flags.json === true) terminal.print(JSON.stringify({ failed, versions }));
   else if (failed === 0) terminal.talk("no version has failed to merge on this node");
   else {
     const rows = versions.map(({ actor, version, why }) => [
-      actor,
+      names?.[actor] ?? actor,
       String(version),
       shownLine(why),
     ]);

@@ -1,6 +1,8 @@
 /** `patina services`. */
 import { Argument, Option } from "commander";
 import type { AddCommand, CommonFlags } from "../common/patina-command.ts";
+import { maxMaintenanceWaitSeconds } from "../../engine/service/catalog-service.ts";
+import { usageError } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { repeated, wholeNumber } from "../common/options.ts";
 
@@ -79,25 +81,36 @@ export const add: AddCommand = (program) => {
   services
     .command("maintenance")
     .description(
-      "Marks an instance, or all instances of the node, as critical until further notice.",
+      "Drains a node or one instance: marks it as critical until further notice, and waits until all members do.",
     )
     .addArgument(new Argument("<switch>", "on or off").choices(["on", "off"]))
     .argument("[id]", "an instance of the node (default: the whole node)")
+    .option("--node <NAME>", "another node, even one that is down")
     .option("--reason <TEXT>", "shown with the instance's state")
+    .option(
+      "--wait <SECONDS>",
+      "how long to wait for the running members; 0 does not wait",
+      wholeNumber("--wait", 0, maxMaintenanceWaitSeconds),
+      30,
+    )
     .nodeOptions()
     .outputOptions()
     .examples(
       "patina services maintenance on web --reason 'new release'",
       "patina services maintenance off web",
+      "patina services maintenance on --node edge-7",
     )
     .runs(
       async (
         to: string,
         id: string | undefined,
-        options: { reason?: string } & CommonFlags,
+        options: { node?: string; reason?: string; wait: number } & CommonFlags,
         terminal: Terminal,
       ) => {
-        const body = { enable: to === "on", id, reason: options.reason };
+        const { node, reason, wait } = options;
+        // An unset variable in a script must not drain the wrong thing.
+        if (node === "" || id === "") throw usageError("the name of the node or instance is empty");
+        const body = { enable: to === "on", id, node, reason, wait: wait || undefined };
         const { changeCommand } = await changes();
         return await changeCommand("maintenance", body, options, terminal);
       },

@@ -1,4 +1,4 @@
-/** `patina members`, `status` and `sync-state`: print a node's view of itself and the cluster. */
+/** `patina members` and `status`: print a node's view of itself and the cluster. */
 import type { Member, Status } from "../../client/client.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatTable } from "../common/table.ts";
@@ -111,7 +111,7 @@ function statusLines(status: Status): string[] {
     ["gaps", String(status.gaps)],
     ...db.waiting.map(({ actor_id, versions, waits_for, since_ms }) => [
       "  waiting",
-      `${plural(versions, "version")} of ${actor_id.slice(0, 8)}, since ${new Date(since_ms).toISOString().slice(0, 19)}Z, for ${waits_for}`,
+      `${plural(versions, "version")} of ${status.actor_names?.[actor_id] ?? actor_id.slice(0, 8)}, since ${new Date(since_ms).toISOString().slice(0, 19)}Z, for ${waits_for}`,
     ]),
     ["lag", `${formatDuration(status.p99_lag * 1000)} (99th percentile)`],
     ["queue", `${status.queue_size} changes to apply`],
@@ -169,30 +169,6 @@ function catalogRows(catalog: Status["catalog"]): string[][] {
 function connectionsOf(counters: Status["counters"]): string {
   const { transport_connections: all = 0, transport_tcp_connections: overTcp = 0 } = counters;
   return overTcp === 0 ? String(all) : `${all}, ${overTcp} of them over TCP`;
-}
-
-/** @throws CliError */
-export async function syncStateCommand(flags: StatusFlags, terminal: Terminal): Promise<ExitCode> {
-  return await withNode(flags, async (client) => {
-    const { actor_id, heads, gaps, lag, db } = await client.status({ allHeads: true });
-    if (flags.json === true) {
-      terminal.print(JSON.stringify({ actor_id, state_hash: db.state_hash, gaps, heads, lag }));
-      return exitCodes.ok;
-    }
-    const lags = new Map(lag.map((one) => [one.actor_id, one]));
-    const rows = Object.entries(heads).map(([actor, head]) => {
-      const known = lags.get(actor);
-      const self = actor === actor_id ? " (this node)" : "";
-      const behind = String(known?.versions_behind ?? 0);
-      const ms = known === undefined ? "-" : formatDuration(known.p99 * 1000);
-      return [`${actor}${self}`, String(head), behind, ms];
-    });
-    const table = [["ACTOR", "HEAD", "BEHIND", "LAG P99"], ...rows];
-    for (const line of formatTable(table, ["left", "right", "right", "right"]))
-      terminal.print(line);
-    terminal.print(`gaps: ${gaps}, state: ${db.state_hash}`);
-    return exitCodes.ok;
-  });
 }
 
 export interface ForgetFlags extends MembersFlags {

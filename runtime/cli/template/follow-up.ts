@@ -42,6 +42,18 @@ export class FollowUps {
     return (await this.#last.get(command))?.outcome === null;
   }
 
+  /** Resolves when the command's last run, or one after it, has succeeded and has had time to take effect. */
+  async tookEffect(command: string): Promise<void> {
+    const { stopped } = this.#limits;
+    let run = await this.#last.get(command);
+    while (run !== undefined && run.outcome !== null && !stopped.aborted) {
+      await pause(gatherMs, stopped);
+      run = await this.#last.get(command);
+    }
+    const dueMs = (run?.endedMs ?? 0) + this.#intervalMs;
+    await pause(Math.max(0, dueMs - performance.now()), stopped);
+  }
+
   async finished(): Promise<void> {
     await Promise.all(this.#last.values());
   }

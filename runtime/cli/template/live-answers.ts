@@ -1,14 +1,19 @@
 /** The live queries of one template. Each is subscribed to once, and kept for as long as the template uses it. */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
+import { toValueJson } from "../../base/value-json.ts";
 import type { LiveConnection, Parameters, PatinaClient, RowObject } from "../../client/client.ts";
 import { statementText } from "../../client/statement-text.ts";
 
 interface Answer {
   readonly rows: Promise<readonly RowObject[]>;
   readonly leaving: AbortController;
+  /** Runs the query once more; null if it cannot show maintenance. */
+  readonly again: (() => Promise<readonly RowObject[]>) | null;
   /** The number of the last rendering that used the query. */
   asked: number;
 }
+
+const readsHealth = /catalog_(?:health|checks)/i;
 
 export class LiveAnswers {
   readonly #changed: () => void;
@@ -31,6 +36,22 @@ export class LiveAnswers {
       this.#answers.delete(text);
       leaving.abort();
     }
+  }
+
+  /** Whether some query can show maintenance. */
+  get showsMaintenance(): boolean {
+    return this.#answers.values().some(({ again }) => again !== null);
+  }
+
+  /** Whether those queries have the rows that the node has now. A live query may lag behind. @throws PatinaError */
+  async areCurrent(): Promise<boolean> {
+    for (const [text, { again }] of Array.from(this.#answers)) {
+      if (again === null) continue;
+      const fresh = await again();
+      const live = (await this.#answers.get(text)?.rows) ?? [];
+      if (sortedText(fresh) !== sortedText(live)) return false;
+    }
+    return true;
   }
 
   close(): void {
@@ -65,7 +86,10 @@ export class LiveAnswers {
       if (result.done === true) throw new Error("the client was closed");
       return result.value.rows;
     };
-    const first: Answer = { rows: next(), leaving, asked: 0 };
+    const again = readsHealth.test(sql)
+      ? () => client.query(sql, parameters, { signal, exact: true }).objects().all()
+      : null;
+    const first: Answer = { rows: next(), leaving, again, asked: 0 };
     const follow = async (): Promise<void> => {
       while (!signal.aborted) {
         const rows = await next();
@@ -89,4 +113,10 @@ export class LiveAnswers {
     );
     return first;
   }
+}
+
+/** Without ORDER BY, the same rows may come in another order. */
+function sortedText(rows: readonly RowObject[]): string {
+  const texts = rows.map((row) => Buffer.from(toValueJson(row)).toString());
+  return texts.sort().join();
 }

@@ -40,6 +40,11 @@ export class RowSource<Client extends Node = PatinaClient> {
     return this.#choice.client;
   }
 
+  /** Null until `client` has chosen. */
+  get chosen(): Client | null {
+    return this.#choice?.client ?? null;
+  }
+
   /** Drops the chosen node, so that the next rendering chooses again. End all live queries first. */
   forget(): void {
     this.#choice = null;

@@ -7,6 +7,7 @@ import { pause } from "../../client/repeat.ts";
 import { CliError, type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
 import { clientPerNode, exitCodeOf, isTokenFixed, type NodeFlags } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
+import { confirmChanges } from "./confirmations.ts";
 import { FollowUps } from "./follow-up.ts";
 import { type FileOptions, type Job, jobsOf, realPath } from "./jobs.ts";
 import { LiveAnswers } from "./live-answers.ts";
@@ -39,6 +40,7 @@ interface Shared {
 const firstRetryMs = 1000;
 const longestRetryMs = 30_000;
 const pollEveryMs = 500;
+const catchUpPollMs = 100;
 /** An error that lasts is reported again after this time. */
 const repeatAfterMs = 30_000;
 /** A token that cannot change is given up after this time. Until then, the node may only have yet to hear of it. */
@@ -152,6 +154,8 @@ class LiveTemplate {
   #isFirst = true;
   /** Counts the changes that called for the command, so that only the latest repeats it. */
   #changes = 0;
+  /** How many renderings have begun, and the number of the last that has succeeded. */
+  readonly #renderings = { begun: 0, succeeded: 0 };
 
   constructor(job: Job, shared: Shared, signal: AbortSignal) {
     this.#job = job;
@@ -170,14 +174,33 @@ class LiveTemplate {
       this.#answers.close();
       this.#wake();
     });
+    const client = () => (this.#answers.showsMaintenance ? this.#source.chosen : null);
+    const ended = new AbortController();
+    void confirmChanges(
+      this.#job.target,
+      { client, catchUp: () => this.#catchUp(ended.signal) },
+      ended.signal,
+    );
     try {
       while (!this.#signal.aborted) {
         if (this.#isDue) await this.#render();
         else await new Promise<void>((resolve) => (this.#wake = resolve));
       }
     } finally {
+      ended.abort();
       this.#watch(new Set());
     }
+  }
+
+  /** Resolves when the file shows the node's present catalog, and its command has taken effect. */
+  async #catchUp(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && !(await this.#answers.areCurrent()))
+      await pause(catchUpPollMs, signal);
+    const { begun } = this.#renderings;
+    this.#markDue();
+    while (!signal.aborted && this.#renderings.succeeded <= begun)
+      await pause(catchUpPollMs, signal);
+    if (this.#job.command !== null) await this.#shared.followUps.tookEffect(this.#job.command);
   }
 
   #markDue(): void {
@@ -190,6 +213,7 @@ class LiveTemplate {
     if (!this.#isFirst) await pause(this.#shared.flags.gather * 1000, this.#signal);
     this.#isDue = false;
     this.#answers.begin();
+    const rendering = ++this.#renderings.begun;
     try {
       const changed = await update(this.#template, this.#source, this.#job, this.#shared);
       this.#answers.end();
@@ -197,6 +221,7 @@ class LiveTemplate {
       if (changed || this.#isFirst) void this.#followUp(changed);
       else report(this.#job, false, null, this.#shared);
       this.#isFirst = false;
+      this.#renderings.succeeded = rendering;
       this.#lastError = this.#refusedSinceMs = null;
       this.#retryMs = firstRetryMs;
     } catch (error) {

@@ -146,6 +146,14 @@ export interface Status {
   readonly p99_lag: number;
   readonly gaps: number;
   readonly heads: Readonly<Record<string, number>>;
+  /** The nodes of the actors in `db` and `asked`, and with `allHeads` in `heads`, as far as they are known. */
+  readonly actor_names?: Readonly<Record<string, string>>;
+  /** With `askMembers`: the last versions that each member says it has written, or why it gave no answer. */
+  readonly asked?: readonly {
+    readonly name: string;
+    readonly heads: Readonly<Record<string, number>>;
+    readonly reason: string | null;
+  }[];
   readonly queues: readonly {
     readonly name: string;
     readonly size: number;

@@ -1,25 +1,47 @@
 /** The catalog's part of the main API: `POST /v1/services/…`, and its status. */
 import { ConfigError } from "../config/config-error.ts";
 import type { Principal } from "../rights/authenticator.ts";
-import type { CatalogCommand, CatalogStatus, StateCounts } from "../service/catalog-service.ts";
+import {
+  type CatalogCommand,
+  type CatalogStatus,
+  maxMaintenanceWaitSeconds,
+  type StateCounts,
+} from "../service/catalog-service.ts";
 import { ServiceError, type Statement } from "../service/node-service.ts";
 import type { Catalog } from "./catalog.ts";
+import { Consumers } from "./consumers.ts";
 import { Fields } from "./definitions/fields.ts";
 import { parseFiles } from "./definitions/files.ts";
 import { maxNotesLength, parseService } from "./definitions/parse.ts";
+import { whyNoHost, whyNotInDns } from "./dns-names.ts";
+import {
+  awaitMaintenance,
+  type Fleet,
+  hasMaintenanceRow,
+  isKnownNode,
+  setOwnMaintenance,
+  setRemoteMaintenance,
+  progressOf,
+} from "./maintenance.ts";
+import { serviceView } from "./offers.ts";
 import { mirrorCheckId } from "./mirror-watch.ts";
-import { type Definitions, maintenanceCheck, maintenanceId } from "./own/definitions.ts";
+import type { Definitions } from "./own/definitions.ts";
 import { isStatus } from "./records.ts";
-import { requireRegister, requireWrite } from "./rights.ts";
+import { requireRead, requireRegister, requireWrite } from "./rights.ts";
 import { NodeTallies } from "./state/node-tallies.ts";
 import { countInstances } from "./state/state-counts.ts";
 import { removeInstance } from "./statements.ts";
 
+const maxConsumerNameLength = 512;
+
 export class CatalogApi {
   readonly #catalog: Catalog;
+  readonly #fleet: Fleet;
+  readonly #consumers = new Consumers();
   readonly #instances: NodeTallies<StateCounts>;
 
-  constructor(catalog: Catalog) {
+  constructor(catalog: Catalog, fleet: Fleet) {
+    this.#fleet = fleet;
     this.#catalog = catalog;
     const { state } = catalog;
     this.#instances = new NodeTallies(state, (node) => countInstances(state, node));
@@ -47,16 +69,27 @@ export class CatalogApi {
     return { instances, checks, failure: this.failure };
   }
 
+  /** Which instances of a service this node offers. @throws ServiceError */
+  view(service: string, node: string | null): ReturnType<typeof serviceView> {
+    return serviceView(this.#catalog, service, node);
+  }
+
+  /** How far a change of maintenance has got on this node. */
+  progressOf(question: Parameters<typeof progressOf>[2]): ReturnType<typeof progressOf> {
+    return progressOf(this.#catalog, this.#consumers, question);
+  }
+
   /** Resolves when the change is committed. @returns one line per change made @throws ServiceError */
   async change(principal: Principal, { action, body }: CatalogCommand): Promise<string[]> {
     const fields = new Fields(JSON.parse(body), action);
     if (action === "heartbeat")
       return await this.#catalog.report(() => this.#heartbeat(principal, fields));
+    if (action === "confirm") return this.#confirm(principal, fields);
+    if (action === "maintenance") return await this.#maintenance(principal, fields);
     const removals: Statement[] = [];
     const change = {
       register: () => this.#register(principal, fields),
       deregister: () => this.#deregister(principal, fields, removals),
-      maintenance: () => this.#maintenance(principal, fields),
     }[action];
     const changes = await this.#catalog.change(change);
     await this.#catalog.write(removals);
@@ -67,9 +100,17 @@ export class CatalogApi {
     const definitions = definitionsOf(fields);
     requireRegister(principal, definitions);
     const { registry } = this.#catalog;
+    for (const { id, address } of definitions.instances) {
+      const why = whyNoHost(address);
+      if (why !== null) throw new ServiceError("bad_parameter", `instance ${id}: ${why}`);
+    }
     registry.register(definitions, "api", true);
     return [
-      ...definitions.instances.map(({ id }) => `registered ${id} on ${registry.self.name}`),
+      ...definitions.instances.map((instance) => {
+        const why = whyNotInDns(instance);
+        const note = why === null ? "" : `, but DNS omits it: ${why}`;
+        return `registered ${instance.id} on ${registry.self.name}${note}`;
+      }),
       ...definitions.checks.map(({ id, probe }) => `registered the ${probe.type} check ${id}`),
     ];
   }
@@ -96,22 +137,51 @@ export class CatalogApi {
     return [`removed ${id} from ${node}`];
   }
 
-  #maintenance(principal: Principal, fields: Fields): string[] {
-    const [id, reason] = [fields.text("id"), fields.text("reason")];
-    const isEnabled = fields.flag("enable");
+  async #maintenance(principal: Principal, fields: Fields): Promise<string[]> {
+    const catalog = this.#catalog;
+    const self = catalog.registry.self.name;
+    const [instance, reason] = [fields.text("id"), fields.text("reason")];
+    const [node, isEnabled] = [fields.text("node") || self, fields.flag("enable")];
+    const waitSeconds = fields.integer("wait", 0, maxMaintenanceWaitSeconds);
     fields.finish();
     if (fields.value("enable") === undefined) fields.fail("enable is required: true or false");
     if (reason.length > maxNotesLength)
       fields.fail(`reason may have at most ${maxNotesLength} characters`);
     requireWrite(principal, "catalog_checks");
-    const { registry } = this.#catalog;
-    const { name } = registry.self;
-    if (id !== "" && !registry.instances.has(id)) throw noInstance(name, id);
-    if (isEnabled)
-      registry.register({ instances: [], checks: [maintenanceCheck(id, reason)] }, "api");
-    else registry.deregister("check", maintenanceId(id));
-    const what = id === "" ? `node ${name}` : `${id} on ${name}`;
-    return [`${what} is ${isEnabled ? "in" : "not in"} maintenance`];
+    const wish = { node, instance, isEnabled, reason };
+    if (node === self) {
+      if (instance !== "" && !catalog.registry.instances.has(instance))
+        throw noInstance(node, instance);
+      await setOwnMaintenance(catalog, wish);
+    } else {
+      requireWrite(principal, "catalog_removals");
+      await catalog.whenReadable();
+      if (!hasMaintenanceRow(catalog, wish)) await this.#requireKnown(node, instance);
+      await setRemoteMaintenance(catalog, wish);
+    }
+    const what = instance === "" ? `node ${node}` : `${instance} on ${node}`;
+    const effect =
+      waitSeconds === 0 ? [] : await awaitMaintenance(this.#fleet, wish, waitSeconds * 1000);
+    return [`${what} is ${isEnabled ? "in" : "not in"} maintenance`, ...effect];
+  }
+
+  /** A misspelt name must not pass for a drained host. @throws ServiceError */
+  async #requireKnown(node: string, instance: string): Promise<void> {
+    if (!(await isKnownNode(this.#catalog, this.#fleet, node))) {
+      const hint = "patina members lists the nodes";
+      throw new ServiceError("not_found", `no such node: ${node}`, { hint });
+    }
+    if (instance !== "" && this.#catalog.state.file.instance(node, instance) === null)
+      throw noInstance(node, instance);
+  }
+
+  #confirm(principal: Principal, fields: Fields): string[] {
+    const [id, name, changes] = [idOf(fields), fields.text("name"), fields.texts("changes")];
+    fields.finish();
+    if (name === "" || Math.max(id.length, name.length) > maxConsumerNameLength)
+      fields.fail(`id and name must have from 1 to ${maxConsumerNameLength} characters`);
+    requireRead(principal, "catalog_checks");
+    return this.#consumers.confirm(id, name, changes);
   }
 
   #heartbeat(principal: Principal, fields: Fields): string[] {

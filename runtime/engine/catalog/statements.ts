@@ -3,11 +3,13 @@ import { groupKey, reservedPrefix } from "../../../core/agreement/checkpoint.ts"
 import type { Value } from "../../../core/crdt/value.ts";
 import { skipUnchangedComment } from "../../../core/schema/parse-table.ts";
 import type { Statement } from "../service/node-service.ts";
-import { nodeKey, splitKey } from "./own/definitions.ts";
+import { nodeKey, remoteMaintenanceName, splitKey } from "./own/definitions.ts";
 import { reapedMark, removalMark } from "../../../core/catalog/removals.ts";
 import type { AnyRecord, CheckRecord, InstanceRecord, KeyRecord, NodeRecord } from "./records.ts";
 
 const sql = (text: string, ...parameters: Value[]): Statement => ({ sql: text, parameters });
+
+const isRemoteMaintenance = `name = '${remoteMaintenanceName}'`;
 
 /** @param key the names of the key columns */
 export function upsert(
@@ -185,8 +187,10 @@ export function dropInstance(node: string, id: string): Statement[] {
   return [unregister(checkRowsOf(node, id)), ...drop(instanceRow(node, id))];
 }
 
-export function dropCheck(node: string, id: string): Statement[] {
-  return drop(checkRow(node, id));
+/** Maintenance that another node has written in place of the owner's stays (CA14). */
+function dropCheck(node: string, id: string): Statement[] {
+  const row = checkRow(node, id);
+  return drop({ ...row, where: `${row.where} AND NOT (${isRemoteMaintenance})` });
 }
 
 export function dropNode(node: string): Statement[] {
@@ -195,7 +199,10 @@ export function dropNode(node: string): Statement[] {
 
 /** Deletes what the node registered, and keeps what SQL wrote. The removals that the triggers leave are deleted again. */
 export function reapNode(node: string): Statement[] {
+  const ofInstances = `WHERE node = ? AND instance <> '' AND ${isRemoteMaintenance}`;
   return [
+    // Out of reach of the trigger that deletes an instance's checks, since the instance may return.
+    sql(`UPDATE catalog_checks SET instance = char(10) || instance ${ofInstances}`, node),
     ...["catalog_checks", "catalog_instances"].flatMap((table) => [
       sql(
         `UPDATE ${table} SET registration = '${reapedMark}' WHERE node = ? AND registration <> ''`,
@@ -203,6 +210,7 @@ export function reapNode(node: string): Statement[] {
       ),
       sql(`DELETE FROM ${table} WHERE node = ? AND registration = '${reapedMark}'`, node),
     ]),
+    sql(`UPDATE catalog_checks SET instance = substr(instance, 2) ${ofInstances}`, node),
     dropRemovals(node, reapedMark),
     sql("DELETE FROM catalog_nodes WHERE name = ? AND member IS NOT NULL", node),
   ];

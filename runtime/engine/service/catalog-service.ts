@@ -1,6 +1,14 @@
 /** What the HTTP API knows of the service catalog. The catalog runs in the main process, so all of this is serializable. */
 
-export const catalogActions = ["register", "deregister", "maintenance", "heartbeat"] as const;
+export const catalogActions = [
+  "register",
+  "deregister",
+  "maintenance",
+  "heartbeat",
+  "confirm",
+] as const;
+
+export const maxMaintenanceWaitSeconds = 240;
 
 export interface CatalogCommand {
   readonly action: (typeof catalogActions)[number];

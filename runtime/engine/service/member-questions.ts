@@ -7,12 +7,28 @@
  */
 import type { PlainError } from "./result.ts";
 import type { RevertQuestions } from "./revert/questions.ts";
+import type { RowQuestion, RowView, ServiceAnswer, ServiceQuestion } from "./why/views.ts";
 
 export interface MemberQuestions extends RevertQuestions {
   /** When the member last accepted each of its API tokens. */
   tokenUses: { request: null; answer: readonly TokenUse[] };
-  /** The last version that the member knows of, for each actor. */
+  /** The last version that the member has written, for each of its actors. */
   heads: { request: null; answer: Readonly<Record<string, number>> };
+  row: { request: RowQuestion; answer: RowView };
+  service: { request: ServiceQuestion; answer: ServiceAnswer };
+  /**
+   * Whether the member shows that the maintenance of an instance, or with "" of a node, has begun or ended, and which of its
+   * consumers have not confirmed that. Null without the catalog. `change` is the same while one command waits.
+   */
+  maintenance: {
+    request: {
+      readonly node: string;
+      readonly instance: string;
+      readonly isEnabled: boolean;
+      readonly change: string;
+    };
+    answer: { readonly isShown: boolean; readonly late: readonly string[] } | null;
+  };
 }
 
 export interface TokenUse {

@@ -641,6 +641,8 @@ export interface NodeService {
    * @returns each member's answer or the reason for none, in order of their names
    */
   readonly askMembers: AskMembers;
+  /** The names of the nodes that write or wrote as these actors. Without signatures, only present actors have one. */
+  actorNames(actors: readonly string[]): Promise<Readonly<Record<string, string>>>;
   /** What waits for each absent member. */
   awaitedMembers(): Promise<readonly AwaitedMember[]>;
   /**

@@ -42,6 +42,7 @@ import {
 } from "./local/local-transaction.ts";
 import { LocalWriter, type MemberOutcome } from "./local/local-writer.ts";
 import { type CellOrigin, rowOrigins } from "./merge/row-origins.ts";
+import { rowState, type StoredRowState, type VersionName } from "./merge/row-state.ts";
 import { mergeRowStates } from "./merge/repair-rows.ts";
 import { lockDatabase, openDatabase, StoreOpenError } from "./database/open-database.ts";
 import { Opening } from "./database/opening.ts";
@@ -480,6 +481,13 @@ export class SqliteStore implements Store {
   /** Which versions wrote a row's values; null if there is no such row. */
   origins(table: string, key: readonly Value[]): CellOrigin[] | null {
     return this.#work.guard(() => rowOrigins(this.#engine, table, key));
+  }
+
+  /** What the store shows of a row, and which writes of it wait. @param versions others that are known to write it */
+  rowState(table: string, key: readonly Value[], versions: readonly VersionName[]): StoredRowState {
+    return this.#work.guard(() =>
+      rowState(this.#engine, table, key, versions, this.#gate.waiting()),
+    );
   }
 
   mergeRows(

@@ -19,6 +19,8 @@ import type { SocketKey } from "../../base/process/private-socket.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { JobReport, RevertJob } from "../store/revert/jobs.ts";
 import type { CellOrigin } from "../store/merge/row-origins.ts";
+import type { StoredRowState } from "../store/merge/row-state.ts";
+import type { RowQuestion } from "../service/why/views.ts";
 import type { WriteLimit } from "../rights/authenticator.ts";
 import type { RowsWritten } from "../store/database/table-writes.ts";
 import type { FailedVersion, HeldVersion } from "../store/merge/quarantine.ts";
@@ -149,6 +151,8 @@ export type StoreCommand =
   | { readonly type: "actorOf"; readonly tables: readonly string[] }
   /** Report which versions wrote a row's values. */
   | { readonly type: "origins"; readonly table: string; readonly key: readonly Value[] }
+  /** Report a row, and the writes of it that are not applied. */
+  | (RowQuestion & { readonly type: "rowState" })
   /** Move to this region, unless the node has written to its current one after version `upTo`. */
   | { readonly type: "enterRegion"; readonly region: string; readonly upTo: number }
   /**
@@ -377,6 +381,7 @@ export type StoreAnswer =
   /** Unsolicited: the cluster's schema has changed and this node has followed. `left`: the parts it cannot apply. */
   | (SchemaNews & { readonly type: "followed"; readonly left: readonly string[] })
   | { readonly type: "origins"; readonly origins: readonly CellOrigin[] | null }
+  | { readonly type: "rowState"; readonly row: StoredRowState }
   | { readonly type: "actor"; readonly actor: ActorId }
   | { readonly type: "tables"; readonly tables: CommandTables }
   | { readonly type: "planned"; readonly plan: SchemaPlan }

@@ -1,7 +1,7 @@
 /** The records of a service's healthy instances. They are encoded when they are first sent, and kept until the service changes. */
 import { isIPv4 } from "node:net";
 import type { Catalog } from "../../engine/catalog/catalog.ts";
-import { isDnsName } from "../../engine/catalog/dns-names.ts";
+import { hostIn, isDnsName, maxServiceLabels } from "../../engine/catalog/dns-names.ts";
 import type { Listed } from "../../engine/catalog/state/listing.ts";
 import type { Measured } from "../../engine/catalog/state/distances.ts";
 import type { Asked } from "./names.ts";
@@ -52,11 +52,31 @@ export class ServiceRecords {
   }
 
   /** Null if the service has no healthy instance. @throws StillReading */
-  answers({ service, tag, ...asked }: AskedService, type: string): Iterable<Answered> | null {
-    const { state, distances, config } = this.#catalog;
+  answers(asked: AskedService, type: string): Iterable<Answered> | null {
+    const found = this.#answers(asked, type);
+    if (found !== null) return found;
+    // `a.b` is the service of that name, unless an instance of `b` has the tag `a`, healthy or not.
+    const labels = asked.tag?.split(".") ?? [];
+    const { service, tag } = asked;
+    if (tag === null || service.split(".").length >= maxServiceLabels) return null;
+    const isTagged = ({ instance }: Listed): boolean =>
+      instance.tags.some((one) => one.toLowerCase() === tag);
+    if (this.#listed(service).some(isTagged)) return null;
+    const longer = `${labels.pop()}.${service}`;
+    return this.answers({ ...asked, service: longer, tag: labels.join(".") || null }, type);
+  }
+
+  /** @throws StillReading */
+  #listed(service: string): readonly Listed[] {
+    const { state } = this.#catalog;
     const reading = state.reading(service);
     if (reading !== null) throw new StillReading(reading);
-    const listed = state.listed(service);
+    return state.listed(service);
+  }
+
+  #answers({ service, tag, ...asked }: AskedService, type: string): Iterable<Answered> | null {
+    const { distances, config } = this.#catalog;
+    const listed = this.#listed(service);
     if (listed.length === 0) return null;
     const isNearest = asked.isNearest || config.dns.order === "nearest";
     const measured = isNearest ? distances.measured : null;
@@ -180,7 +200,7 @@ export class ServiceRecords {
 }
 
 function hostOf({ node, instance }: Pick<Listed, "node" | "instance">): string {
-  return (instance.address === "" ? node.address : instance.address).replace(/\.$/, "");
+  return hostIn(instance.address === "" ? node.address : instance.address);
 }
 
 function ranked(all: readonly Listed[], rank: (one: Listed) => number): Listed[][] {

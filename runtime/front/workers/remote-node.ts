@@ -172,6 +172,7 @@ export class RemoteNode implements NodeService {
   readonly status = this.#calls.method("status");
   readonly metrics = this.#calls.method("metrics");
   readonly planSchema = this.#calls.method("planSchema");
+  readonly actorNames = this.#calls.method("actorNames");
   readonly origins = this.#calls.method("origins");
   readonly awaitedMembers = this.#calls.method("awaitedMembers");
   readonly askMembers = this.#calls.method("askMembers") as NodeService["askMembers"];

@@ -60,6 +60,7 @@ export class SmallNode implements NodeService {
   };
   readonly orderAgreement = async () => ({ group: null, notes: [] });
   readonly origins = async () => null;
+  readonly actorNames = async () => ({});
   readonly askMembers = async () => [];
   readonly awaitedMembers = async () => [];
   readonly forgetMember = async () => [];

@@ -63,6 +63,7 @@ const service =
   "it changes the system's own folders and services; test/integration/node/service.test.ts has its like";
 const guest = "it changes the system; npm run test:guest runs it in a virtual machine";
 const proxies = "it runs for ever; test/integration/cli/templates.test.ts does the same";
+const deploys = "it takes several hosts and HAProxy; deploy.test.ts runs it";
 const dumps = "it needs PostgreSQL; test/integration/postgres/import.test.ts does the same";
 const voters =
   "it takes several nodes; test/integration/whole/agreement/operators.test.ts has its like";
@@ -78,6 +79,9 @@ const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.tes
 
 /** By page and first line. Their `patina` commands are still held against the program. */
 export const cannotRun: Readonly<Record<string, string>> = {
+  "docs/discovery/deploys.md: patina template 'web.liquid:/etc/haproxy/web.cfg:systemctl reload haproxy'":
+    deploys,
+  "docs/discovery/deploys.md: set -e": deploys,
   "README.md: npm ci && npm start      # install, and run the demo":
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
   "README.md: npx patina run --use raft.ts --nodes 5 --record failure    # ✗ not linearizable":

@@ -51,6 +51,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     "services heartbeat": { args: ["web", ...node], says: "passing" },
     "services maintenance": { args: ["on", "web", ...node], says: "is in maintenance" },
     "services list": { args: ["web", ...node], says: "critical" },
+    why: { args: ["--service", "web", ...node], says: "in maintenance" },
     "services deregister": { args: ["web", ...node], says: "deregistered web" },
     "agreement init": { args: ["n0", "--prefix", "locks/", ...node], says: "leader" },
     "agreement status": { args: node, says: "0 more voters may fail" },

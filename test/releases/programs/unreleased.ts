@@ -21,6 +21,8 @@ export async function leftOutWrites(dir: string): Promise<void> {
     assert.deepEqual(await client.applyLeftOut([1]), []);
     const plan = await client.revert({ token: "nobody", since: new Date(0) });
     assert.deepEqual(plan.selected, []);
+    await assert.rejects(client.whyRow("nothing", [1]), { code: "not_found" });
+    assert.equal((await client.whyService("web")).offered, false);
     assert.equal((await client.purge()).erased, true);
     assert.deepEqual((await client.tokenUses()).uses, []);
   } finally {

@@ -94,6 +94,9 @@ export function maintenanceId(instance: string): string {
   return instance === "" ? "_node_maintenance" : `_service_maintenance:${instance}`;
 }
 
+/** The name of a maintenance check that another node has written. `patina consul sync` leaves it alone. */
+export const remoteMaintenanceName = "Maintenance Mode (set at another node)";
+
 export function maintenanceCheck(instance: string, reason: string): CheckDefinition {
   return {
     id: maintenanceId(instance),

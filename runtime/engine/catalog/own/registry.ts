@@ -68,6 +68,11 @@ export class Registry {
     return this.#checks;
   }
 
+  /** Those that a file defines, but that were removed for good. */
+  get removedInstances(): OwnInstance[] {
+    return [...this.#removed.values()].filter((own): own is OwnInstance => !("status" in own));
+  }
+
   /** Listens for registrations that are added, replaced or removed. Returns a function that unsubscribes. */
   onChange(listener: (kind: Kind, id: string) => void): () => void {
     this.#listeners.add(listener);

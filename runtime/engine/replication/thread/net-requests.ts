@@ -24,6 +24,8 @@ import type { SnapshotExchange } from "./snapshots/exchange.ts";
 import { type LiveAnswers, PeerQuestions } from "./peers/peer-questions.ts";
 import { MemberPoll } from "./peers/member-poll.ts";
 import type { AskOptions, MemberReply } from "../../service/member-questions.ts";
+import type { RowQuestion, RowView } from "../../service/why/views.ts";
+import { nodePrefixOf } from "../../../../core/node/region.ts";
 import { ClockHost } from "./peers/clock-host.ts";
 import { encodeForPeer, withoutDisguise } from "./peers/previous-release.ts";
 import { RangeRelay } from "./peers/range-relay.ts";
@@ -476,6 +478,27 @@ export class NetRequests {
     if (answer?.type === "reverted") return answer.result;
     const message = refused(answer).why;
     return { failure: { code: "store_failed", message, hint: runAgain, sqlite: null } };
+  }
+
+  /** @returns null if the store failed */
+  async rowState(question: RowQuestion): Promise<Pick<RowView, "row" | "hasVoidWrites"> | null> {
+    const answer = await this.#parts.store?.call({ type: "rowState", ...question });
+    if (answer?.type !== "rowState") return null;
+    const hasVoidWrites = Boolean(this.#parts.revocations?.counters["void_versions"]);
+    return { row: answer.row, hasVoidWrites };
+  }
+
+  /** See `NodeService.actorNames`. */
+  actorNames(actors: readonly string[]): Record<string, string> {
+    const { host, sealing } = this.#parts;
+    const members = host?.replica.membership.members() ?? [];
+    const names = new Map(members.map(({ actor, name }) => [nodePrefixOf(actor), name]));
+    return Object.fromEntries(
+      actors.flatMap((actor) => {
+        const name = names.get(nodePrefixOf(actor)) ?? sealing?.nameOf(actor as ActorId);
+        return name === undefined ? [] : [[actor, name]];
+      }),
+    );
   }
 
   awaitedMembers(): AwaitedMember[] {

@@ -114,6 +114,16 @@ export function allLeftOut(statements: StatementCache): StoredEntry[] {
   return statements.get(selectSql).all() as StoredEntry[];
 }
 
+/** The newest first. */
+export function leftOutOfTable(
+  statements: StatementCache,
+  table: string,
+  limit: number,
+): Pick<StoredEntry, "id" | "key" | "reason">[] {
+  const sql = `SELECT id, "key", reason FROM ${leftOutTable} WHERE "table" = ? ORDER BY id DESC LIMIT ?`;
+  return statements.get(sql).all(table, limit) as StoredEntry[];
+}
+
 /** The entries with the reason `counter`. Nothing may write until the last has been read. */
 export function leftOutIncrements(statements: StatementCache): Iterable<StoredEntry> {
   return statements

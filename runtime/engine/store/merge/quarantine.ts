@@ -41,6 +41,21 @@ export function quarantinedVersions(engine: Engine): HeldVersion[] {
   }));
 }
 
+/** The newest first. A version's content is read only when its `chunks` are taken. */
+export function* quarantinedChunks(
+  engine: Engine,
+): Generator<FailedVersion & { readonly chunks: () => ChunkList }> {
+  for (const [id, why] of reasonsById(engine).reverse()) {
+    const origin = engine.origins.get(id);
+    yield {
+      actor: origin.actor,
+      version: origin.version,
+      why,
+      chunks: () => contentOf(engine, origin),
+    };
+  }
+}
+
 function reasonsById(engine: Engine): [id: number, why: string][] {
   return engine.statements.get("SELECT id, why FROM patina_quarantine").raw().all() as [
     number,

@@ -1,8 +1,10 @@
 /** Which versions wrote the current values of a row. */
 import { decodeKey, encodeKeyText, keyBytes, normaliseKey } from "../../../../core/crdt/key.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
+import type { Row } from "../../../../core/crdt/row.ts";
 import { storageClassOf, type Value } from "../../../../core/crdt/value.ts";
 import type { Engine } from "../database/engine.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
 import { KeyRange } from "./key-range.ts";
 
 export interface CellOrigin {
@@ -25,16 +27,8 @@ export function rowOrigins(
   key: readonly Value[],
 ): CellOrigin[] | null {
   const plan = engine.plans.get(table);
-  if (plan?.keyAffinities.length !== key.length || key.includes(null)) return null;
-  const stored = plan.keyAffinities.map((affinity, i) => normaliseKey(key[i] as Value, affinity));
-  const text = encodeKeyText(stored);
-  // The range would scan for a key that it cannot decode, and find a fraction inside a span of integer keys.
-  if (decodeKey(keyBytes(text), plan.keyAffinities) === null) return null;
-  if (plan.byInteger && storageClassOf(stored[0] as Value) !== "integer") return null;
-  engine.foldNow();
-  const [rows] = new KeyRange(engine, plan, keyBytes(text), keyBytes(`${text}\0`)).batches(false);
-  const row = rows?.[0];
-  if (row?.alive !== true) return null;
+  const row = plan && rowWithKey(engine, plan, key);
+  if (plan === undefined || row?.alive !== true) return null;
   const entries = (column: string, origins: readonly (Origin | null | undefined)[]): CellOrigin[] =>
     origins.flatMap((origin) =>
       origin ? [{ column, actorId: origin.actor, version: origin.version, ms: origin.hlc.ms }] : [],
@@ -47,4 +41,17 @@ export function rowOrigins(
       return entries(name, [base, ...tallies.map(({ origin }) => origin)]);
     }),
   ];
+}
+
+/** The clock of a row or of its tombstone, without the values; null if the table has neither. */
+export function rowWithKey(engine: Engine, plan: TablePlan, key: readonly Value[]): Row | null {
+  if (plan.keyAffinities.length !== key.length || key.includes(null)) return null;
+  const stored = plan.keyAffinities.map((affinity, i) => normaliseKey(key[i] as Value, affinity));
+  const text = encodeKeyText(stored);
+  // The range would scan for a key that it cannot decode, and find a fraction inside a span of integer keys.
+  if (decodeKey(keyBytes(text), plan.keyAffinities) === null) return null;
+  if (plan.byInteger && storageClassOf(stored[0] as Value) !== "integer") return null;
+  engine.foldNow();
+  const [rows] = new KeyRange(engine, plan, keyBytes(text), keyBytes(`${text}\0`)).batches(false);
+  return rows?.[0] ?? null;
 }

@@ -27,7 +27,11 @@ export function changes(command: StoreCommand): boolean {
  * the writer process brings the node up to date. The node exits only if its identity is in doubt.
  */
 export function afterBug(command: StoreCommand): "continue" | "restart" | "end" {
-  if (["info", "check", "planSchema", "origins", "actorOf", "upkeep"].includes(command.type))
+  if (
+    ["info", "check", "planSchema", "origins", "rowState", "actorOf", "upkeep"].includes(
+      command.type,
+    )
+  )
     return "continue";
   if (command.type === "revert") return "restart";
   return changes(command) || command.type === "ranges" ? "restart" : "end";

@@ -306,6 +306,10 @@ export class StoreServer {
       }
       case "origins":
         return { type: "origins", origins: store.origins(command.table, command.key) };
+      case "rowState": {
+        const { table, key, versions } = command;
+        return { type: "rowState", row: store.rowState(table, key, versions) };
+      }
       case "operate":
         return {
           type: "schemaChanged",

@@ -1,11 +1,8 @@
 /** Changes what is registered at this node. Each is answered once it is on disk and shows in this node's answers. */
 import { Fields } from "../../../engine/catalog/definitions/fields.ts";
 import { parseCheck, parseService } from "../../../engine/catalog/definitions/parse.ts";
-import {
-  type Definitions,
-  maintenanceCheck,
-  maintenanceId,
-} from "../../../engine/catalog/own/definitions.ts";
+import { setOwnMaintenance } from "../../../engine/catalog/maintenance.ts";
+import type { Definitions } from "../../../engine/catalog/own/definitions.ts";
 import { isStatus, type Status } from "../../../engine/catalog/records.ts";
 import { requireRegister, requireWrite } from "../../../engine/catalog/rights.ts";
 import { jsonOf } from "../body.ts";
@@ -40,16 +37,31 @@ function update(call: Call): void {
 const verbs = { pass: "passing", warn: "warning", fail: "critical" } as const;
 
 /** @param instance "" for the node */
-function maintenance(call: Call, instance: string): void {
+async function maintenance(call: Call, instance: string): Promise<typeof done> {
   const { catalog, principal, parameters } = call;
   requireWrite(principal, "catalog_checks");
   if (!parameters.get("enable")) throw new Refusal(400, "missing ?enable=true or ?enable=false");
   const isEnabled = flag(parameters, "enable");
   if (instance !== "") ownInstance(call);
-  const check = maintenanceCheck(instance, parameters.get("reason") ?? "");
-  if (isEnabled) catalog.registry.register({ instances: [], checks: [check] }, "api");
-  else catalog.registry.deregister("check", maintenanceId(instance));
+  await setOwnMaintenance(catalog, { instance, isEnabled, reason: parameters.get("reason") ?? "" });
+  return done;
 }
+
+const maintenanceRoutes: readonly CallRoute[] = [
+  {
+    method: "PUT",
+    path: "agent/service/maintenance/",
+    needs: "service ID",
+    parameters: ["enable", "reason"],
+    call: (call) => maintenance(call, call.name),
+  },
+  {
+    method: "PUT",
+    path: "agent/maintenance",
+    parameters: ["enable", "reason"],
+    call: (call) => maintenance(call, ""),
+  },
+];
 
 type Change = Omit<CallRoute, "method" | "call"> & { readonly change: (call: Call) => void };
 
@@ -84,26 +96,17 @@ const changes: readonly Change[] = [
       catalog.registry.deregister("check", name);
     },
   },
-  {
-    path: "agent/service/maintenance/",
-    needs: "service ID",
-    parameters: ["enable", "reason"],
-    change: (call) => maintenance(call, call.name),
-  },
-  {
-    path: "agent/maintenance",
-    parameters: ["enable", "reason"],
-    change: (call) => maintenance(call, ""),
-  },
 ];
 
-export const agentWrites = changes.map(
-  ({ change, ...route }): CallRoute => ({
-    ...route,
-    method: "PUT",
-    call: async (call) => {
-      await call.catalog[route.isHeartbeat ? "report" : "change"](() => change(call));
-      return done;
-    },
-  }),
-);
+export const agentWrites = changes
+  .map(
+    ({ change, ...route }): CallRoute => ({
+      ...route,
+      method: "PUT",
+      call: async (call) => {
+        await call.catalog[route.isHeartbeat ? "report" : "change"](() => change(call));
+        return done;
+      },
+    }),
+  )
+  .concat(maintenanceRoutes);

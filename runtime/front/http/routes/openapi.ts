@@ -403,6 +403,16 @@ export const schemas = {
       }),
     ),
   },
+  why: {
+    summary: "Asks all members why they lack a row or differ in it, or do not offer an instance",
+    ...querystring({
+      table: { ...text, description: "The row's table" },
+      service: { ...text, description: "Instead of a table" },
+      node: { ...text, description: "With service: only the instances on this node" },
+    }),
+    body: { ...list, description: "The values of the row's primary key; empty for a service" },
+    response: answers("What each member has or offers, with the reasons", { type: "object" }),
+  },
   tableStats: {
     summary: "Counts rows",
     body: tableStatsBody,
@@ -437,6 +447,10 @@ export const schemas = {
     summary: "The node's status",
     ...querystring({
       all_heads: { ...flag, description: "List the heads of all former actors too" },
+      ask_members: {
+        ...flag,
+        description: "Ask each member for the last version that it has written",
+      },
     }),
     response: answers("Status", { type: "object" }),
   },
@@ -691,11 +705,22 @@ export const schemas = {
     node: { ...text, description: "Another node, whose instance is removed for good" },
     check: { ...flag, description: "The id names a check of this node" },
   }),
-  maintenance: serviceChange("Starts or ends maintenance of an instance or this node", ["enable"], {
+  maintenance: serviceChange("Starts or ends maintenance of an instance or a node", ["enable"], {
     enable: flag,
     id: { ...text, description: "An instance; by default the whole node" },
+    node: { ...text, description: "Another node, which may be down" },
     reason: text,
+    wait: { ...integer, description: "Seconds to wait until all running members show the change" },
   }),
+  confirm: serviceChange(
+    "Confirms changes of maintenance that a program has passed on to its proxy, and returns those that are left",
+    ["id", "name"],
+    {
+      id: { ...text, description: "Random, and the same in each request of the program" },
+      name: { ...text, description: "Shown to an operator who waits for the program" },
+      changes: { ...texts, description: "From an earlier response" },
+    },
+  ),
   heartbeat: serviceChange("Reports the status of a TTL check of this node", ["id"], {
     id: { ...text, description: "A check, or an instance that has one check" },
     status: { type: "string", enum: ["passing", "warning", "critical"], default: "passing" },

@@ -2,7 +2,7 @@
 import * as v from "valibot";
 import { lockActions } from "../../../client/wire/locks.ts";
 import { catalogActions } from "../../../engine/service/catalog-service.ts";
-import { type Access, whyNoAccess } from "../../../engine/service/permissions.ts";
+import { type Access } from "../../../engine/service/permissions.ts";
 import type { ApiContext, Handler } from "../api-context.ts";
 import { HttpError } from "../api-error.ts";
 import { jsonOf } from "../body/json-body.ts";
@@ -27,11 +27,12 @@ import * as operations from "./operations.ts";
 import { queries } from "./queries.ts";
 import { bodyText, flagOf, queryOf } from "./request-options.ts";
 import { revert } from "./revert.ts";
-import { memberBody, statusBody } from "./status.ts";
+import { memberBody, status } from "./status.ts";
 import { tableStats } from "./table-stats.ts";
 import { origins, tables } from "./tables.ts";
 import { tokenUses } from "./token-uses.ts";
 import { transactions } from "./transactions.ts";
+import { why } from "./why.ts";
 
 let described: Promise<object> | undefined;
 
@@ -53,6 +54,7 @@ export const routes: readonly Route[] = [
   post("/v1/parameters", schemas.parameters, textParameters),
   get("/v1/tables", schemas.tables, tables),
   post("/v1/origins", schemas.origins, origins),
+  post("/v1/why", schemas.why, why),
   get("/v1/status", schemas.status, status),
   get("/v1/members", schemas.members, members),
   get("/v1/members/absent", schemas.membersAbsent, operations.absent),
@@ -125,12 +127,6 @@ function subscribeOrList(ctx: ApiContext, exchange: Exchange): Promise<unknown> 
   return queryOf(exchange)["query"] === undefined
     ? listSubscriptions(ctx, exchange)
     : subscribeByUrl(ctx, exchange);
-}
-
-async function status({ service }: ApiContext, exchange: Exchange): Promise<object> {
-  const principal = service.permissions.principalOf(callerOf(exchange));
-  const found = await service.node.status(false, flagOf(queryOf(exchange), "all_heads"));
-  return statusBody(found, whyNoAccess(principal, "reader") === null);
 }
 
 async function members(ctx: ApiContext, exchange: Exchange): Promise<unknown> {

@@ -1,12 +1,47 @@
 /** `GET /v1/status` and `GET /v1/members`: the state of this node and of the cluster's members. */
 import type { Member, Status } from "../../../client/wire/node-status.ts";
 import type { MemberInfo, NodeStatus } from "../../../engine/service/node-service.ts";
+import { whyNoAccess } from "../../../engine/service/permissions.ts";
+import type { ApiContext } from "../api-context.ts";
+import { callerOf, type Exchange } from "../exchange.ts";
+import { flagOf, queryOf } from "./request-options.ts";
+
+export async function status({ service }: ApiContext, exchange: Exchange): Promise<Status> {
+  const principal = service.permissions.principalOf(callerOf(exchange));
+  const query = queryOf(exchange);
+  const listsAllHeads = flagOf(query, "all_heads");
+  // First, so that what arrives meanwhile does not count as missing.
+  const asked = flagOf(query, "ask_members") ? await askForHeads(service) : null;
+  const found = await service.node.status(false, listsAllHeads);
+  const actors = [
+    ...found.db.waiting.map(({ actor }) => actor),
+    ...found.db.failedVersions.map(({ actor }) => actor),
+    ...(listsAllHeads ? Object.keys(found.heads) : []),
+    ...(asked ?? []).flatMap(({ heads }) => Object.keys(heads)),
+  ];
+  return {
+    ...statusBody(found, whyNoAccess(principal, "reader") === null),
+    actor_names: actors.length === 0 ? {} : await service.node.actorNames(actors),
+    ...(asked && { asked }),
+  };
+}
+
+async function askForHeads({ node, slots }: ApiContext["service"]): Promise<Status["asked"]> {
+  const slot = slots.take("members");
+  const replies = await node.askMembers("heads", null).finally(() => slot.release());
+  return replies.map(({ member, answer = {}, failure }) => {
+    return { name: member.name, heads: answer, reason: failure?.message ?? null };
+  });
+}
 
 /**
  * The response body, with snake_case names like the rest of the API.
  * @param readsAll whether the caller may read every table, whose names and sizes the sequences tell
  */
-export function statusBody(status: NodeStatus, readsAll: boolean): Required<Status> {
+export function statusBody(
+  status: NodeStatus,
+  readsAll: boolean,
+): Required<Omit<Status, "actor_names" | "asked">> {
   const { db, schema, lag } = status;
   return {
     version: status.version,

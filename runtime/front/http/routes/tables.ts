@@ -1,7 +1,6 @@
 /** `GET /v1/tables` and `POST /v1/origins`: what a token may read, and who wrote a row's values. */
 import { array, unknown } from "valibot";
 import type { Value } from "../../../../core/crdt/value.ts";
-import { nodePrefixOf } from "../../../../core/node/region.ts";
 import type { TableList, ValueOrigin } from "../../../client/wire/node-status.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { ApiContext } from "../api-context.ts";
@@ -28,22 +27,25 @@ export async function origins(
   const table = queryOf(request)["table"];
   if (typeof table !== "string")
     throw new ServiceError("bad_parameter", "name one table: /v1/origins?table=NAME");
-  const body = bodyText(request);
-  if (body.length > maxKeyLength)
-    throw new HttpError("body_too_large", "the key is larger than 1 MiB");
-  jsonOf(body, array(unknown()));
-  // Read like a statement's parameters, so that 64-bit integers and blobs stay exact.
-  const key = parseStatement(`["",${body}]`).parameters as readonly Value[];
-  const found = await ctx.service.origins(callerOf(request), table, key);
-  const { node } = ctx.service;
-  const names = new Map(node.members().map(({ actorId, name }) => [nodePrefixOf(actorId), name]));
+  const found = await ctx.service.origins(callerOf(request), table, keyIn(request));
+  const names = await ctx.service.node.actorNames(found.map(({ actorId }) => actorId));
   return {
     origins: found.map(({ column, actorId, version, ms }) => ({
       column,
-      node: names.get(nodePrefixOf(actorId)) ?? null,
+      node: names[actorId] ?? null,
       actor_id: actorId,
       version: version === 0 ? null : version,
       written_at: new Date(ms).toISOString(),
     })),
   };
+}
+
+/** The primary key that is the request's body. */
+export function keyIn(request: ApiRequest): readonly Value[] {
+  const body = bodyText(request);
+  if (body.length > maxKeyLength)
+    throw new HttpError("body_too_large", "the key is larger than 1 MiB");
+  jsonOf(body, array(unknown()));
+  // Read like a statement's parameters, so that 64-bit integers and blobs stay exact.
+  return parseStatement(`["",${body}]`).parameters as readonly Value[];
 }

@@ -25,11 +25,18 @@ test("an update whose row is lost is reported as waiting, and as left out once t
     c.machine.powerOff();
     await lists(a, "versions_waiting", "1 version of c");
     await lists(a, "member_down", "members b, c");
+    const why = async (key: string) =>
+      (await (await a.client()).whyRow("kv", [key])).groups[0]?.findings;
+    expect(await why("k")).toMatchObject([
+      { cause: "versions_waiting", reason: expect.stringMatching(/^c:2: /) },
+    ]);
+    expect(await why("other")).toEqual([]);
     // From here, a cannot tell whether they are lost or it is cut off.
     for (const { remedy } of await a.problems()) expect(remedy).not.toContain("members forget");
     expect((await a.run("members")).stderr).toContain("may be the one that is cut off");
     for (const { name } of [b, c]) await command(a, "members", "forget", name, "--force");
     await lists(a, "writes_left_out", "1 acknowledged write");
+    expect(await why("k")).toMatchObject([{ cause: "writes_left_out" }]);
     await command(a, "left-out", "discard", "--all");
     await listNothing(a);
     expect(await a.rows("SELECT k FROM kv")).toEqual([["first"]]);

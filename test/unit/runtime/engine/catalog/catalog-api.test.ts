@@ -3,12 +3,12 @@ import { expect, test } from "vitest";
 import { CatalogApi } from "../../../../../runtime/engine/catalog/catalog-api.ts";
 import { operator, type Principal } from "../../../../../runtime/engine/rights/authenticator.ts";
 import type { CatalogCommand } from "../../../../../runtime/engine/service/catalog-service.ts";
-import { member, smallCatalog } from "../../../../support/small-catalog.ts";
+import { lone, member, smallCatalog } from "../../../../support/small-catalog.ts";
 
 async function opened() {
   const small = await smallCatalog(["catalog.script_checks=true"]);
   await small.sql("INSERT INTO catalog_instances (node, id, service) VALUES ('n1', 'db', 'db')");
-  const api = new CatalogApi(small.catalog);
+  const api = new CatalogApi(small.catalog, lone);
   const change = (action: CatalogCommand["action"], body: unknown, who: Principal = operator) =>
     api.change(who, { action, body: JSON.stringify(body) });
   await change("register", { service: { name: "web", check: { ttl: "1h" } } });

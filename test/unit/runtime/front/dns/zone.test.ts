@@ -108,6 +108,25 @@ describe("names", () => {
     ]);
   });
 
+  test("a service's name may have dots, and an address a port or brackets", async () => {
+    const { ask, add } = await served();
+    await add(
+      "n0",
+      instance("a", { service: "Billing.api", address: "10.1.0.1:8080", tags: ["v2"] }),
+      instance("b", { service: "api", address: "10.1.0.2", tags: ["eu"] }),
+      instance("c", { service: "eu.api", address: "10.1.0.3" }),
+      instance("d", { service: "six", address: "[::1]:80" }),
+      instance("e", { service: "db", address: "db.example.org:5432" }),
+    );
+    expect(ask("billing.api.service.consul")).toEqual(["10.1.0.1"]);
+    expect(ask("nearest.v2.billing.api.service.consul")).toEqual(["10.1.0.1"]);
+    expect(ask("billing.api.service.consul", "SRV")).toEqual(["1 80 0a010001.addr.dc1.consul"]);
+    expect(ask("v3.billing.api.service.consul")).toBe("NXDOMAIN");
+    expect(ask("eu.api.service.consul")).toEqual(["10.1.0.2"]);
+    expect(ask("six.service.consul", "AAAA")).toEqual(["::1"]);
+    expect(ask("db.service.consul")).toEqual(["db.example.org"]);
+  });
+
   test("no name above a record is denied", async () => {
     const { add, ask, sql } = await served();
     await sql("INSERT INTO catalog_nodes (name, address) VALUES ('db3.Example.org', '10.0.0.3')");

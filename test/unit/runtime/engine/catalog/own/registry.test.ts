@@ -114,11 +114,11 @@ test("the node warns of what DNS cannot carry, of a check that changes its insta
   const { catalog, log } = await smallCatalog();
   const { registry } = catalog;
   const warn = vi.spyOn(log, "warn");
-  const usable = ["", "::1", "10.0.0.1", "db.example.org."];
-  const unusable = ["[::1]", "10.0.0.1:80", "fe80::1%eth0", "http://h"];
+  const usable = ["", "::1", "10.0.0.1", "db.example.org.", "[::1]", "10.0.0.1:80"];
+  const unusable = ["fe80::1%eth0", "http://h"];
   const instances = [...usable, ...unusable].map((address) => instance(`@${address}`, { address }));
   registry.register(
-    { instances: [...instances, instance("d", { service: "a.b" })], checks: [] },
+    { instances: [...instances, instance("d", { service: "a..b" })], checks: [] },
     "api",
   );
   registry.registerFiles(web);
