@@ -475,7 +475,7 @@ export class LocalNode implements NodeService {
         net: this.#net,
         name: this.#options.net.name,
         path: this.#options.net.db.path,
-        region: () => this.#region,
+        region: () => this.region,
         mayWrite: async () => {
           await this.#gate.pass();
           this.#refuseIfClockIsWrong();
