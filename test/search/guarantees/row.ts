@@ -20,6 +20,6 @@ export interface Row {
 export interface Bug extends Mutation {
   /** What goes wrong because of it, in a sentence. */
   readonly fault: string;
-  /** Kinds or variants of faults, without one of which the bug cannot show. This only saves time. */
+  /** Workloads, or kinds or variants of faults, without one of which the bug cannot show. This only saves time. */
   readonly with?: readonly string[];
 }

@@ -35,12 +35,19 @@ const ofCopies: readonly Row[] = [
         fault: "DNS and Consul's API answer before the node has the cluster's data",
       },
       {
-        name: "restored-node-takes-writes",
+        name: "restored-node-counts-as-complete",
+        file: lifeHost,
+        find: "isComplete: options.isComplete,",
+        replace: "isComplete: options.isComplete || options.isRestored,",
+        fault: "a restored node answers reads from its backup",
+        with: ["restore"],
+      },
+      {
+        name: "new-node-takes-writes",
         file: "runtime/node/local-node.ts",
         find: "if (request.isOwn !== true) await this.#gate.pass(request.timeoutMs, request.withdrawal);",
         replace: "if (request.isOwn !== true) await null;",
         fault: "a node acknowledges writes before it has caught up",
-        with: ["restore"],
       },
       {
         name: "restarted-node-delays-reads",
