@@ -1,9 +1,10 @@
 /** Counts in messages. */
+import { groupDigits } from "../../core/base/group-digits.ts";
 
 /** 1234567 → "1,234,567". */
 export function formatCount(n: number): string {
   const [whole = "", fraction] = String(n).split(".");
-  const grouped = whole.replace(/\B(?=(\d{3})+$)/g, ",");
+  const grouped = groupDigits(whole);
   return fraction === undefined ? grouped : `${grouped}.${fraction}`;
 }
 

@@ -3,6 +3,7 @@
  * cannot differ.
  */
 import { formatDuration } from "../../core/base/format-duration.ts";
+import { groupDigits } from "../../core/base/group-digits.ts";
 import type { TraceResult } from "../../core/trace/trace-event.ts";
 import type { RunResult } from "./result.ts";
 
@@ -98,14 +99,13 @@ function listed(names: readonly string[]): string {
 /** Such as "43 acknowledged, 15 failed, 0 lost". */
 export function writesText(writes: RunResult["writes"]): string {
   const { acked, unchanged = 0, failed, lost, lostWithDisk } = writes;
-  const count = (n: number): string => n.toLocaleString("en-US");
   return [
-    `${count(acked)} acknowledged`,
-    ...(unchanged === 0 ? [] : [`${count(unchanged)} changed nothing`]),
-    `${count(failed)} failed`,
-    `${count(lost)} lost`,
+    `${groupDigits(acked)} acknowledged`,
+    ...(unchanged === 0 ? [] : [`${groupDigits(unchanged)} changed nothing`]),
+    `${groupDigits(failed)} failed`,
+    `${groupDigits(lost)} lost`,
     ...(lostWithDisk === 0
       ? []
-      : [`${count(lostWithDisk)} lost with the only disk that held them`]),
+      : [`${groupDigits(lostWithDisk)} lost with the only disk that held them`]),
   ].join(", ");
 }

@@ -143,8 +143,8 @@ function checkCode(code: unknown, path: string): void {
 }
 
 /** @throws ScenarioError if the function calls `import()`, as written or as Vitest compiles it. That takes real time. */
-export function checkImports(code: object, path: string): void {
-  const source = Function.prototype.toString.call(code);
+export function checkImports(code: { toString(): string }, path: string): void {
+  const source = code.toString();
   if (!/(?<![.\w$])(import|__vite_ssr_dynamic_import__)\(/.test(source)) return;
   throw new ScenarioError(path, "a function cannot await import(); import at the top of the file");
 }

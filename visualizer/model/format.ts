@@ -1,4 +1,5 @@
 /** Formats numbers, times and values for display. */
+import { groupDigits } from "../../core/base/group-digits.ts";
 import { quoteText } from "../../core/sql/quoting.ts";
 
 /** A moment of the run, to the microsecond only where that matters: "12.345 s", "1:02.345". */
@@ -46,7 +47,7 @@ function trimmed(text: string): string {
 /** "12,345". */
 export function formatCount(n: number): string {
   const sign = n < 0 ? "−" : "";
-  return sign + String(Math.abs(Math.round(n))).replace(/\B(?=(\d{3})+$)/g, ",");
+  return sign + groupDigits(Math.abs(Math.round(n)));
 }
 
 /** A share as a percentage, without the noise of binary fractions: 0.07 is "7". */

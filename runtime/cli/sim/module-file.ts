@@ -11,7 +11,7 @@ import { describeError } from "../../../sim/protocol/user-code.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { readWorkloadOptions } from "../../../sim/workloads/read-workload.ts";
 import { interceptOutsideCalls, watchOutsideCalls } from "../../lab/run/outside-calls.ts";
-import { withProgramFiles } from "../../lab/run/program-files.ts";
+import { withProgramFiles } from "../../lab/whole/programs/program-files.ts";
 import type { ProtocolFiles } from "../../lab/run/protocol-files.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { hookUserImports, loadError } from "../../engine/config/user-module.ts";

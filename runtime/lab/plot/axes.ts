@@ -1,5 +1,6 @@
 /** Scales and axes of a panel. */
 import { type ScaleBand, scaleBand, scaleLinear, scaleLog } from "d3-scale";
+import { groupDigits } from "../../../core/base/group-digits.ts";
 import type { Axis, Panel } from "./figure.ts";
 import { faint, ink, soft } from "./palette.ts";
 import { clipped, element, words } from "../../../sim/picture/svg.ts";
@@ -109,7 +110,7 @@ export function readable(value: number): string {
   if (size >= 1e9) return `${trimmed(value / 1e9)}G`;
   if (size >= 1e6) return `${trimmed(value / 1e6)}M`;
   if (size >= 1e4) return `${trimmed(value / 1e3)}k`;
-  if (size >= 1000) return trimmed(value).replace(/\B(?=(\d{3})+$)/g, ",");
+  if (size >= 1000) return groupDigits(trimmed(value));
   return trimmed(value);
 }
 

@@ -43,7 +43,7 @@ import { allowAwait } from "./allow-await.ts";
 import { arbitraryOf, clustersWith, isArbitrary, usualKinds } from "./arbitraries.ts";
 import type { AnyTest, ClusterTest } from "./cluster-test.ts";
 import { LimitedShrinking } from "./limited-shrinking.ts";
-import { withProgramFiles } from "./program-files.ts";
+import { withProgramFiles } from "../whole/programs/program-files.ts";
 import { createRun, type Run } from "./run.ts";
 import { shortStory } from "./short-story.ts";
 import { TestTally } from "./test-tally.ts";

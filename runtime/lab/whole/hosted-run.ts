@@ -17,16 +17,12 @@ import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import { tablesOf } from "../../../sim/scenario/parse-schemas.ts";
 import { hasCatalog } from "../../../sim/scenario/whole-nodes.ts";
 import type { SimWorld } from "../../../sim/world/world.ts";
-import { withProgramFiles } from "../run/program-files.ts";
+import { withProgramFiles } from "./programs/program-files.ts";
 import { leaveClosure } from "../os/closures/closure.ts";
 import type { ExitStatus } from "../os/kernel/process.ts";
 import { abortTurn } from "../os/kernel/thread.ts";
 import { Simulation } from "../os/simulation.ts";
-import {
-  Application,
-  applicationSettings,
-  tablesOfApplication,
-} from "./application/application.ts";
+import { Application, applicationSettings, tablesOfApplication } from "./workloads/application.ts";
 import { observeCalls } from "./calls/observe.ts";
 import { WholeCluster } from "./hosts/cluster.ts";
 import { execute } from "./nodes/api-calls.ts";

@@ -2,8 +2,8 @@
 import { EventEmitter } from "node:events";
 import { resolve } from "node:path";
 import { Readable, Writable } from "node:stream";
-import { halted, systemError } from "../kernel/errors.ts";
-import type { Thread } from "../kernel/thread.ts";
+import { systemError } from "../kernel/errors.ts";
+import { halted, type Thread } from "../kernel/thread.ts";
 import { nextTick } from "../kernel/turns.ts";
 import { execPath } from "./children.ts";
 import { machineMs, performance } from "./clocks.ts";

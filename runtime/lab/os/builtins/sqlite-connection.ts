@@ -2,8 +2,7 @@
 import Database from "better-sqlite3";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { costs } from "../kernel/costs.ts";
-import { halted } from "../kernel/errors.ts";
-import { acting } from "../kernel/thread.ts";
+import { halted, acting } from "../kernel/thread.ts";
 import { waitForDisk } from "./open-file.ts";
 import { DatabaseFiles } from "./sqlite-files.ts";
 

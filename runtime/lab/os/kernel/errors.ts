@@ -13,12 +13,6 @@ export function requireFunction(callback: unknown): void {
   throw Object.assign(error, { code: "ERR_INVALID_ARG_TYPE" });
 }
 
-/**
- * Unwinds the code of a thread that must not go on, as after `process.exit`. The code may catch it, but each further call
- * of the system throws it again.
- */
-export const halted: Error = new Error("the simulated thread has halted");
-
 /** The error for something that would reach the real machine. */
 export function refusal(what: string, remedy = ""): NodeJS.ErrnoException {
   const message = `${what} is not available on a simulated host${remedy && `; ${remedy}`}`;

@@ -5,11 +5,16 @@
 import { assert } from "../../../../core/base/assert.ts";
 import type { Rng } from "../../../../core/base/rng.ts";
 import { costs } from "./costs.ts";
-import { halted } from "./errors.ts";
 import type { Machine } from "./machine.ts";
 import type { Process } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { abortTurns, inContext, runTurn, type Uncaught } from "./turns.ts";
+
+/**
+ * Unwinds the code of a thread that must not go on, as after `process.exit`. The code may catch it, but each further call
+ * of the system throws it again.
+ */
+export const halted: Error = new Error("the simulated thread has halted");
 
 let current: Thread | null = null;
 

@@ -16,7 +16,6 @@ import type { QueryOutcome } from "../../disk/simulated-sql.ts";
 import type { ExitStatus } from "../../os/kernel/process.ts";
 import type { WholeCluster } from "../hosts/cluster.ts";
 import { databaseFile, type WholeHost } from "../hosts/host.ts";
-import type { Programs } from "../programs/programs.ts";
 import { type ApiCall, execute, query, statementOfOp } from "./api-calls.ts";
 import type { Bridge } from "./bridge.ts";
 import { NodeFile } from "./node-file.ts";
@@ -30,7 +29,7 @@ const bugPattern = /a bug in Patina|internal error|"stack":/;
 export interface Hosting {
   readonly bridge: Bridge;
   readonly cluster: WholeCluster;
-  readonly programs: Programs;
+  readonly programs: { interrupt(node: HostedNode, signal: "SIGKILL" | "SIGTERM"): void };
   readonly calls: CallLog;
   afflict(node: HostedNode, fault: HostFault): (() => void) | null;
   /** Called when the agent has failed by itself. */

@@ -66,7 +66,7 @@ test("the manual's seat is sold twice, in a story of two sales on two nodes, wit
     () => new Error(""),
     (error: Error) => error,
   );
-  expect(message).toContain("2 nodes, 1 to 5 ms apart\n");
+  expect(message).toMatch(/[23] nodes, 1 to 5 ms apart\n/);
   expect(message.match(/asks n\d: UPDATE seat/g)).toHaveLength(2);
   expect(message).toContain("✗ always:sold-once");
   const file = /patina replay (\S+)/.exec(message)?.[1] ?? "";

@@ -1,4 +1,5 @@
 /** Takes a lock again and again. */
+import type { PatinaError } from "../../../../../client/patina-error.ts";
 import { connect } from "../../../application/program.ts";
 import { keepTrying, tell } from "./jobs.ts";
 
@@ -11,6 +12,6 @@ await keepTrying("locks", 4000, async () => {
     await lock.release();
   } catch (error) {
     // That another host holds the lock is an answer too.
-    if (!(error as Error).message.includes("is not free")) throw error;
+    if ((error as PatinaError).code !== "timeout") throw error;
   }
 });

@@ -11,12 +11,12 @@ import { whyUnsettled } from "../nodes/final-checks.ts";
 import { type Lift, untilLifted } from "../nodes/host-faults.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";
 import type { Programs } from "../programs/programs.ts";
-import { workloads } from "../workloads/list.ts";
-import { checkAgreement } from "./agreement.ts";
-import { Operator } from "./operator.ts";
-import { commonTables, firstItem } from "./schema.ts";
-import { type ApplicationOptions, Stage } from "./stage.ts";
-import type { Judge, Workload } from "./workload.ts";
+import { workloads } from "./list.ts";
+import { checkAgreement } from "../application/agreement.ts";
+import { Operator } from "../application/operator.ts";
+import { commonTables, firstItem } from "../application/schema.ts";
+import { type ApplicationOptions, Stage } from "../application/stage.ts";
+import type { Judge, Workload } from "../application/workload.ts";
 
 const roundMs = 1000;
 /** The programs go on after `durationMs` until each verdict is known: for at least, and at most, this long. */

@@ -2,9 +2,9 @@
 import { realpathSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import type { SimModule } from "../../../sim/module/api.ts";
-import { optionsOf, type ProgramCode } from "../../../sim/module/programs.ts";
-import { StartError } from "../../../sim/run/whole-run.ts";
+import type { SimModule } from "../../../../sim/module/api.ts";
+import { optionsOf, type ProgramCode } from "../../../../sim/module/programs.ts";
+import { StartError } from "../../../../sim/run/whole-run.ts";
 
 /**
  * The module with the URL of each program's file.
