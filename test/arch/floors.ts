@@ -34,7 +34,15 @@ const floors: Readonly<Record<string, readonly string[]>> = {
   ],
   "runtime/lab": ["repeat", "study real", "run", "whole", "os", "cluster disk loader plot"],
   "runtime/lab/os": ["closures", ".", "user", "program", "builtins", "kernel"],
-  "runtime/lab/whole": [".", "workloads", "application", "calls programs", "nodes", "hosts", "clients"],
+  "runtime/lab/whole": [
+    ".",
+    "workloads",
+    "application",
+    "calls programs",
+    "nodes",
+    "hosts",
+    "clients",
+  ],
   "runtime/front": ["workers", "admin consul dns http postgres", "common"],
   "runtime/engine": [
     "joining replication",
