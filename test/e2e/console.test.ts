@@ -470,8 +470,10 @@ describe("SQL", () => {
     await shows(results).toBe("The schema was not changed.");
     await run("SELECT called FROM pets WHERE id = last_insert_rowid()");
     await shows(cell(page, 0, 0)).toBe("Kit");
+    const watcher = new PatinaClient({ address: node.api, token: admin.token });
+    onTestFinished(() => watcher.close());
     for (const sql of [`${consoleMark} SELECT id FROM pets`, "SELECT called FROM pets"])
-      for await (const _ of client.subscribe(sql)) break;
+      await watcher.subscribe(sql)[Symbol.asyncIterator]().next();
     await run("DROP TABLE pets");
     expect(await page.getByRole("button", { name: "Apply" }).isDisabled()).toBe(true);
     await shows(page.locator(".dialog-body > :first-child")).toMatch(/^This destroys.*drops data/);

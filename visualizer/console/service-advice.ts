@@ -21,6 +21,6 @@ export function adviceFor({ id, node, reason }: Unwell): string | null {
   if (reason.startsWith("node is not in"))
     return `Add ${node} to catalog_nodes, or deregister ${id}.`;
   if (reason.startsWith("maintenance"))
-    return `When the work on ${node} is done, end it with patina services maintenance off.`;
+    return `When the work is done, run patina services maintenance off --node ${node}. If it concerns only this instance, add ${id}.`;
   return `Look at ${id} on ${node}. It is passing again as soon as its checks are.`;
 }
