@@ -52,7 +52,7 @@ export class PurgeInquiry {
   ask(nowMs: number): void {
     const { id, replica, schedule, send } = this.#options;
     const self = replica.membership.identity.address;
-    schedule.want(nowMs, this.#startedMs);
+    schedule.demand(nowMs, this.#startedMs);
     this.heard(self, schedule.progress(nowMs, this.#startedMs));
     for (const { address, state } of this.#ofRunning())
       if (address !== self && !["erased", "keeping", "older"].includes(state))

@@ -40,6 +40,8 @@ export interface ScheduleOptions {
   readonly collect: (regional: boolean) => void;
   /** Has the store look anew which copies of old rows are left, and report. */
   readonly review: () => void;
+  /** Has the store delete its history of writes, and report. */
+  readonly eraseHistory: () => void;
   readonly send: (to: Address, message: PurgeMessage) => void;
 }
 
@@ -51,6 +53,10 @@ export interface StoreNews {
   readonly hasGrown: boolean;
   /** When the store was last told to `review`, and did. */
   readonly reviewedMs: number;
+  /** When the store was last told to `eraseHistory`, and did. */
+  readonly historyErasedMs: number;
+  /** Why it failed the last time; null if it did not. */
+  readonly whyHistoryStays: string | null;
   readonly erasure: {
     readonly erasedEra: number;
     readonly whyNotErased: string | null;
@@ -146,6 +152,12 @@ export class PurgeSchedule {
     this.tick(nowMs);
   }
 
+  /** Like `want`, for an operator. Only such a request erases the history of writes too (CT47). */
+  demand(nowMs: number, heldMs: number): void {
+    if (!this.#hasErasedHistory(heldMs)) this.#options.eraseHistory();
+    this.want(nowMs, heldMs);
+  }
+
   /** Like `want`, unless rounds are being asked for already. */
   wantOnce(nowMs: number): void {
     if (this.#oldestMs(nowMs) > this.#wantedMs) this.want(nowMs);
@@ -172,18 +184,21 @@ export class PurgeSchedule {
       this.failed(nowMs, message.why);
     } else if (message.kind === "askProgress") {
       const heldMs = nowMs - message.ageMs;
-      this.want(nowMs, heldMs);
+      this.demand(nowMs, heldMs);
       send(from, { kind: "progress", id: message.id, ...this.progress(nowMs, heldMs) });
     }
   }
 
-  /** Call `want` with the same times first. */
+  /** Call `demand` with the same times first. */
   progress(nowMs: number, heldMs: number): PurgeProgress {
     const { era, erases = false } = this.#collection;
     const isCovered = !this.#options.replica.outdated && this.#oldestMs(nowMs) > heldMs;
-    const why = isCovered ? this.#whyNotErased(nowMs) : this.#whyUncovered(nowMs);
+    const why = isCovered
+      ? (this.#store?.whyHistoryStays ?? this.#whyNotErased(nowMs))
+      : this.#whyUncovered(nowMs);
     // An idle store reports rarely, and the operator may have removed a copy since.
-    const erasure = this.#hasReviewed(heldMs) ? this.#store?.erasure : undefined;
+    const isCurrent = this.#hasReviewed(heldMs) && this.#hasErasedHistory(heldMs);
+    const erasure = isCurrent ? this.#store?.erasure : undefined;
     const { erasedEra = 0, kept = [] } = erasure ?? {};
     return { isCovered, era, erases, erasedEra, why, kept: kept.join("; ") || null };
   }
@@ -210,6 +225,10 @@ export class PurgeSchedule {
 
   get #collection(): Collection {
     return this.#options.replica.collection;
+  }
+
+  #hasErasedHistory(sinceMs: number): boolean {
+    return (this.#store?.historyErasedMs ?? -Infinity) >= sinceMs;
   }
 
   #hasReviewed(sinceMs: number): boolean {

@@ -41,4 +41,11 @@ export {
   type UpdatesOptions,
   type Value,
   type ValueOrigin,
+  type HistoryAnswer,
+  type HistoryChange,
+  type HistoryMember,
+  type HistoryOptions,
+  type HistoryStatement,
+  type HistoryTable,
+  type HistoryTransaction,
 } from "../../runtime/client/client.ts";

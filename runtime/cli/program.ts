@@ -17,6 +17,7 @@ import { add as exec } from "./query/exec-command.ts";
 import { add as exportRows } from "./export/command.ts";
 import { add as doctor } from "./doctor/command.ts";
 import { add as experiment } from "./experiment/command.ts";
+import { add as history } from "./history/command.ts";
 import { add as importFile } from "./import/command.ts";
 import { add as jsonSchema } from "./config/json-schema-command.ts";
 import { add as init } from "./project/init-command.ts";
@@ -57,7 +58,7 @@ import { type CommandGroups, programOf, runCommands } from "./common/command-lin
 
 const groups: CommandGroups = {
   "Get started:": [dev, demo, init, docs],
-  "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows, revert, purge],
+  "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows, history, revert, purge],
   "Manage the schema:": [schema, canary, types],
   "Discover services:": [services, template, consul, lock],
   "Run a node:": [agent, setup, joinToken, config, reload, leave, tls, token, agreement],

@@ -44,12 +44,12 @@ export function readList(json: JsonText): Value[] {
   const cells: Value[] = [];
   json.expect("[");
   if (json.takes("]")) return cells;
-  do cells.push(cell(json));
+  do cells.push(readCell(json));
   while (json.more("]"));
   return cells;
 }
 
-function cell(json: JsonText): Value {
+export function readCell(json: JsonText): Value {
   switch (json.peek()) {
     case '"':
       return json.string();

@@ -6,6 +6,7 @@ import { nameOf } from "./address.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
 import type { Request } from "./exchange.ts";
 import { linesWithHeartbeat } from "./heartbeat.ts";
+import { type HistoryOptions, historyQuery, readHistory } from "./history.ts";
 import { LiveQuery, type SubscribeOptions } from "./live-query.ts";
 import { HeldLocks, type Lock, type LockOptions } from "./lock.ts";
 import type {
@@ -20,6 +21,7 @@ import type {
   TableList,
   ValueOrigin,
 } from "./wire/node-status.ts";
+import type { HistoryAnswer } from "./wire/history.ts";
 import { type Parameter, parameterText } from "./parameter-text.ts";
 import { errorFrom, ofRead, parseResponse } from "./patina-error.ts";
 import { type AskedRows, type Asking, askedRows, QueryRows } from "./query-rows.ts";
@@ -36,6 +38,15 @@ import { type TableUpdate, tableUpdates, type UpdatesOptions } from "./table-upd
 import { readTransaction } from "./transaction-answer.ts";
 import { type Value, type ValueOptions, valueReader } from "./values.ts";
 
+export type { HistoryOptions } from "./history.ts";
+export type {
+  HistoryAnswer,
+  HistoryChange,
+  HistoryMember,
+  HistoryStatement,
+  HistoryTable,
+  HistoryTransaction,
+} from "./wire/history.ts";
 export type { LiveConnection } from "./live-follower.ts";
 export { LiveQuery, type SubscribeOptions } from "./live-query.ts";
 export type { LiveResult, RowChange } from "./live-rows.ts";
@@ -366,6 +377,17 @@ export class PatinaClient {
   ): Promise<ServiceDiagnosis> {
     const path = withQuery("/v1/why", { service, node: options.node });
     return (await this.#ask(path, [])) as ServiceDiagnosis;
+  }
+
+  /**
+   * Returns recent transactions of all members with their old and new values, the newest first. The answer says how far
+   * back it reaches, and which members did not answer.
+   */
+  async history(options: HistoryOptions = {}): Promise<HistoryAnswer> {
+    const path = withQuery("/v1/history", historyQuery(options));
+    return await this.#withRetries((node) =>
+      this.#connection.json({ method: "GET", path, node }, (text) => readHistory(text, options)),
+    );
   }
 
   /** Returns the total row count of these tables, and the names of any that do not exist. */

@@ -17,7 +17,10 @@ export function readTransaction(text: string, read: (value: Value) => Value): un
 }
 
 /** @param special custom readers for some keys; the other values are parsed as plain JSON. */
-function readObject(json: JsonText, special: Readonly<Record<string, () => unknown>>): unknown {
+export function readObject(
+  json: JsonText,
+  special: Readonly<Record<string, () => unknown>>,
+): unknown {
   const entries: [string, unknown][] = [];
   json.expect("{");
   if (json.takes("}")) return {};
@@ -30,7 +33,7 @@ function readObject(json: JsonText, special: Readonly<Record<string, () => unkno
   return Object.fromEntries(entries);
 }
 
-function listOf<T>(json: JsonText, read: () => T): T[] {
+export function listOf<T>(json: JsonText, read: () => T): T[] {
   const list: T[] = [];
   json.expect("[");
   if (json.takes("]")) return list;

@@ -456,6 +456,10 @@ export class LocalNode implements NodeService {
     return this.#health.stall;
   }
 
+  get databasePath(): string {
+    return this.#options.net.db.path;
+  }
+
   readonly askMembers: NodeService["askMembers"] = async (kind, request, options = {}) => {
     const { askMembers } = await import("./ask-members.ts");
     if (this.#stopping) throw stopping();

@@ -1,4 +1,5 @@
 /** How this node answers each kind of question of `service/member-questions.ts`. */
+import { searchHistory } from "../engine/service/history/search-history.ts";
 import type { AnswerOf, QuestionKind, RequestOf } from "../engine/service/member-questions.ts";
 import type { LocalNode } from "./local-node.ts";
 import { rowView, serviceAnswer } from "./why-answers.ts";
@@ -28,4 +29,6 @@ export const memberAnswers: {
   row: ({ node, region }, question) => rowView(node, region, question),
   service: ({ node }, question) => serviceAnswer(node, question),
   maintenance: ({ node }, change) => node.catalog?.progressOf(change) ?? null,
+  history: ({ node, region }, question) =>
+    searchHistory({ database: node.databasePath, actor: node.actorId, region }, question),
 };

@@ -29,7 +29,7 @@ const floors: Readonly<Record<string, readonly string[]>> = {
     "import",
     "backup",
     "agent export token",
-    "agreement completion consul docs experiment left-out lock quarantine query replay revert schema sim status template tls why",
+    "agreement completion consul docs experiment history left-out lock quarantine query replay revert schema sim status template tls why",
     "common",
   ],
   "runtime/lab": ["repeat", "study real", "run", "whole", "os", "cluster disk loader plot"],

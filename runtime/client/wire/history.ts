@@ -1,10 +1,10 @@
-/** The answer of `POST /v1/history`. `V` is how a value is represented. */
+/** The answer of `GET /v1/history`. */
 import type { Value } from "../../../core/crdt/value.ts";
 
 /** Recent transactions, and how much of them the members could tell. */
-export interface HistoryAnswer<V = Value> {
+export interface HistoryAnswer {
   /** The newest first. */
-  readonly transactions: readonly HistoryTransaction<V>[];
+  readonly transactions: readonly HistoryTransaction[];
   /** Whether older transactions match too. To get them, ask again with the last one's `id` as `before`. */
   readonly more: boolean;
   /** The time from which on every member that answered has its history, apart from `gaps`. */
@@ -29,7 +29,7 @@ export interface HistoryMember {
 }
 
 /** A committed transaction, as the node that ran it has recorded it. */
-export interface HistoryTransaction<V = Value> {
+export interface HistoryTransaction {
   /** `NODE:VERSION`. It has a suffix if the node wrote it to regional tables, or under an earlier actor. */
   readonly id: string;
   readonly node: string;
@@ -39,18 +39,18 @@ export interface HistoryTransaction<V = Value> {
   /** The name of the API token; null if the client needed none, or the node itself wrote. */
   readonly token: string | null;
   /** Null if the reader may not see them. */
-  readonly statements: readonly HistoryStatement<V>[] | null;
+  readonly statements: readonly HistoryStatement[] | null;
   /** How many rows it changed in each table that the reader may read. */
   readonly tables: readonly HistoryTable[];
   /** The changed rows that the question is about, up to its limit. */
-  readonly changes: readonly HistoryChange<V>[];
+  readonly changes: readonly HistoryChange[];
 }
 
 /** A statement of a recorded transaction. Long texts and values are cut, and then end with "…". */
-export interface HistoryStatement<V = Value> {
+export interface HistoryStatement {
   readonly sql: string;
   /** Those of its first run. */
-  readonly parameters: readonly V[] | Readonly<Record<string, V>>;
+  readonly parameters: readonly Value[] | Readonly<Record<string, Value>>;
   /** How often it ran in a row. */
   readonly times: number;
 }
@@ -66,12 +66,14 @@ export interface HistoryTable {
 }
 
 /** The net change of one row in one transaction. A change of the key is a delete and an insert. */
-export interface HistoryChange<V = Value> {
+export interface HistoryChange {
   readonly table: string;
   readonly type: "insert" | "update" | "replace" | "delete";
-  readonly key: Readonly<Record<string, V>>;
+  readonly key: Readonly<Record<string, Value>>;
   /** The other columns before the transaction; for an update only those that it wrote. Null for an insert. */
-  readonly old: Readonly<Record<string, V>> | null;
+  readonly old: Readonly<Record<string, Value>> | null;
   /** The same columns afterwards. Null for a delete. */
-  readonly new: Readonly<Record<string, V>> | null;
+  readonly new: Readonly<Record<string, Value>> | null;
+  /** Present if a value is longer than 65,536 characters or bytes, and only its beginning is given. */
+  readonly truncated?: true;
 }

@@ -92,7 +92,7 @@ export class CatalogApi {
       deregister: () => this.#deregister(principal, fields, removals),
     }[action];
     const changes = await this.#catalog.change(change);
-    await this.#catalog.write(removals);
+    await this.#catalog.write(removals, { token: principal.name });
     return changes;
   }
 

@@ -17,11 +17,11 @@ const retryMs = 1000;
 const retryRefusedMs = 5000;
 const timeoutMs = 60_000;
 
-/** Runs the node's own statements, without a token. @throws ServiceError */
+/** Runs the node's own statements. No rights are checked. @throws ServiceError */
 export async function commit(
   node: Pick<NodeService, "transact">,
   statements: readonly Statement[],
-  options: Pick<TransactRequest, "writesMirror" | "isOwn" | "startByMs"> = {},
+  options: Pick<TransactRequest, "writesMirror" | "isOwn" | "startByMs" | "token"> = {},
 ): Promise<number | null> {
   if (statements.length === 0) return null;
   const result = await node.transact({ statements, timeoutMs, idempotencyKey: null, ...options });

@@ -5,6 +5,7 @@
  * Requests and answers are what JSON can hold, and may also contain SQLite's values. A member does not check rights:
  * the node that asks does so for its client.
  */
+import type { HistoryQuestion, MemberHistory } from "./history/question.ts";
 import type { PlainError } from "./result.ts";
 import type { RevertQuestions } from "./revert/questions.ts";
 import type { RowQuestion, RowView, ServiceAnswer, ServiceQuestion } from "./why/views.ts";
@@ -29,6 +30,7 @@ export interface MemberQuestions extends RevertQuestions {
     };
     answer: { readonly isShown: boolean; readonly late: readonly string[] } | null;
   };
+  history: { request: HistoryQuestion; answer: MemberHistory };
 }
 
 export interface TokenUse {

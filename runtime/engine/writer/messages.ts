@@ -169,8 +169,8 @@ export type StoreCommand =
       readonly othersErasedEra?: number;
       /** Whether to look anew which copies of old rows are left. */
       readonly review?: boolean;
+      readonly erasesHistory?: boolean;
     }
-  | { readonly type: "eraseHistory" }
   | { readonly type: "info" }
   | { readonly type: "check" }
   | { readonly type: "close" };
@@ -410,6 +410,8 @@ export type StoreAnswer =
       readonly forgettable: "shared" | "regional" | null;
       readonly hasGrown: boolean;
       readonly erasure: ErasureStatus;
+      /** Why `erasesHistory` has failed. */
+      readonly whyHistoryStays?: string | undefined;
       readonly increments: ListedIncrements | null;
       /** The era that the other processes are to erase from their files. */
       readonly askedEra: number;

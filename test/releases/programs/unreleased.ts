@@ -23,6 +23,7 @@ export async function leftOutWrites(dir: string): Promise<void> {
     assert.deepEqual(plan.selected, []);
     await assert.rejects(client.whyRow("nothing", [1]), { code: "not_found" });
     assert.equal((await client.whyService("web")).offered, false);
+    assert.equal((await client.history({ since: "10m" })).complete, true);
     assert.equal((await client.purge()).erased, true);
     assert.deepEqual((await client.tokenUses()).uses, []);
   } finally {

@@ -190,6 +190,7 @@ export class NetNode {
       db: this.#options.db,
       beganMs: opened.beganMs,
       review: () => this.#upkeep.review(),
+      eraseHistory: () => this.#upkeep.eraseHistory(),
       send: (to, bytes) => transport.send(to, "host", true, bytes),
     });
     if (this.#certificates.signing !== null) {

@@ -22,6 +22,7 @@ export interface PurgeHostOptions {
   readonly beganMs: number;
   /** See `ScheduleOptions`. */
   readonly review: () => void;
+  readonly eraseHistory: () => void;
   send(to: Address, bytes: Uint8Array): void;
 }
 
@@ -34,7 +35,7 @@ export class PurgeHost {
   #lastId = Date.now();
 
   constructor(options: PurgeHostOptions) {
-    const { host, db, beganMs, review } = options;
+    const { host, db, beganMs, review, eraseHistory } = options;
     this.#options = options;
     this.isOff = db.forgetAfterMinutes === 0;
     this.schedule = new PurgeSchedule(
@@ -45,6 +46,7 @@ export class PurgeHost {
         isOff: this.isOff,
         beganMs,
         review,
+        eraseHistory,
         collect: (regional) => host.handle({ type: "collect", regional }),
         send: this.#send,
       },

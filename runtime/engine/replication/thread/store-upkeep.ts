@@ -39,6 +39,11 @@ export class StoreUpkeep {
   #erasedEra = 0;
   #wantsReview = false;
   #reviewedMs = -Infinity;
+  #erasesHistory = false;
+  #history: Pick<StoreNews, "historyErasedMs" | "whyHistoryStays"> = {
+    historyErasedMs: -Infinity,
+    whyHistoryStays: null,
+  };
   #stopped = false;
 
   constructor(options: StoreUpkeepOptions) {
@@ -60,6 +65,12 @@ export class StoreUpkeep {
     this.#schedule(pauseMs);
   }
 
+  /** Has the store delete its history of writes soon. */
+  eraseHistory(): void {
+    this.#erasesHistory = true;
+    this.review();
+  }
+
   #schedule(delayMs: number): void {
     if (this.#stopped) return;
     if (delayMs === everyMs) this.#alarm.setRoughly(delayMs);
@@ -76,6 +87,13 @@ export class StoreUpkeep {
     this.#isErasing = false;
   }
 
+  /** A request that came meanwhile is repeated if this erasure was too early for it. */
+  #noteHistoryErased(askedMs: number, whyHistoryStays: string | null): void {
+    const historyErasedMs = whyHistoryStays === null ? askedMs : this.#history.historyErasedMs;
+    this.#history = { historyErasedMs, whyHistoryStays };
+    this.#erasesHistory = false;
+  }
+
   async #round(): Promise<void> {
     this.#options.onRound();
     // Rounds go on while the store does not answer.
@@ -85,6 +103,7 @@ export class StoreUpkeep {
     const dirty = store?.takeDirty() === true;
     const nowMs = performance.now();
     const review = this.#wantsReview;
+    const erasesHistory = this.#erasesHistory;
     this.#wantsReview = false;
     if (dirty || review || this.#left !== "no" || nowMs >= this.#dueMs) {
       this.#dueMs = nowMs + idleMs;
@@ -92,13 +111,14 @@ export class StoreUpkeep {
       const isClockOff = this.#options.isClockOff?.();
       this.#isAsking = true;
       const state = { dirty, isCutOff, isClockOff, review, othersErasedEra: this.#erasedEra };
-      const answer = await store?.call({ type: "upkeep", ...state }, "upkeep");
+      const answer = await store?.call({ type: "upkeep", ...state, erasesHistory }, "upkeep");
       this.#isAsking = false;
       this.#left = answer?.type === "upkeep" ? answer.more : "no";
       if (answer?.type === "upkeep") {
         if (answer.forgettable !== null || answer.hasGrown) this.#dueMs = nowMs + idleBeforePurgeMs;
         if (review) this.#reviewedMs = nowMs;
-        this.#options.reported({ ...answer, reviewedMs: this.#reviewedMs });
+        if (erasesHistory) this.#noteHistoryErased(nowMs, answer.whyHistoryStays ?? null);
+        this.#options.reported({ ...answer, ...this.#history, reviewedMs: this.#reviewedMs });
         if (answer.increments !== null) {
           this.#dueMs = nowMs + everyMs;
           this.#options.listed(answer.increments);

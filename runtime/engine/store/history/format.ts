@@ -37,14 +37,18 @@ export interface SegmentHeader {
   readonly lastMs: number;
   /** Where the frames of committed transactions end. */
   readonly end: number;
+  /** Whether recording has stopped after it because of an error. It matters until another segment begins. */
+  readonly hasFailed?: boolean;
 }
 
 export const headerBytes = 26;
 const numberBytes = 6;
+const flags = { isFirst: 1, hasFailed: 2 };
 
 export function writeHeader(bytes: Buffer, header: SegmentHeader): void {
   bytes[0] = formatVersion;
-  bytes[1] = Number(header.isFirst);
+  bytes[1] =
+    (header.isFirst ? flags.isFirst : 0) | (header.hasFailed === true ? flags.hasFailed : 0);
   bytes.writeUIntBE(header.fromMs, 2, numberBytes);
   bytes.writeUIntBE(header.firstMs, 8, numberBytes);
   bytes.writeUIntBE(header.lastMs, 14, numberBytes);
@@ -55,7 +59,8 @@ export function writeHeader(bytes: Buffer, header: SegmentHeader): void {
 export function readHeader(bytes: Buffer): SegmentHeader | null {
   if (bytes.length < headerBytes || bytes[0] !== formatVersion) return null;
   return {
-    isFirst: bytes[1] === 1,
+    isFirst: (bytes.readUInt8(1) & flags.isFirst) !== 0,
+    hasFailed: (bytes.readUInt8(1) & flags.hasFailed) !== 0,
     fromMs: bytes.readUIntBE(2, numberBytes),
     firstMs: bytes.readUIntBE(8, numberBytes),
     lastMs: bytes.readUIntBE(14, numberBytes),

@@ -258,6 +258,9 @@ export class HistoryFiles {
       this.#hasGap ||= this.#isAppended;
       this.#isAppended = false;
       this.#endSegment();
+      const last = this.#closed.at(-1);
+      if (last?.header)
+        SegmentWriter.markFailed(segmentPath(this.#options.folder, last.number), last.header);
     }
   }
 }

@@ -25,7 +25,7 @@ export class HistoryReader {
   /** The gaps in the periods that have been read so far. Damaged files count too. */
   readonly gaps: HistoryGap[] = [];
   /** Whether the node wrote nothing before `fromMs`. */
-  readonly #isFirst: boolean;
+  readonly isFirst: boolean;
   /** The oldest first. */
   readonly #segments: readonly { readonly path: string; readonly header: SegmentHeader | null }[];
 
@@ -38,12 +38,12 @@ export class HistoryReader {
     const oldest = this.#segments.findIndex(({ header }) => header !== null);
     this.#segments = this.#segments.slice(Math.max(0, oldest));
     this.fromMs = this.#segments[0]?.header?.fromMs ?? Infinity;
-    this.#isFirst = this.#segments[0]?.header?.isFirst === true;
+    this.isFirst = this.#segments[0]?.header?.isFirst === true;
   }
 
   /** Whether the history has all that the node wrote in a period. Call after that period has been read. */
   covers({ sinceMs = -Infinity }: Period): boolean {
-    return (this.#isFirst || this.fromMs <= sinceMs) && this.gaps.length === 0;
+    return (this.isFirst || this.fromMs <= sinceMs) && this.gaps.length === 0;
   }
 
   /** The transactions of a period, the newest first. */
@@ -59,6 +59,9 @@ export class HistoryReader {
     const note = (gap: HistoryGap): void => {
       if (gap.toMs >= sinceMs && gap.fromMs <= untilMs) this.gaps.push(gap);
     };
+    const last = this.#segments.findLast(({ header }) => header !== null)?.header;
+    if (last?.hasFailed === true)
+      note({ fromMs: Math.max(last.fromMs, last.lastMs), toMs: Date.now() });
     for (let i = this.#segments.length - 1; i >= 0; i--) {
       const { path, header } = this.#segments[i] as { path: string; header: SegmentHeader | null };
       if (header === null) {

@@ -1,5 +1,5 @@
 /** The segment that the writer appends to. Nothing is synced: after a power loss, the versions tell what is missing. */
-import { closeSync, ftruncateSync, openSync, writeSync } from "node:fs";
+import { closeSync, ftruncateSync, openSync, writeFileSync, writeSync } from "node:fs";
 import { ownerOnly } from "../file/private-files.ts";
 import { headerBytes, pieceBytes, type SegmentHeader, writeHeader } from "./format.ts";
 import { type PendingTransaction, SegmentEncoder } from "./segment-encoder.ts";
@@ -45,6 +45,17 @@ export class SegmentWriter {
     this.#write(out.view(), this.#end);
     this.#end += out.length;
     out.reset();
+  }
+
+  /** Tells readers that later transactions are not recorded. It needs no space, so it works on a full disk. */
+  static markFailed(path: string, header: SegmentHeader): void {
+    const bytes = Buffer.alloc(headerBytes);
+    writeHeader(bytes, { ...header, hasFailed: true });
+    try {
+      writeFileSync(path, bytes, { flag: "r+" });
+    } catch {
+      // The next segment that can be written has the gap.
+    }
   }
 
   /** Lets readers see what has been written. */

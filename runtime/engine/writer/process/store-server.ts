@@ -342,6 +342,7 @@ export class StoreServer {
         if (command.review === true) maintenance.review();
         return {
           type: "upkeep",
+          whyHistoryStays: command.erasesHistory === true ? eraseHistoryOf(store) : undefined,
           more: maintenance.run(Date.now(), command.dirty, command.isCutOff, command.isClockOff),
           forgettable: maintenance.forgettable,
           hasGrown: maintenance.hasGrown(),
@@ -350,8 +351,6 @@ export class StoreServer {
           askedEra: maintenance.files.askedEra,
           damage: maintenance.takeDamage(),
         };
-      case "eraseHistory":
-        return eraseHistoryOf(store);
       case "info":
         return { type: "info", info: node.info() };
       case "check":
@@ -516,12 +515,13 @@ function openSigning(
   return { node: again, why: binding.why };
 }
 
-function eraseHistoryOf({ engine }: SqliteStore): StoreAnswer {
+/** @returns why it has failed, if it has */
+function eraseHistoryOf({ engine }: SqliteStore): string | undefined {
   try {
     engine.history?.files.erase();
-    return { type: "done" };
+    return undefined;
   } catch (error) {
-    return { type: "failed", why: (error as Error).message, code: "schema" };
+    return `it cannot delete its history: ${(error as Error).message}`;
   }
 }
 

@@ -124,8 +124,10 @@ async function deleteAcross(call: AgreedCall): Promise<Reply> {
   requireKeyRight(call.exchange.principal(), "write", call.name);
   const operations = spanned(call).map((key) => ({ verb: "delete-tree", key }) as const);
   await call.leader.ask({ op: "txn", operations });
-  await call.catalog.write([removeKeys(call.name)]).catch((error: Error) => {
-    throw new Refusal(500, `only the agreed keys were deleted: ${error.message}; try again`);
-  });
+  await call.catalog
+    .write([removeKeys(call.name)], { token: call.principal.name })
+    .catch((error: Error) => {
+      throw new Refusal(500, `only the agreed keys were deleted: ${error.message}; try again`);
+    });
   return succeeded;
 }

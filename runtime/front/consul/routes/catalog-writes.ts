@@ -123,12 +123,13 @@ async function register(call: Call): Promise<Reply> {
     ...instances.map(statements.putInstance),
     ...checks.map(statements.putCheck),
   ];
-  await catalog.write(puts.map(statements.whole));
+  await catalog.write(puts.map(statements.whole), { token: principal.name });
   return succeeded;
 }
 
 async function deregister(call: Call): Promise<Reply> {
-  await call.catalog.write(await call.catalog.change(() => remove(call)));
+  const removals = await call.catalog.change(() => remove(call));
+  await call.catalog.write(removals, { token: call.principal.name });
   return succeeded;
 }
 
@@ -173,7 +174,7 @@ async function forceLeave({ catalog, principal, name: node }: Call): Promise<Rep
     throw new Refusal(500, `No node found with name '${node}'`);
   if (entry !== undefined && livenessOf(entry, members) !== "down")
     throw new Refusal(409, `${node} is not down; remove its entries with catalog/deregister`);
-  await catalog.write(statements.dropNode(node));
+  await catalog.write(statements.dropNode(node), { token: principal.name });
   return done;
 }
 

@@ -132,7 +132,7 @@ export const kvRoutes: readonly Route[] = [
       if (Buffer.byteLength(key) > maxKeyBytes)
         throw new Refusal(400, `the key is longer than ${maxKeyBytes} bytes`);
       const flags = uint64("flags", parameters.get("flags") ?? "0");
-      await catalog.write([putKey({ key, value, flags })]);
+      await catalog.write([putKey({ key, value, flags })], { token: principal.name });
       return succeeded;
     },
   },
@@ -151,7 +151,9 @@ export const kvRoutes: readonly Route[] = [
       refuseConditions(call);
       requireKeyRight(principal, "write", name);
       if (!parameters.has("recurse")) requireKey(name);
-      await catalog.write([parameters.has("recurse") ? removeKeys(name) : removeKey(name)]);
+      await catalog.write([parameters.has("recurse") ? removeKeys(name) : removeKey(name)], {
+        token: principal.name,
+      });
       return succeeded;
     },
   },

@@ -413,6 +413,25 @@ export const schemas = {
     body: { ...list, description: "The values of the row's primary key; empty for a service" },
     response: answers("What each member has or offers, with the reasons", { type: "object" }),
   },
+  history: {
+    summary: "Lists recent transactions of all members, with their old and new values",
+    ...querystring({
+      table: text,
+      key: {
+        ...text,
+        description: "With table: the values of a row's primary key, as a JSON list",
+      },
+      by: { ...text, description: "The name of an API token" },
+      node: text,
+      id: { ...text, description: "One transaction, as NODE:VERSION" },
+      since: { ...text, description: "A time in ISO 8601, or a time before now such as 10m" },
+      until: text,
+      before: { ...text, description: "The id of the last transaction of the previous page" },
+      limit: { ...integer, minimum: 1, maximum: 1000, default: 20 },
+      rows: { ...integer, minimum: 0, maximum: 10_000, default: 10 },
+    }),
+    response: answers("The transactions, the newest first", historyAnswer()),
+  },
   tableStats: {
     summary: "Counts rows",
     body: tableStatsBody,
@@ -746,3 +765,41 @@ export const schemas = {
     response: changes("What changed"),
   },
 } satisfies Record<string, RouteSchema | Record<string, RouteSchema>>;
+
+function historyAnswer(): object {
+  const time = { type: "string", format: "date-time" };
+  const values = { type: ["object", "null"], description: "Values by column" };
+  const statement = object({
+    sql: text,
+    parameters: { type: ["array", "object"] },
+    times: integer,
+  });
+  const counts = { inserted: integer, updated: integer, deleted: integer };
+  const type = { enum: ["insert", "update", "replace", "delete"] };
+  const change = object({ table: text, type, key: { type: "object" }, old: values, new: values });
+  const transaction = object({
+    id: text,
+    node: text,
+    actor_id: text,
+    version: integer,
+    time,
+    token: textOrNull,
+    statements: { anyOf: [listOf(statement), { type: "null" }] },
+    tables: listOf(object({ table: text, ...counts, recorded: flag })),
+    changes: listOf(change),
+  });
+  const member = object({
+    name: text,
+    error: textOrNull,
+    reaches_back_to: { ...time, type: ["string", "null"] },
+    complete: flag,
+    gaps: listOf(object({ from: time, to: time })),
+  });
+  return object({
+    transactions: listOf(transaction),
+    more: flag,
+    reaches_back_to: time,
+    complete: flag,
+    members: listOf(member),
+  });
+}

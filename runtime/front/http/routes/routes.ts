@@ -29,6 +29,7 @@ import { bodyText, flagOf, queryOf } from "./request-options.ts";
 import { revert } from "./revert.ts";
 import { memberBody, status } from "./status.ts";
 import { tableStats } from "./table-stats.ts";
+import { history } from "./history.ts";
 import { origins, tables } from "./tables.ts";
 import { tokenUses } from "./token-uses.ts";
 import { transactions } from "./transactions.ts";
@@ -55,6 +56,7 @@ export const routes: readonly Route[] = [
   get("/v1/tables", schemas.tables, tables),
   post("/v1/origins", schemas.origins, origins),
   post("/v1/why", schemas.why, why),
+  get("/v1/history", schemas.history, history),
   get("/v1/status", schemas.status, status),
   get("/v1/members", schemas.members, members),
   get("/v1/members/absent", schemas.membersAbsent, operations.absent),

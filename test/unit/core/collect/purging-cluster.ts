@@ -17,6 +17,9 @@ export class PurgingCluster extends Cluster {
   readonly stuck = new Map<number, string>();
   readonly kept = new Map<number, readonly string[]>();
   readonly erasedEras = new Map<number, number>();
+  /** When each node last deleted its history, and why one cannot. */
+  readonly historyErasedMs = new Map<number, number>();
+  readonly keepsHistory = new Map<number, string>();
   losesQuestion: () => boolean = () => false;
   /** Called after each second. */
   each: () => void = () => {};
@@ -65,7 +68,11 @@ export class PurgingCluster extends Cluster {
         };
         this.schedule(n).tick(this.nowMs);
         const news = { forgettable: null, hasGrown: false, reviewedMs: this.nowMs, erasure };
-        this.schedule(n).storeReported(this.nowMs, news);
+        this.schedule(n).storeReported(this.nowMs, {
+          ...news,
+          historyErasedMs: this.historyErasedMs.get(n) ?? -Infinity,
+          whyHistoryStays: this.keepsHistory.get(n) ?? null,
+        });
       }
       this.each();
     }
@@ -94,6 +101,9 @@ export class PurgingCluster extends Cluster {
         isOff: false,
         beganMs: startMs,
         review() {},
+        eraseHistory: () => {
+          if (!this.keepsHistory.has(n)) this.historyErasedMs.set(n, this.nowMs);
+        },
         collect: (regional) => this.handle(n, { type: "collect", regional }),
         send: this.#sender(n),
       },

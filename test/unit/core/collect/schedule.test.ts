@@ -104,6 +104,18 @@ test("CT35, CT36: a member whose store cannot erase says why", () => {
   expect(cluster.rounds).toBe(rounds);
 });
 
+test("CT47: only an operator's purge erases the history, and a member that cannot is named", () => {
+  const cluster = written(3);
+  cluster.pass(withinMs);
+  expect([cluster.rounds, cluster.historyErasedMs.size]).toEqual([1, 0]);
+  cluster.keepsHistory.set(2, "its disk fails");
+  const failing = { state: "erasing", why: "its disk fails" };
+  expect(cluster.purge(1, 10_000)).toEqual({ n0: erased, n1: erased, n2: failing });
+  cluster.keepsHistory.clear();
+  expect(cluster.purge(1)).toEqual({ n0: erased, n1: erased, n2: erased });
+  expect(cluster.historyErasedMs.size).toBe(3);
+});
+
 test("CT36: an absent member holds the purge up, and is listed also once it is retired", () => {
   const cluster = written(3);
   cluster.pass(2000);

@@ -1,7 +1,9 @@
 /** Deleted and overwritten values disappear (guarantee 18). The judges search the hosts' files, as an auditor would. */
 import { readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { pick } from "../../../../../sim/kernel/rng.ts";
 import type { PurgeReport } from "../../../../client/wire/node-status.ts";
+import { historyFolderOf } from "../../../../engine/store/history/format.ts";
 import { sleep } from "../../../os/builtins/timers.ts";
 import { filesBelow } from "../../application/host-files.ts";
 import type { Stage } from "../../application/stage.ts";
@@ -14,6 +16,8 @@ const backupFolder = "/var/backups/after-purge";
 /** The least `db.purge_within_minutes`, and the time to clear the files. */
 const purgeWithinMs = 65_000;
 
+const isHistory = (path: string): boolean => dirname(path).endsWith(historyFolderOf(""));
+
 /** An operator runs `patina purge`. Each report has the values that have gone from the rows of a node. */
 export const erasure: Workload<readonly number[]> = {
   tables: [
@@ -25,7 +29,7 @@ export const erasure: Workload<readonly number[]> = {
   judge: judgeErasure,
 };
 
-/** Nobody asks for a purge, and nobody deletes. */
+/** Nobody asks for a purge, and nobody deletes. So the history of the node that wrote may keep the value. */
 export const expiry: Workload = {
   tables: ["CREATE TABLE passwords (id INTEGER NOT NULL PRIMARY KEY, name TEXT, password TEXT)"],
   setup: [`INSERT INTO passwords VALUES (1, 'ann', '${wordOf(0)}')`],
@@ -44,6 +48,7 @@ export const expiry: Workload = {
             new Set([0]),
             "overdue",
             "a minute after it was overwritten",
+            isHistory,
           );
       },
     },
@@ -125,8 +130,10 @@ function search(
   marks: ReadonlySet<number>,
   kind: string,
   why: string,
+  isSpared: (path: string) => boolean = () => false,
 ): void {
   for (const { path, realPath } of marks.size === 0 ? [] : filesBelow(node, folder)) {
+    if (isSpared(path)) continue;
     const found = [...marksInBytes(readFileSync(realPath)).intersection(marks)];
     if (found.length === 0) continue;
     return stage.report(

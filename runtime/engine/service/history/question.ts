@@ -1,0 +1,88 @@
+/** What one member asks the others of their histories, and their answers. Tables and columns go by their ids. */
+import type { Hlc } from "../../../../core/clock/hlc.ts";
+import { compareHlc } from "../../../../core/clock/hlc.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
+import type { HistoryChange, HistoryStatement } from "../../../client/wire/history.ts";
+import type { TransactionId } from "../../../client/wire/transaction-id.ts";
+import type { HistoryGap, RowCounts } from "../../store/history/records.ts";
+
+export interface HistoryQuestion {
+  /** The replicated tables of the asking node. Any other has been dropped. */
+  readonly present: readonly string[];
+  /** Those that the reader may read; null for all, dropped ones too. */
+  readonly readable: readonly string[] | null;
+  /** Those that have no history now, whatever was recorded earlier. */
+  readonly unrecorded: readonly string[];
+  /** The reader's token. It may see the statements that it sent itself. */
+  readonly reader: string | null;
+  /** The table with this id, if any, and the dropped ones that had this name. */
+  readonly table?: { readonly id: string | null; readonly name: string } | undefined;
+  readonly key?: readonly Value[] | undefined;
+  readonly token?: string | undefined;
+  readonly id?: TransactionId | undefined;
+  readonly sinceMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+  /** Only transactions that are listed after this one. */
+  readonly before?: Position | undefined;
+  readonly limit: number;
+  /** The most rows of each transaction. */
+  readonly rows: number;
+}
+
+export interface MemberHistory {
+  /** The newest first. */
+  readonly transactions: readonly FoundTransaction[];
+  readonly hasMore: boolean;
+  /** How far back it has its history, or had the time to search it. */
+  readonly fromMs: number;
+  /** Whether it has written nothing before. */
+  readonly isFirst: boolean;
+  readonly isComplete: boolean;
+  readonly gaps: readonly HistoryGap[];
+}
+
+/** What decides the order of transactions. */
+export interface Position {
+  readonly ms: number;
+  readonly hlc: Hlc;
+  readonly actor: string;
+  readonly version: number;
+}
+
+export interface FoundTransaction extends Position {
+  /** The name under which it was recorded. */
+  readonly node: string;
+  /** See `TransactionId`. */
+  readonly mark: string | null;
+  readonly token: string | null;
+  readonly statements: readonly HistoryStatement[] | null;
+  readonly tables: readonly FoundTable[];
+}
+
+export interface Named {
+  readonly id: string;
+  readonly name: string;
+}
+
+export interface FoundTable extends Named, Readonly<RowCounts> {
+  readonly keys: readonly Named[];
+  readonly columns: readonly Named[];
+  readonly rows: FoundRow[];
+}
+
+export interface FoundRow {
+  readonly type: HistoryChange["type"];
+  readonly key: readonly Value[];
+  readonly before: Cells | null;
+  readonly after: Cells | null;
+  readonly isCut: boolean;
+}
+
+export type Cells = readonly (readonly [column: number, value: Value])[];
+
+/** By the clock of the node that wrote: a revert's cells carry old timestamps, and a wrong clock's future ones. */
+export function newestFirst(a: Position, b: Position): number {
+  if (a.ms !== b.ms) return b.ms - a.ms;
+  if (a.actor === b.actor) return b.version - a.version;
+  return compareHlc(b.hlc, a.hlc) || (a.actor < b.actor ? 1 : -1);
+}

@@ -1,0 +1,87 @@
+/** `GET /v1/history`: recent transactions, with their old and new values. */
+import type { Value } from "../../../../core/crdt/value.ts";
+import { readList } from "../../../client/answer-lines.ts";
+import { historyText } from "../../../client/wire/history-text.ts";
+import { JsonSyntaxError, JsonText } from "../../../client/wire/json-text.ts";
+import { parseTransactionId, type TransactionId } from "../../../client/wire/transaction-id.ts";
+import { lifetimeMs, lifetimePattern } from "../../../engine/config/lifetime.ts";
+import { askHistory, type HistoryRequest } from "../../../engine/service/history/ask-history.ts";
+import type { ApiContext } from "../api-context.ts";
+import { answerJson, callerOf, type Exchange } from "../exchange.ts";
+import { badParameter, numberOf, queryOf, type QueryString } from "./request-options.ts";
+
+const limits = { usual: 20, least: 1, most: 1000 };
+const rowLimits = { usual: 10, least: 0, most: 10_000 };
+
+const timeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/;
+
+export async function history(ctx: ApiContext, exchange: Exchange): Promise<void> {
+  const answer = await askHistory(ctx.service, callerOf(exchange), requestOf(queryOf(exchange)));
+  const text = historyText(answer);
+  exchange.takeOver();
+  ctx.bodies.holdAnswer(exchange.response, text.length);
+  answerJson(exchange.response, 200, text, { "cache-control": "no-store" });
+}
+
+/** @throws ApiError */
+function requestOf(query: QueryString): HistoryRequest {
+  const request = {
+    table: textOf(query, "table"),
+    key: keyOf(query),
+    token: textOf(query, "by"),
+    node: textOf(query, "node"),
+    id: idOf(query, "id"),
+    before: idOf(query, "before"),
+    sinceMs: timeOf(query, "since"),
+    untilMs: timeOf(query, "until"),
+    limit: countOf(query, "limit", limits),
+    rows: countOf(query, "rows", rowLimits),
+  };
+  const { key, table, id, node, sinceMs = -Infinity, untilMs = Infinity } = request;
+  if (key !== undefined && table === undefined) throw badParameter("table", "given with key");
+  if (id !== undefined && node !== undefined) throw badParameter("node", "left out with id");
+  if (sinceMs > untilMs) throw badParameter("since", "earlier than until");
+  return request;
+}
+
+function textOf(query: QueryString, name: string): string | undefined {
+  const text = query[name];
+  if (text === undefined || (typeof text === "string" && text !== "")) return text;
+  throw badParameter(name, "given once, and not be empty");
+}
+
+function keyOf(query: QueryString): Value[] | undefined {
+  const text = textOf(query, "key");
+  if (text === undefined) return undefined;
+  try {
+    const json = new JsonText(text);
+    const key = readList(json);
+    json.end();
+    if (key.length > 0 && !key.includes(null)) return key;
+  } catch (error) {
+    if (!(error instanceof JsonSyntaxError)) throw error;
+  }
+  throw badParameter("key", 'a JSON list of the primary key\'s values, such as [7] or ["eu","m1"]');
+}
+
+function idOf(query: QueryString, name: string): TransactionId | undefined {
+  const text = textOf(query, name);
+  const id = text === undefined ? undefined : parseTransactionId(text);
+  if (id === null) throw badParameter(name, "the id of a transaction, such as web-3:1042");
+  return id;
+}
+
+function timeOf(query: QueryString, name: string): number | undefined {
+  const text = textOf(query, name);
+  if (text === undefined) return undefined;
+  if (lifetimePattern.test(text)) return Date.now() - lifetimeMs(text);
+  const ms = timeForm.test(text) ? Date.parse(text) : Number.NaN;
+  if (!Number.isNaN(ms)) return ms;
+  throw badParameter(name, "a time such as 2026-12-24T03:00:00Z, or a time before now such as 10m");
+}
+
+function countOf(query: QueryString, name: string, { usual, least, most }: typeof limits): number {
+  const count = numberOf(query, name) ?? usual;
+  if (Number.isInteger(count) && count >= least && count <= most) return count;
+  throw badParameter(name, `a whole number from ${least} to ${most}`);
+}
