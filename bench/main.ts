@@ -22,6 +22,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   live: () => import("./live/main.ts"),
   migration: () => import("./cluster/migration.ts"),
   month: () => import("./store/month.ts"),
+  history: () => import("./store/history.ts"),
   net: () => import("./cluster/net.ts"),
   cluster: () => import("./cluster/main.ts"),
   once: () => import("./cluster/once.ts"),

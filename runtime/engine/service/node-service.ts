@@ -42,6 +42,8 @@ export interface Statement {
    * and else its JSON, until `lists/number-lists.ts` decides.
    */
   readonly numberLists?: readonly (number | string)[];
+  /** What the history shows in place of a statement that was translated. */
+  readonly asSent?: Pick<Statement, "sql" | "parameters"> | undefined;
 }
 
 /** The codes of a `ServiceError`. Later releases may add more. */

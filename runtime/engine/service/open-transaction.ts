@@ -553,7 +553,8 @@ export class OpenTransaction {
     report.records.forEach((record, i) => {
       const { statement, writes } = permitted[i] as Batch["permitted"][number];
       if (record.locks === undefined && !this.isLogging) return;
-      const logged = { sql: statement.sql, parameters: statement.parameters, ...record };
+      const { sql, parameters, asSent } = statement;
+      const logged = { sql, parameters, ...(asSent && { asSent }), ...record };
       const { seconds, answer } = report.results[i] as StatementResult;
       const ms = record.reads ? 0 : seconds * 1000;
       this.#log.add({ logged, statement, writes, onlyCounts: answer === undefined, ms });

@@ -62,6 +62,12 @@ export class ParameterBinder {
 
   /** @throws ServiceError when parameters and variables do not match. */
   bind(given: Statement): Statement {
+    const bound = this.#bind(given);
+    const { asSent } = given;
+    return asSent === bound.asSent ? bound : { ...bound, asSent };
+  }
+
+  #bind(given: Statement): Statement {
     const statement = given.numberLists === undefined ? given : this.#numberLists.resolve(given);
     const { sql, parameters } = statement;
     if (Array.isArray(parameters)) {

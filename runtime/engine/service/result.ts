@@ -54,10 +54,17 @@ export function failedResult(
 }
 
 /** A statement on its way to the writer process. */
-export type PlainStatement = readonly [sql: string, parameters: Parameters];
+export type PlainStatement = readonly [
+  sql: string,
+  parameters: Parameters,
+  asSent?: Statement["asSent"],
+];
 
 export function withoutSigns(list: readonly PlainStatement[]): Statement[] {
-  return list.map(([sql, parameters]) => ({ sql, parameters: withoutPrefixes(parameters) }));
+  return list.map(([sql, given, asSent]) => {
+    const parameters = withoutPrefixes(given);
+    return asSent === undefined ? { sql, parameters } : { sql, parameters, asSent };
+  });
 }
 
 /** SQLite shows `:a` and `?1`, better-sqlite3 wants `a` and `1`. */

@@ -9,10 +9,12 @@ import type { HistoryChange, HistoryStatement } from "../../../client/wire/histo
 export interface WriteSource {
   /** The token's name; null if there was none. */
   readonly token: string | null;
-  readonly statements: readonly Pick<HistoryStatement, "sql" | "parameters">[];
+  readonly statements: readonly (StatementText & { readonly asSent?: StatementText | undefined })[];
   /** If a revert writes the transaction: its `RevertNote`, as JSON. */
   readonly reverts?: string;
 }
+
+export type StatementText = Pick<HistoryStatement, "sql" | "parameters">;
 
 /** A table as it was when a transaction wrote it. Ids are those of versions, so they outlast a rename. */
 export interface RecordedTable {

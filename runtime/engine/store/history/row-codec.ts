@@ -14,8 +14,9 @@ import type { Writer } from "../../../../core/wire/writer.ts";
 import type { HistoryStatement } from "../../../client/wire/history.ts";
 import type { RowChange } from "../capture/row-changes.ts";
 import { rowTypes } from "./format.ts";
-import type { RecordedRow, RecordedTable } from "./records.ts";
+import type { RecordedRow, RecordedTable, StatementText } from "./records.ts";
 
+export const maxSqlLength = 4000;
 /** Parameters mostly repeat the new values, so only enough is kept to tell what a statement was about. */
 const maxParameters = 32;
 const maxParameterLength = 100;
@@ -112,6 +113,14 @@ export function readRow(r: Reader, table: RecordedTable): RecordedRow {
 }
 
 type Parameters = HistoryStatement["parameters"];
+
+/** As much of a statement as is recorded. */
+export function recordedPart(sql: string, parameters: readonly Value[]): StatementText {
+  return {
+    sql: cut(sql, maxSqlLength),
+    parameters: parameters.slice(0, maxParameters).map(shortened),
+  };
+}
 
 export function writeParameters(w: Writer, parameters: Parameters): void {
   const names = Array.isArray(parameters) ? null : Object.keys(parameters);

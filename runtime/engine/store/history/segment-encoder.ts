@@ -7,11 +7,10 @@ import { Writer } from "../../../../core/wire/writer.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { frameHeadBytes, recordKinds } from "./format.ts";
 import type { HistoryGap, RecordedAuthor, RowCounts, WriteSource } from "./records.ts";
-import { cut, writeParameters } from "./row-codec.ts";
+import { cut, maxSqlLength, writeParameters } from "./row-codec.ts";
 
 /** Runs of one statement count once. */
 const maxStatements = 100;
-const maxSqlLength = 4000;
 
 /** A transaction that is about to commit. */
 export interface PendingTransaction {
@@ -89,7 +88,8 @@ export class SegmentEncoder {
     this.#end(start);
   }
 
-  #runsOf(statements: WriteSource["statements"]) {
+  #runsOf(given: WriteSource["statements"]) {
+    const statements = given.map((one) => one.asSent ?? one);
     const runs = [];
     for (let i = 0; i < statements.length; ) {
       const first = i;

@@ -16,7 +16,12 @@ import { recover, type Refusal, refusals } from "../recovery.ts";
 import { type KeptRehearsal, yieldsAtMs } from "../precedence.ts";
 import type { TransactRequest, TransactResult } from "../../service/node-service.ts";
 import { sizeOfStatements } from "../../service/query-rules.ts";
-import { failedResult, type PlainResult, resultOf } from "../../service/result.ts";
+import {
+  failedResult,
+  type PlainResult,
+  type PlainStatement,
+  resultOf,
+} from "../../service/result.ts";
 import { classOfCode } from "../../../base/sqlite/error-class.ts";
 import type { StoreEnd } from "./store-client.ts";
 import {
@@ -156,7 +161,10 @@ export class TransactionClient {
   transact(request: TransactRequest): Promise<TransactResult> {
     const { timeoutMs, idempotencyKey: key, schemaVersion, mustChange, limit } = request;
     const { withdrawal = null, replay, writesMirror, startByMs, token } = request;
-    const statements = request.statements.map(({ sql, parameters }) => [sql, parameters] as const);
+    const statements = request.statements.map(
+      ({ sql, parameters, asSent }): PlainStatement =>
+        asSent === undefined ? [sql, parameters] : [sql, parameters, asSent],
+    );
     const queuedMs = machineMs();
     const deadlineMs = timeoutMs === null ? null : queuedMs + timeoutMs;
     this.#ask();

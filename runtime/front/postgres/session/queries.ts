@@ -1,4 +1,5 @@
 /** Runs a portal's query: a plain read goes to a reader at once, and anything else to the writer, by the pipeline. */
+import { recordedPart } from "../../../engine/store/history/row-codec.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
 import { afterwards } from "../../../engine/service/permissions.ts";
@@ -49,7 +50,7 @@ export async function runQuery(
   if (writes || locks.length > 0 || !pipeline.isEmpty || isLogged) {
     const bind = (current: Query) =>
       afterwards(bindQuery(session, current, values), (one) => [
-        noted(session, current, one),
+        noted(session, current, withClientText(one, current, portal)),
         ...checksAfterWrite(session, current.table),
       ]);
     const followsSchema = portal.plan === query;
@@ -105,6 +106,12 @@ function noted(session: SessionState, { verb, reads }: Query, statement: Stateme
   turn.reads(statement, reads ?? null);
   if (reads?.some(isHistoryTable) && session.mayMigrate) turn.readsHistory();
   return statement;
+}
+
+/** The history shows what the client has sent, and not its translation. */
+function withClientText(statement: Statement, { origin }: Query, { values }: Portal): Statement {
+  if (origin === undefined) return statement;
+  return { ...statement, asSent: recordedPart(origin.text.trim(), values) };
 }
 
 /** @throws TransactionError if the result no longer has the types that the client was told */

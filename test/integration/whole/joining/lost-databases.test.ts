@@ -9,7 +9,7 @@ import { start } from "../../../support/whole/steps.ts";
 import { awaitRow, keysOf, newHost, pathOf, read, write } from "./hosts.ts";
 
 function remove(host: WholeHost, pattern: string): void {
-  for (const file of globSync(pathOf(host, pattern))) rmSync(file);
+  for (const file of globSync(pathOf(host, pattern))) rmSync(file, { recursive: true });
 }
 
 /** Each host has written a row, and all are stopped. Only the member has a schema file. */

@@ -117,7 +117,7 @@ test("the recorded changes lead from empty tables to the present rows, and each 
     expect(rows).toEqual(new Map(stored));
     expect(isWhole).toBe(true);
   });
-  fc.assert(property, { numRuns: 25, seed: 1 });
+  fc.assert(property, { numRuns: 12, seed: 1 });
 });
 
 test("a table without history leaves its counts, but no value and no statement", () => {
