@@ -1,9 +1,9 @@
-/** The answer of `POST /v1/revert`. `V` is how a value is represented. */
+/** The answer of `POST /v1/revert`. */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { HistoryChange } from "./history.ts";
 
 /** What a revert would do, or has done. The lists of rows end at the request's limit; `tables` counts all. */
-export interface RevertAnswer<V = Value> {
+export interface RevertAnswer {
   /** False for a plan. */
   readonly applied: boolean;
   /** The transactions that it reverts, by the node that wrote them. */
@@ -11,9 +11,9 @@ export interface RevertAnswer<V = Value> {
   /** The end of the period; null if transactions were named. Send it again to apply the plan to the same transactions. */
   readonly until: string | null;
   readonly tables: readonly RevertTable[];
-  readonly changes: readonly HistoryChange<V>[];
-  readonly increments: readonly RevertIncrement<V>[];
-  readonly kept: readonly RevertKept<V>[];
+  readonly changes: readonly HistoryChange[];
+  readonly increments: readonly RevertIncrement[];
+  readonly kept: readonly RevertKept[];
   /** The transactions that the revert has written, as `NODE:VERSION` or `NODE:FIRST-LAST`. Revert them to undo it. */
   readonly written: readonly string[];
   /** What it could not see, such as the writes of a member that is down. */
@@ -42,17 +42,17 @@ export interface RevertTable {
 }
 
 /** What a revert adds to a counter. */
-export interface RevertIncrement<V = Value> {
+export interface RevertIncrement {
   readonly table: string;
-  readonly key: Readonly<Record<string, V>>;
+  readonly key: Readonly<Record<string, Value>>;
   readonly column: string;
-  readonly amount: V;
+  readonly amount: Value;
 }
 
 /** A cell or a row that a revert leaves as it is. */
-export interface RevertKept<V = Value> {
+export interface RevertKept {
   readonly table: string;
-  readonly key: Readonly<Record<string, V>>;
+  readonly key: Readonly<Record<string, Value>>;
   /** Null for the whole row. */
   readonly column: string | null;
   readonly reason: string;
