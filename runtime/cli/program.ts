@@ -58,7 +58,17 @@ import { type CommandGroups, programOf, runCommands } from "./common/command-lin
 
 const groups: CommandGroups = {
   "Get started:": [dev, demo, init, docs],
-  "Read and write data:": [sql, query, exec, subscribe, importFile, exportRows, history, revert, purge],
+  "Read and write data:": [
+    sql,
+    query,
+    exec,
+    subscribe,
+    importFile,
+    exportRows,
+    history,
+    revert,
+    purge,
+  ],
   "Manage the schema:": [schema, canary, types],
   "Discover services:": [services, template, consul, lock],
   "Run a node:": [agent, setup, joinToken, config, reload, leave, tls, token, agreement],
