@@ -22,8 +22,11 @@ export const memberAnswers: {
   revertSearch: async ({ node, region }, search) => (await node.reverts()).search(search, region),
   revertPage: async ({ node }, handle) => (await node.reverts()).nextPage(handle),
   revertIncrements: async ({ node }, request) => (await node.reverts()).takeBack(request),
-  heads: async ({ node }) => {
-    const written = (await node.ownHeads()).filter(({ version }) => version > 0);
+  heads: async ({ node, region }) => {
+    // Another region never gets this node's regional writes, so it does not lack them.
+    const written = (await node.ownHeads()).filter(
+      ({ actor, version }) => version > 0 && (actor === node.actorId || region === node.region),
+    );
     return Object.fromEntries(written.map(({ actor, version }) => [actor, version]));
   },
   row: ({ node, region }, question) => rowView(node, region, question),

@@ -45,7 +45,7 @@ function rowsOf({
     const atLeast = behind === 0 ? "?" : `${behind}+`;
     return [
       name === self ? `${name} (this node)` : name,
-      actor.slice(0, 8),
+      actor,
       String(head),
       unheard.has(name) ? atLeast : String(behind),
       known === undefined ? "-" : formatDuration(known.p99 * 1000),

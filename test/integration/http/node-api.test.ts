@@ -457,6 +457,7 @@ describe("health", () => {
         "/v1/quarantine/retry",
         "/v1/queries",
         "/v1/reload",
+        "/v1/revert",
         "/v1/schema",
         "/v1/schema/adopt",
         "/v1/schema/apply",

@@ -71,8 +71,24 @@ test("why names the members that lack a row or differ in it, and the cause", () 
     for (const host of [b, c]) delay(host, a, () => 3_600_000);
     await commit(b, ["INSERT INTO users VALUES (5, 'eve@x', 'Eve')"]);
     const state = await command(a, "sync-state");
-    expect(state).toMatch(/^a \(this node\) +\w{8} +\d+ +0 /m);
-    expect(state).toMatch(/^b +\w{8} +\d+ +\? /m);
+    expect(state).toMatch(/^a \(this node\) +\w{32} +\d+ +0 /m);
+    expect(state).toMatch(/^b +\w{32} +\d+ +\? /m);
     expect(state).toContain("no answer: c ");
     expect(await user(5)).toMatch(/^a missing; b \w.*; c \w/);
   }));
+
+test("a regional row neither leaves its region, nor counts as missing elsewhere", () => {
+  const regional = "CREATE TABLE s /* patina: regional */ (id TEXT PRIMARY KEY NOT NULL, v TEXT);";
+  return onWholeNodes({ hosts: 0, schema: regional }, async (_, cluster) => {
+    const a = cluster.addHost("a", { "gossip.region": "eu" });
+    const b = cluster.addHost("b", { "gossip.region": "us" });
+    await cluster.found();
+    await commit(a, ["INSERT INTO s VALUES ('x', 'secret')"]);
+    expect([await summary(a, "s", ["x"]), await summary(b, "s", ["x"])]).toEqual([
+      "a present",
+      "b missing",
+    ]);
+    const { asked } = (await b.get("/v1/status?ask_members=true")).json;
+    expect(asked[0]).toEqual({ name: "a", heads: {}, reason: null });
+  });
+});
