@@ -49,6 +49,12 @@ test("CR31, CR33: a joined cell survives a wrong module, a purge, a snapshot and
   await shows(1, "c");
   const logged = /^.*loaded a merge policy.*$/m.exec(cluster.log(0))?.[0];
   expect(logged).toContain(mismatch.exec(cluster.log(0))?.[1]);
+  // The first node's module does not accept the version under which the second has written.
+  await cluster.stop(1, "SIGKILL");
+  const changed = await cluster.start(1, seed);
+  await expect
+    .poll(async () => (await changed.status()).problems?.map(({ code }) => code), patience)
+    .toContain("policy_changed");
   const accepts = JSON.stringify(mismatch.exec(cluster.log(0))?.slice(1));
   writeFileSync(`${cluster.dir}/tags.ts`, source.replace("  join(", `accepts: ${accepts}, join(`));
   for (const i of [0, 1]) {
