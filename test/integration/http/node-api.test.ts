@@ -478,6 +478,7 @@ describe("health", () => {
         "/v1/tables",
         "/v1/tokens/uses",
         "/v1/origins",
+        "/v1/history",
         "/v1/why",
         "/v1/trace",
         "/v1/transactions",

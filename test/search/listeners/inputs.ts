@@ -148,7 +148,7 @@ let made = 0;
 const rows: Readonly<Record<ListenerName, readonly Row[]>> = {
   http: [
     ...head("/v1/tables"),
-    ...["/metrics", "/v1/openapi.json"].map(get),
+    ...["/metrics", "/v1/openapi.json", "/v1/history"].map(get),
     ...[
       "queries",
       "transactions",
