@@ -19,6 +19,7 @@ export const memberAnswers: {
 } = {
   tokenUses: ({ node }) => node.tokenUses(),
   revert: async ({ node }, request) => (await node.reverts()).revert(request),
+  revertProbe: () => null,
   revertSearch: async ({ node, region }, search) => (await node.reverts()).search(search, region),
   revertPage: async ({ node }, handle) => (await node.reverts()).nextPage(handle),
   revertIncrements: async ({ node }, request) => (await node.reverts()).takeBack(request),

@@ -182,6 +182,7 @@ export class RevertNode {
 
   #answer(kind: string, request: never, region: string): unknown {
     if (kind === "revert") return this.#member.revert(request);
+    if (kind === "revertProbe") return null;
     if (kind === "revertSearch") return this.#member.search(request, region);
     return kind === "revertPage" ? this.#member.nextPage(request) : this.#member.takeBack(request);
   }

@@ -213,7 +213,13 @@ async function search(
   what: HistorySearch,
   only?: readonly string[],
 ): Promise<Told[]> {
-  const replies = await ask("revertSearch", what, { timeoutMs: searchMs, ...(only && { only }) });
+  // A search may take long, so first find out who answers at all.
+  const present = await ask("revertProbe", null, only && { only });
+  const asked = present.flatMap(({ member, failure }) => (failure ? [] : member.addr));
+  const replies = [
+    ...(await ask("revertSearch", what, { timeoutMs: searchMs, only: asked })),
+    ...present.flatMap((reply) => (reply.failure ? reply : [])),
+  ];
   const told: Told[] = [];
   for (const { member, answer, failure } of replies) {
     const silent = { member, pages: [], hasAnswered: false, fromMs: null, elsewhere: 0 };

@@ -46,7 +46,7 @@ export class Revert {
     if (author !== null) return await this.#leaveTo(author);
     const around = await writesAround(askMembers, told);
     await this.#awaitWrites(told, around);
-    const { applies, allowsIncomplete, limit } = this.#request;
+    const { allowsIncomplete, limit } = this.#request;
     const report = await this.#runRows({
       ...this.#options,
       type: "rows",
@@ -58,10 +58,12 @@ export class Revert {
     });
     this.#reports.push(report);
     await this.#takeBack(report, told, [...headsOf(told), ...headsOf(around, true)]);
+    // Other updates are merged with the revert whenever they arrive.
+    const endsLives = report.tables.some(({ inserted, deleted }) => inserted + deleted > 0);
     const unseen = around.flatMap(({ member, lacks, hasAnswered }) =>
-      hasAnswered || !report.tables.some(({ deleted }) => deleted > 0)
+      hasAnswered || !endsLives
         ? []
-        : `${member.name} ${lacks}: an update that it has made to a row that ${applies ? "was" : "is to be"} deleted is lost, unless it has arrived here`,
+        : `${member.name} ${lacks}: its updates of the rows that are deleted or restored are lost, unless they have arrived here`,
     );
     return answerOf(this.#request, named, around, this.#reports, [...notes, ...unseen]);
   }

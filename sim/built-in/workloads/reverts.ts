@@ -1,11 +1,15 @@
+import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 export const revertsPlan: WorkloadPlan = {
   share: 0.12,
   draw(plan) {
-    const atMs = plan.time();
+    const { rng, nodes } = plan;
+    const [atMs, away] = [1000 + rng.below(2000), rng.below(nodes)];
     plan.task("spoil-and-revert", atMs);
+    if (rng.below(3) === 0) return;
     // The good writes of the other side are then unknown to the node that reverts.
-    if (plan.rng.below(2) === 0) plan.add("partition", atMs + 500);
+    const groups = [[away], range(0, nodes).filter((n) => n !== away)];
+    plan.faults.push({ kind: "partition", atMs: atMs + 500, groups, untilMs: null });
   },
 };

@@ -16,6 +16,7 @@ import { errorOf } from "../result.ts";
 export interface RevertQuestions {
   /** Carry out a whole revert. */
   revert: { request: RevertRequest; answer: RevertAnswer };
+  revertProbe: { request: null; answer: null };
   revertSearch: { request: HistorySearch; answer: SearchResult };
   /** The page that a result's `more` stands for. */
   revertPage: { request: number; answer: Pick<SearchResult, "page" | "more"> };

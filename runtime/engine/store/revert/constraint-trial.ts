@@ -36,13 +36,15 @@ export function tryConstraints(engine: Engine, all: readonly RowRevert[]): void 
   for (let round = 0; round < maxRounds; round++) {
     const left = rows.filter((row) => row.writes);
     if (left.length === 0) return;
+    // Foreign keys are off, so that nothing cascades. The trial checks them itself.
+    engine.hold("merge");
     engine.begin();
     try {
       engine.db.pragma("ignore_check_constraints = OFF");
       new Trial(engine, keys).run(left);
     } finally {
       engine.rollbackRows();
-      engine.db.pragma(`ignore_check_constraints = ${engine.constrained}`);
+      engine.hold("local");
     }
     if (left.every((row) => row.writes)) return;
   }

@@ -198,7 +198,7 @@ test("UN09: it refuses without the history, and says whose is missing", async ()
   await expect(a.revert([theirs])).rejects.toThrow("b is down, and only it has the history");
   await expect(a.revert({ token: "bad" })).rejects.toThrow("the history is incomplete: b is down");
   const { notes } = await a.revert({ token: "bad" }, { allowsIncomplete: true });
-  expect(notes).toEqual(["b is down", expect.stringContaining("is lost, unless it has arrived")]);
+  expect(notes).toEqual(["b is down", expect.stringContaining("are lost, unless they have")]);
   expect(a.rows("SELECT id FROM t").flat()).toEqual([2, 9]);
 
   b.store.engine.history?.files.erase();

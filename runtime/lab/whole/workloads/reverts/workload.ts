@@ -10,12 +10,12 @@ import type { HostedNode } from "../../nodes/hosted-node.ts";
 /** More than all good increments together. */
 const badAmount = 1000;
 const mistake = [
-  `UPDATE shelves SET label = 'bad', n = n + ${badAmount}`,
+  `UPDATE racks SET label = 'bad', n = n + ${badAmount}`,
   "DELETE FROM crates",
-  "INSERT INTO shelves (id) VALUES (100)",
+  "INSERT INTO racks (id) VALUES (100)",
 ];
-/** Each node writes to the shelf with its number. Nobody writes to the last. */
-const shelves = [0, 1, 2, 3, 4, 5, 99];
+/** Each node writes to the rack with its number. Nobody writes to the last. */
+const racks = [0, 1, 2, 3, 4, 5, 99];
 const restored = "SELECT count(*), sum(weight) FROM crates JOIN books ON crate = crates.id";
 /** Longer than clocks differ, so that the good writes are later than the bad one. */
 const pauseMs = 600;
@@ -43,7 +43,7 @@ class RevertsJudge implements Judge {
     await sleep(pauseMs + rng.below(2000));
     await Promise.all(
       now.members.map(async (node) => {
-        const sql = `UPDATE shelves SET label = 'later', n = n + 1 WHERE id = ${node.n}`;
+        const sql = `UPDATE racks SET label = 'later', n = n + 1 WHERE id = ${node.n}`;
         this.#good.set(node, (await write(node, [sql])) !== null);
       }),
     );
@@ -89,20 +89,20 @@ class RevertsJudge implements Judge {
     const { now } = this.#stage;
     const [[books, weight] = []] = await host.rows(restored);
     if (books !== 3 || weight !== 19) return `${books} books are in crates that weigh ${weight}`;
-    const rows = (await host.rows("SELECT id, label, n FROM shelves")) as [
+    const rows = (await host.rows("SELECT id, label, n FROM racks")) as [
       number,
       string,
       number,
     ][];
-    if (rows.length !== shelves.length) return `there are ${rows.length} shelves`;
+    if (rows.length !== racks.length) return `there are ${rows.length} racks`;
     for (const [id, label, n] of rows) {
       const writer = now.nodes[id];
       const mayBeLater = writer !== undefined && this.#good.has(writer);
       const isLater = mayBeLater && this.#good.get(writer) === true && side.includes(writer);
       const mayBeFirst = !isLater || now.hasHad("clock");
       if (!(label === "later" ? mayBeLater : label === "first" && mayBeFirst))
-        return `shelf ${id} has the label ${label}${isLater ? ", despite a later write" : ""}`;
-      if (n < Number(isLater) || n > Number(mayBeLater)) return `shelf ${id} has the count ${n}`;
+        return `rack ${id} has the label ${label}${isLater ? ", despite a later write" : ""}`;
+      if (n < Number(isLater) || n > Number(mayBeLater)) return `rack ${id} has the count ${n}`;
     }
     return null;
   }
@@ -116,12 +116,12 @@ async function write({ host }: HostedNode, statements: readonly string[]): Promi
 
 export const reverts: Workload = {
   tables: [
-    "CREATE TABLE shelves (id INTEGER PRIMARY KEY, label TEXT DEFAULT 'first', n INTEGER COUNTER NOT NULL DEFAULT 0)",
+    "CREATE TABLE racks (id INTEGER PRIMARY KEY, label TEXT DEFAULT 'first', n INTEGER COUNTER NOT NULL DEFAULT 0)",
     "CREATE TABLE crates (id INTEGER PRIMARY KEY, weight INTEGER COUNTER NOT NULL DEFAULT 0)",
     "CREATE TABLE books (title TEXT NOT NULL PRIMARY KEY, crate INTEGER REFERENCES crates ON DELETE CASCADE)",
   ],
   setup: [
-    `INSERT INTO shelves (id) VALUES ${shelves.map((id) => `(${id})`).join()}`,
+    `INSERT INTO racks (id) VALUES ${racks.map((id) => `(${id})`).join()}`,
     "INSERT INTO crates VALUES (1, 5), (2, 7)",
     "INSERT INTO books VALUES ('a', 1), ('b', 2), ('c', 2)",
   ],
