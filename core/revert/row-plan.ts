@@ -19,7 +19,7 @@ import {
   sum,
   touches,
 } from "./former-values.ts";
-import { type RowWrite, type RowWrites, stampAfter } from "./row-writes.ts";
+import { names, type RowWrite, type RowWrites, stampAfter } from "./row-writes.ts";
 
 export interface RestoredCell {
   readonly column: number;
@@ -257,21 +257,21 @@ class RowPlanner {
   #takeBack(counted: readonly RowWrite[], column: number): void {
     const [writes, held] = [this.#writes, this.#row.origins[column]];
     const since = new Set(counted);
-    const takenBack = counted.flatMap(({ revert }) => (revert?.adds ? revert.undone : []));
-    // An increment from before the row was replaced is added again if it was taken from the new row.
-    const mayCount = (write: RowWrite): boolean =>
-      since.has(write) ||
-      (!writes.isVoid(write) && takenBack.some((set) => set.has(write.actor, write.version)));
+    const additions = counted.filter(({ revert }) => revert?.adds === true);
+    // Once a revert has taken an increment back or added it again, only what follows that matters.
+    const lastOf = (write: RowWrite): RowWrite =>
+      additions.findLast(({ revert }) => revert !== undefined && names(revert, write)) ?? write;
     const asked = this.#asked.filter(
-      (write) => write.kind === "update" && touches(write, column) && mayCount(write),
+      (write) => write.kind === "update" && touches(write, column) && since.has(lastOf(write)),
     );
     const reset = counted.findLast(
       (write) =>
         write.resets?.[column] !== undefined && !writes.isVoid(write) && !writes.isAsked(write),
     );
-    const standing = asked.filter(
-      ({ stamp }) => !writes.isLater(held, stamp) && (!reset || compareHlc(stamp, reset.stamp) > 0),
-    );
+    const standing = asked.filter((write) => {
+      const { stamp } = lastOf(write);
+      return !writes.isLater(held, stamp) && (!reset || compareHlc(stamp, reset.stamp) > 0);
+    });
     if (standing.length < asked.length) this.#keep(column, "reset", reset ?? held);
     for (const write of standing) this.#increment(write, column, incrementOf(write, column));
   }

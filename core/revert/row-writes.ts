@@ -76,7 +76,7 @@ export class RowWrites {
   }
 }
 
-function names({ undone, redone }: Reversal, { actor, version }: RowWrite): boolean {
+export function names({ undone, redone }: Reversal, { actor, version }: RowWrite): boolean {
   return undone.has(actor, version) || redone.has(actor, version);
 }
 

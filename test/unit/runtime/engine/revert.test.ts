@@ -1,5 +1,6 @@
 /** What a revert does with each kind of table, and when it refuses. */
 import { expect, onTestFinished, test } from "vitest";
+import { installPolicies } from "../../../../core/crdt/custom-policy.ts";
 import { RevertCluster, type RevertNode } from "../../../support/revert-cluster.ts";
 
 function start(schema: string, regions: readonly string[] = ["", ""]) {
@@ -149,6 +150,32 @@ test("UN04: MAX and MIN cannot go back in a living row, and are listed; a delete
     [1, "one", 9, 1],
     [2, "two", 5, 5],
   ]);
+});
+
+test("UN04: a custom policy's value stays in a living row, and a deleted row returns with the good writes", async () => {
+  const join = (x: string, y: string) => [...new Set((x + y).split(""))].sort().join("");
+  installPolicies({ letters: { join, version: "1" } });
+  onTestFinished(() => installPolicies({}));
+  const { a, b } = start("CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT /* patina: merge letters */)");
+  a.write("app", "INSERT INTO t VALUES (1, 'a'), (2, 'a'), (3, NULL)");
+  a.write("bad", "UPDATE t SET v = 'x' WHERE id < 3");
+  a.write("bad", "DELETE FROM t WHERE id > 1");
+  expect(reasons(await a.revert({ token: "bad" }))).toEqual([expect.stringContaining("policy")]);
+  expect(b.rows(all)).toEqual([
+    [1, "ax"],
+    [2, "a"],
+    [3, null],
+  ]);
+});
+
+test("UN08: a reset is brought back although one that changed nothing has followed it", async () => {
+  const { a } = start(simple);
+  a.write("app", "INSERT INTO t VALUES (1, NULL, 100)");
+  const bad = [1, 2].map(() => a.write("bad", "UPDATE t SET n = counter_reset(1)"));
+  const again = await a.revert((await a.revert(bad)).written);
+  expect(a.rows(all)).toEqual([[1, null, 1]]);
+  await a.revert(again.written);
+  expect(a.rows(all)).toEqual([[1, null, 100]]);
 });
 
 test("UN02: in a table of whole rows, a later update keeps the whole row", async () => {

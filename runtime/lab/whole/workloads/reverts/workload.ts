@@ -72,17 +72,25 @@ class RevertsJudge implements Judge {
     if (author === undefined || side === undefined || !isDurable) return;
     if (!this.#isReverted && !now.hasHadFaults)
       return this.#stage.report("revert", "refused", author, this.#refusal);
+    if (this.#isReverted && !(await this.#check(side))) return;
     // Once more, as an operator would who is unsure.
     await this.#revert(author);
-    for (const node of this.#isReverted ? side : []) {
+    if (this.#isReverted) await this.#check(side);
+  }
+
+  /** @returns whether the rows are right on these nodes */
+  async #check(side: readonly HostedNode[]): Promise<boolean> {
+    for (const node of side) {
       let wrong: string | null = null;
       const isRight = async (): Promise<boolean> => {
         wrong = await this.#whatIsWrong(node, side).catch(() => "the node answers no query");
         return wrong === null;
       };
       if (await within(patienceMs, isRight)) continue;
-      return this.#stage.report("revert", "rows", node, `after patina revert, ${String(wrong)}`);
+      this.#stage.report("revert", "rows", node, `after patina revert, ${String(wrong)}`);
+      return false;
     }
+    return true;
   }
 
   async #whatIsWrong({ host }: HostedNode, side: readonly HostedNode[]): Promise<string | null> {
@@ -110,8 +118,8 @@ class RevertsJudge implements Judge {
 
 /** @returns its version; null if it has failed, or its outcome is unknown */
 async function write({ host }: HostedNode, statements: readonly string[]): Promise<number | null> {
-  const { status, json } = await host.write(statements, "", { signal: timeoutSignal(3000) });
-  return status === 200 ? (json as { version: number | null }).version : null;
+  const reply = await host.write(statements, "", { signal: timeoutSignal(3000) });
+  return reply.status === 200 ? (reply.json as { version: number | null }).version : null;
 }
 
 export const reverts: Workload = {
