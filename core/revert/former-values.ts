@@ -28,11 +28,15 @@ export function formerValue(
     const found = isRestored ? after[column] : before[column];
     if (found === undefined) continue;
     const isFound = (value: Value | undefined) => value !== undefined && valuesEqual(value, found);
+    // A revert may have restored a value from before the row was last deleted.
+    const [earlier, end] = isRestored
+      ? [writes.all, writes.all.lastIndexOf(cell[at] as RowWrite)]
+      : [cell, at];
     // An absent member may have written a value that the cell has had before.
     const from = isComplete || isRestored ? 0 : last + 1;
     let isKnown = isFound(cell[last]?.after[column]);
-    for (let k = at - 1; k >= from && !isKnown; k--)
-      isKnown = isFound(cell[k]?.after[column]) || isFound(cell[k]?.before[column]);
+    for (let k = end - 1; k >= from && !isKnown; k--)
+      isKnown = isFound(earlier[k]?.after[column]) || isFound(earlier[k]?.before[column]);
     if (!isKnown) return found;
   }
   return cell[Math.max(last, 0)]?.after[column] ?? null;

@@ -159,7 +159,8 @@ test("UN08: reverting the last transactions gives the rows before them, and reve
       if (ids.length === 0) return;
       const after = rowsOf(cluster);
       const reverts: (readonly string[])[] = [];
-      for (const some of isOneByOne ? ids.toReversed().map((one) => [one]) : [ids])
+      // Each step names the later ones again: a revert leaves no trace in a row that it does not change.
+      for (const some of isOneByOne ? ids.map((_, i) => ids.slice(-1 - i)) : [ids])
         reverts.unshift((await operator.revert(some)).written);
       expect(rowsOf(cluster)).toEqual(before);
       const written = reverts.flat();

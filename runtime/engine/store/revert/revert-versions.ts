@@ -113,20 +113,27 @@ export class RevertVersions {
   }
 
   /** Call in the transaction that stores the versions. */
-  record({ redone }: Pick<Reversal, "redone">, { token, command }: JobOptions): void {
+  record({ undone, redone }: Reversal, { token, command }: JobOptions): void {
     const { history } = this.#engine;
     if (history === null) return;
-    for (const { chunk, parts, adds } of this.#versions) {
+    const statements = [{ sql: command, parameters: [] }];
+    const named = new VersionSet();
+    for (const version of this.#versions) {
       const [back, again] = [new VersionSet(), new VersionSet()];
       history.begin();
-      for (const { table, type, recorded, reverts } of parts) {
+      for (const { table, type, recorded, reverts } of version.parts) {
         history.add(table, type, recorded);
-        for (const { actor, version } of reverts)
-          (redone.has(actor, version) ? again : back).add({ actor, from: version, to: version });
+        for (const { actor, version: n } of reverts)
+          for (const set of [named, redone.has(actor, n) ? again : back])
+            set.add({ actor, from: n, to: n });
       }
-      const note: RevertNote = { undone: back.ranges(), redone: again.ranges(), adds };
-      const statements = [{ sql: command, parameters: [] }];
-      history.end(chunk, this.#wallMs, { token, statements, reverts: JSON.stringify(note) });
+      // Transactions that cancel each other need no write, but must return together if this revert is reverted.
+      if (version === this.#versions.at(-1)) {
+        for (const range of undone.without(named).ranges()) back.add(range);
+        for (const range of redone.without(named).ranges()) again.add(range);
+      }
+      const note: RevertNote = { undone: back.ranges(), redone: again.ranges(), adds: version.adds };
+      history.end(version.chunk, this.#wallMs, { token, statements, reverts: JSON.stringify(note) });
     }
   }
 

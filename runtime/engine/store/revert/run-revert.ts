@@ -64,7 +64,7 @@ class Revert {
   readonly #versions: RevertVersions;
   readonly #others: AuthorsIncrement[] = [];
   #rows: readonly RowRevert[] = [];
-  #redone = new VersionSet();
+  #asked: Reversal = { undone: new VersionSet(), redone: new VersionSet() };
 
   constructor(engine: Engine, wallMs: number, job: RevertJob) {
     this.#engine = engine;
@@ -76,8 +76,8 @@ class Revert {
   }
 
   planRows(job: RowsJob): void {
-    const asked: Reversal = reversalOf(job.asked);
-    this.#redone = asked.redone;
+    const asked = reversalOf(job.asked);
+    this.#asked = asked;
     this.#rows = [...writtenRows(this.#engine, job, asked)].flatMap(([table, written]) => {
       const found = [...written.values()];
       const stored = this.#read(table, found);
@@ -138,7 +138,7 @@ class Revert {
     for (const increment of own) {
       const { actor, version, isUndone } = increment;
       const at = table.rules.position(increment.column) ?? -1;
-      if (!isUndone) this.#redone.add({ actor, from: version, to: version });
+      if (!isUndone) this.#asked.redone.add({ actor, from: version, to: version });
       if (table.rules.policies[at] === "counter") this.#own.take(table, row, at, increment);
     }
   }
@@ -182,7 +182,7 @@ class Revert {
   /** Call in the transaction that stores the versions. */
   note(): void {
     this.#own.mark(this.#wallMs, this.#job.historyFromMs);
-    this.#versions.record({ redone: this.#redone }, this.#job);
+    this.#versions.record(this.#asked, this.#job);
   }
 
   report(): JobReport {
