@@ -132,8 +132,16 @@ export class RevertVersions {
         for (const range of undone.without(named).ranges()) back.add(range);
         for (const range of redone.without(named).ranges()) again.add(range);
       }
-      const note: RevertNote = { undone: back.ranges(), redone: again.ranges(), adds: version.adds };
-      history.end(version.chunk, this.#wallMs, { token, statements, reverts: JSON.stringify(note) });
+      const note: RevertNote = {
+        undone: back.ranges(),
+        redone: again.ranges(),
+        adds: version.adds,
+      };
+      history.end(version.chunk, this.#wallMs, {
+        token,
+        statements,
+        reverts: JSON.stringify(note),
+      });
     }
   }
 

@@ -156,7 +156,9 @@ test("UN04: a custom policy's value stays in a living row, and a deleted row ret
   const join = (x: string, y: string) => [...new Set((x + y).split(""))].sort().join("");
   installPolicies({ letters: { join, version: "1" } });
   onTestFinished(() => installPolicies({}));
-  const { a, b } = start("CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT /* patina: merge letters */)");
+  const { a, b } = start(
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT /* patina: merge letters */)",
+  );
   a.write("app", "INSERT INTO t VALUES (1, 'a'), (2, 'a'), (3, NULL)");
   a.write("bad", "UPDATE t SET v = 'x' WHERE id < 3");
   a.write("bad", "DELETE FROM t WHERE id > 1");

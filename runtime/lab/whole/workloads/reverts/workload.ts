@@ -97,11 +97,7 @@ class RevertsJudge implements Judge {
     const { now } = this.#stage;
     const [[books, weight] = []] = await host.rows(restored);
     if (books !== 3 || weight !== 19) return `${books} books are in crates that weigh ${weight}`;
-    const rows = (await host.rows("SELECT id, label, n FROM racks")) as [
-      number,
-      string,
-      number,
-    ][];
+    const rows = (await host.rows("SELECT id, label, n FROM racks")) as [number, string, number][];
     if (rows.length !== racks.length) return `there are ${rows.length} racks`;
     for (const [id, label, n] of rows) {
       const writer = now.nodes[id];
