@@ -45,6 +45,14 @@ const shots: Readonly<Record<string, readonly [link: string, act: (page: Page) =
       "tables/machines?where=app&is=%3D&value=api&sort=load",
       (page) => page.getByTitle("Open the row").first().click(),
     ],
+    history: [
+      "tables/machines",
+      async (page) => {
+        await page.getByTitle("Open the row").nth(1).click();
+        await page.getByText("reaches back").waitFor();
+      },
+    ],
+    changes: ["tables/machines", (page) => page.getByRole("button", { name: "History" }).click()],
     fields: ["tables/apps", (page) => page.getByTitle("Open the row").first().click()],
     definition: [
       "tables/machines",
@@ -96,6 +104,14 @@ try {
   const { nodes } = cluster;
   const [first, second, third] = nodes as [NodeProcess, NodeProcess, NodeProcess];
   await second.transact([apps, machines], "?wait=2&wait_timeout=60");
+  await third.transact(
+    ["UPDATE machines SET memory_mb = 4096 WHERE id = 2"],
+    "?wait=2&wait_timeout=60",
+  );
+  await second.transact(
+    ["UPDATE machines SET region = 'syd' WHERE app = 'api'"],
+    "?wait=2&wait_timeout=60",
+  );
   const shoot = async (name: string, look: BrowserContextOptions, path: string): Promise<void> => {
     const [link, act] = shots[name] ?? [];
     const page = await browser.newPage(look);
@@ -105,7 +121,12 @@ try {
     await page.screenshot({ path });
     await page.close();
   };
-  for (const [name, file] of Object.entries({ tables: "console.png", plan: "console-plan.png" })) {
+  const pictures = {
+    tables: "console.png",
+    history: "console-history.png",
+    plan: "console-plan.png",
+  };
+  for (const [name, file] of Object.entries(pictures)) {
     await shoot(name, laptop, join(import.meta.dirname, "../../docs/pictures", file));
     process.stdout.write(`docs/pictures/${file}\n`);
   }

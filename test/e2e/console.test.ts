@@ -181,6 +181,32 @@ describe("tables", () => {
     await shows(page.locator("td:focus")).toBe("7.0");
   });
 
+  test("a row's history is beside it, and a table's has its deleted rows", async () => {
+    const bump = "UPDATE items SET hits = hits + 1 WHERE id = 7";
+    for (let i = 0; i < 20; i++) await client.execute(bump);
+    const { version } = await client.execute("UPDATE items SET name = ? WHERE id IN (7, 8)", [
+      markup,
+    ]);
+    const page = await open("#/tables/items");
+    const entries = page.locator(".history li");
+    await cell(page, 6, 0).press(" ");
+    await shows(entries.first().locator("del, ins")).toBe(`'item 7'|'${markup}'`);
+    await shows(entries.first()).toMatch(
+      /on n0, with the token admin.*UPDATE items SET name.*updated 2 rows of items/s,
+    );
+    await shows(entries.first().locator(".command")).toBe(`patina revert n0:${version}`);
+    await shows(page.locator(".reach")).toMatch(/^The history reaches back to \d{4}-/);
+    await click(page, "Show older changes");
+    await shows(entries.last().locator(".badge")).toBe("insert");
+    expect(await entries.count()).toBe(22);
+    await click(page, "Cancel");
+    await client.execute("INSERT INTO items (id, name) VALUES (999, 'brief')");
+    await client.execute("DELETE FROM items WHERE id = 999");
+    await click(page, "History");
+    await shows(entries.first().locator(".change")).toMatch(/^delete id = 999name'brief'/);
+    expect(await page.locator("img").count()).toBe(0);
+  });
+
   test("leaving a cell or a form never saves it, and Back closes a form", async () => {
     const page = await open("#/tables/parts");
     await page.getByRole("link", { name: "items" }).click();

@@ -24,6 +24,11 @@ export function ago(ms: number): string {
   return seconds < 5 ? "just now" : `${duration(Math.round(seconds))} ago`;
 }
 
+/** Such as "2024-01-31 14:30:00", in the browser's time zone. @param time in ISO 8601 */
+export function localTime(time: string): string {
+  return new Date(time).toLocaleString("sv");
+}
+
 /** "a", "a and b", "a, b, c and 4 more". */
 export function list(names: readonly string[]): string {
   const shown = names.length > 4 ? [...names.slice(0, 3), `${names.length - 3} more`] : names;

@@ -124,7 +124,7 @@ export class SqlPage implements Page {
 
   #addToHistory(source: string): void {
     this.#runs = [source, ...this.#runs.filter((run) => run !== source)].slice(0, keptRuns);
-    const labels = ["History", ...this.#runs.map((run) => run.slice(0, 80))];
+    const labels = ["Recent", ...this.#runs.map((run) => run.slice(0, 80))];
     replace(this.#history, ...labels.map((label, i) => h("option", { hidden: i === 0 }, label)));
     this.#history.selectedIndex = 0;
     this.#history.hidden = false;

@@ -5,6 +5,7 @@
  */
 import { affinityOf } from "../../../core/crdt/affinity.ts";
 import { storageClassOf, type Value } from "../../../core/crdt/value.ts";
+import { quoteText } from "../../../core/sql/quoting.ts";
 import { literalText } from "../../../runtime/client/wire/row-writer.ts";
 import { booleanOf, declaredClass, guessValue, kindOf, numberOf, parseValue } from "../values.ts";
 import { dayMs, instantSql, type Period, periodOf, type TimeKind } from "./periods.ts";
@@ -60,7 +61,7 @@ export function conditionOf(filter: Filter, left: string, declared: string, bind
 /** The text by which a filter with `=` finds this stored value. */
 export function filterText(value: NonNullable<Value>, declared: string): string {
   if (typeof value !== "string") return literalText(value);
-  return declaredClass(declared) === "text" ? value : `'${value.replaceAll("'", "''")}'`;
+  return declaredClass(declared) === "text" ? value : quoteText(value);
 }
 
 /** Null if the declared type says nothing about the values. */

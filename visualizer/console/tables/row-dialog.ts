@@ -1,6 +1,7 @@
 /** A whole row as a form: to read, change, delete or insert it. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { h, replace, setText } from "../../ui/dom.ts";
+import { historyPanel } from "../history/panel.ts";
 import { button, confirmed, failure, openDialog } from "../widgets.ts";
 import type { TableRow } from "./page-query.ts";
 import { referenceOf, targetText } from "./references.ts";
@@ -10,7 +11,7 @@ import { isSerialType } from "../../../core/schema/sequences.ts";
 
 /** @param row null for a new row. @param focused the column to put the cursor in. */
 export function openRow(store: RowStore, row: TableRow | null, focused?: number): void {
-  const { name, columns, writable, without_rowid } = store.table;
+  const { name, kind, columns, writable, without_rowid } = store.table;
   const hasOneKey = !without_rowid && columns.every(({ key }) => key <= 1);
   const fields = columns.flatMap((column, i) => {
     if (row === null && column.generated) return [];
@@ -54,10 +55,15 @@ export function openRow(store: RowStore, row: TableRow | null, focused?: number)
     writable &&
     row !== null &&
     button("Delete", () => void attempt(() => store.remove(row)), { class: "button danger apart" });
+  const form = h("div", { class: "dialog-body" }, ...fields.map(({ root }) => root));
+  const history =
+    row !== null &&
+    kind === "replicated" &&
+    historyPanel((before) => store.history(row, before), "row");
   const dialog = openDialog(
     "drawer",
     row === null ? `New row in ${name}` : [name, store.describe(row)].filter(Boolean).join(": "),
-    h("div", { class: "dialog-body" }, ...fields.map(({ root }) => root)),
+    history ? h("div", { class: "with-history" }, form, history) : form,
     problem,
     h(
       "footer",

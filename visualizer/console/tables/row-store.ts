@@ -5,9 +5,10 @@ import {
   type Value,
   type ValueOrigin,
 } from "../../../runtime/client/client.ts";
+import type { HistoryAnswer } from "../../../runtime/client/wire/history.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Rows, Statement } from "../follow.ts";
-import { ago } from "../format.ts";
+import { ago, localTime } from "../format.ts";
 import { previewOf } from "../grid.ts";
 import type { Table } from "../session.ts";
 import { toast, toastMs } from "../widgets.ts";
@@ -78,6 +79,11 @@ export class RowStore {
     const all = kind === "replicated" ? await this.#client.origins(name, key) : [];
     const byColumn = Map.groupBy(all, ({ column }) => column);
     return new Map([...byColumn].map(([column, origins]) => [column, describeOrigins(origins)]));
+  }
+
+  /** @param row null for the whole table @param before the id of a transaction, to get older ones */
+  history(row: TableRow | null, before?: string): Promise<HistoryAnswer> {
+    return this.#client.history({ table: this.table.name, key: row?.key, before, exact: true });
   }
 
   async insert(values: Changes): Promise<void> {
@@ -176,8 +182,7 @@ function keyText(names: readonly string[], key: readonly Value[]): string {
 /** A counter has one origin per node that has added to it. The newest is named. */
 function describeOrigins(origins: readonly ValueOrigin[]): string {
   const last = origins.reduce((a, b) => (b.written_at > a.written_at ? b : a));
-  const time = new Date(last.written_at);
   const who = last.node ?? `actor ${last.actor_id.slice(0, 8)}`;
   const verb = origins.length > 1 ? "Last changed" : "Written";
-  return `${verb} by ${who}, ${ago(time.getTime())} (${time.toLocaleString("sv")})`;
+  return `${verb} by ${who}, ${ago(Date.parse(last.written_at))} (${localTime(last.written_at)})`;
 }

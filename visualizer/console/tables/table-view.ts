@@ -6,6 +6,7 @@ import { exportButtons } from "../export.ts";
 import { follow, isPassing, type Rows, type Statement } from "../follow.ts";
 import { count } from "../format.ts";
 import { Grid } from "../grid.ts";
+import { historyPanel } from "../history/panel.ts";
 import { linkTo } from "../route.ts";
 import type { Column, Session, Table } from "../session.ts";
 import { textOf, typedValue } from "../values.ts";
@@ -17,6 +18,7 @@ import {
   iconButton,
   messageOf,
   notice,
+  openDialog,
   symbol,
   toast,
 } from "../widgets.ts";
@@ -139,6 +141,10 @@ export class TableView {
       askForFilter(this.#table, (filter) =>
         this.#select({ filters: [...this.#selection.filters, filter] }),
       );
+    const showHistory = (): void => {
+      const panel = historyPanel((before) => this.#store.history(null, before), "table");
+      openDialog("drawer", `History of ${name}`, panel);
+    };
     const all = async () =>
       await this.#session.client.query(exportQuery(this.#table, this.#selection), {
         exact: true,
@@ -152,6 +158,7 @@ export class TableView {
         kind !== "replicated" && badge(kind),
         !writable && badge("read-only"),
         this.#total,
+        kind === "replicated" && button("History", showHistory),
         button("Definition", () => openDefinition(this.#session, this.#table)),
         writable &&
           button("New row", () => openRow(this.#store, null), { class: "button primary" }, "plus"),
