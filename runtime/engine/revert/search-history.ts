@@ -67,7 +67,7 @@ export async function searchHistory(
         if (slice.isOver) await slice.next();
         if (selector.takesRow?.(row, transaction) === false) continue;
         pages.add(transaction, row);
-        if (++found.rows > 2 * maxRevertedRows || pages.totalBytes > maxBytes) throw tooManyRows();
+        if (++found.rows > 4 * maxRevertedRows || pages.totalBytes > maxBytes) throw tooManyRows();
       }
     }
   } catch (error) {

@@ -94,7 +94,7 @@ export interface NamedReport extends JobReport {
 export const revertMs = 300_000;
 
 /** A revert is planned in memory, and written in one transaction. */
-export const maxRevertedRows = 250_000;
+export const maxRevertedRows = 100_000;
 
 export function tooManyRows(): ServiceError {
   const limit = `${formatCount(maxRevertedRows)} changes of rows, or 64 MiB`;
