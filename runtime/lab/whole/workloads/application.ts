@@ -35,11 +35,13 @@ interface Part {
   readonly judge: Judge<unknown>;
 }
 
-function namesOf({ workloads: chosen = usualWorkloads }: ApplicationOptions) {
+type Choice = Pick<ApplicationOptions, "workloads">;
+
+function namesOf({ workloads: chosen = usualWorkloads }: Choice) {
   return workloadNames.filter((name) => chosen.includes(name));
 }
 
-export function tablesOfApplication(options: ApplicationOptions): string[] {
+export function tablesOfApplication(options: Choice): string[] {
   return [...commonTables, ...namesOf(options).flatMap((name) => workloads[name].tables)];
 }
 

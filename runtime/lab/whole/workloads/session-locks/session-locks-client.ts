@@ -95,8 +95,8 @@ async function underTableLock(job: Job): Promise<void> {
 async function serializably(job: Job): Promise<void> {
   await job.ask("BEGIN ISOLATION LEVEL SERIALIZABLE");
   // Hosts that commit at the same moment have not seen each other's entries by chance.
-  await job.read("debits", "credits");
-  await job.run(job.insert(pick(["debits", "credits"])));
+  await job.read("sales", "refunds");
+  await job.run(job.insert(pick(["sales", "refunds"])));
   await sleep(1000 - (Date.now() % 1000));
   await job.commit();
 }

@@ -8,7 +8,7 @@ import type { Guard, JobReport } from "./reports.ts";
 
 export const sessionLocks: Workload<JobReport> = {
   tables: [
-    ...["ledger", "locked_ledger", "debits", "credits"].map(
+    ...["ledger", "locked_ledger", "sales", "refunds"].map(
       (name) => `CREATE TABLE ${name} (id TEXT NOT NULL PRIMARY KEY, guard TEXT)`,
     ),
     "CREATE TABLE guards (id INTEGER NOT NULL PRIMARY KEY, entries INTEGER COUNTER NOT NULL DEFAULT 0)",
