@@ -63,6 +63,29 @@ export function incrementOf({ before, after }: RowWrite, column: number): bigint
 }
 
 /**
+ * By how much the write changes a counter once all of `since` have merged. A reset then replaces the base of the reset
+ * before it, which is not the one that it found if the two were concurrent.
+ */
+export function mergedIncrement(
+  write: RowWrite,
+  since: readonly RowWrite[],
+  column: number,
+): bigint {
+  const own = incrementOf(write, column);
+  const reset = write.resets?.[column];
+  if (reset === undefined) return own;
+  const earlier = since
+    .slice(0, Math.max(0, since.indexOf(write)))
+    .findLast(
+      (one) => one.resets?.[column] ?? (one.kind !== "update" || one.revert?.adds === false),
+    );
+  const replaced = earlier?.resets?.[column];
+  if (replaced === undefined) return own;
+  const base = count(replaced.formerBase) + count(replaced.value) - count(earlier?.before[column]);
+  return own + count(reset.formerBase) - base;
+}
+
+/**
  * What void deletes and inserts have taken from a counter. All increments stay in it, also void ones, since only their authors
  * take those back.
  * @param since the row's writes after its last insert that counts

@@ -15,7 +15,7 @@ import {
   countLost,
   formerJoin,
   formerValue,
-  incrementOf,
+  mergedIncrement,
   sum,
   touches,
 } from "./former-values.ts";
@@ -273,7 +273,8 @@ class RowPlanner {
       return !writes.isLater(held, stamp) && (!reset || compareHlc(stamp, reset.stamp) > 0);
     });
     if (standing.length < asked.length) this.#keep(column, "reset", reset ?? held);
-    for (const write of standing) this.#increment(write, column, incrementOf(write, column));
+    for (const write of standing)
+      this.#increment(write, column, mergedIncrement(write, counted, column));
   }
 
   #increment(write: RowWrite, column: number, amount: bigint): void {

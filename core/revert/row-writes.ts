@@ -10,6 +10,13 @@ export interface Reversal {
   readonly redone: VersionSet;
 }
 
+/** An update's reset of a counter. The rest of its change is an increment. */
+export interface Reset {
+  readonly value: Value;
+  /** The counter's base that it has found (CR30). */
+  readonly formerBase: Value;
+}
+
 /** One transaction's change to one row. */
 export interface RowWrite {
   readonly actor: ActorId;
@@ -19,8 +26,8 @@ export interface RowWrite {
   /** By data column; undefined where the transaction found no value, or left the column alone. */
   readonly before: readonly (Value | undefined)[];
   readonly after: readonly (Value | undefined)[];
-  /** By data column: the value to which an update has reset a counter. */
-  readonly resets?: readonly (Value | undefined)[] | undefined;
+  /** By data column. */
+  readonly resets?: readonly (Reset | undefined)[] | undefined;
   /** For a delete: by actor, the last version that the row had a value of. Absent if that is not known. */
   readonly counted?: ReadonlyMap<ActorId, number> | undefined;
   /** Set if a revert made the write. */

@@ -4,7 +4,7 @@
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
-import { originsOf, type Row } from "../../../../core/crdt/row.ts";
+import { counterBase, originsOf, type Row } from "../../../../core/crdt/row.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
 import type { RowChange } from "../capture/row-changes.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -49,14 +49,18 @@ export class HistoryRecorder {
 
   /**
    * Call before the row is merged, which overwrites its `before`.
-   * @param stored for a row with counters that is deleted: its state until now
+   * @param stored for a row with counters that is deleted or reset: its state until now
    */
   changed(plan: TablePlan, row: RowChange, stored: Row | null): void {
     if (row.alive && row.aliveBefore && !row.born) {
-      if (row.values.some((_, i) => writesColumn(row, i))) this.add(plan, "update", row);
-    } else if (row.alive) this.add(plan, row.aliveBefore ? "replace" : "insert", row);
+      if (row.values.some((_, i) => writesColumn(row, i)))
+        this.add(plan, "update", updated(row, stored));
+      return;
+    }
+    const { key, before, values } = row;
+    if (row.alive) this.add(plan, row.aliveBefore ? "replace" : "insert", { key, before, values });
     else if (stored !== null) this.add(plan, "delete", deleted(row, stored));
-    else if (row.aliveBefore) this.add(plan, "delete", row);
+    else if (row.aliveBefore) this.add(plan, "delete", { key, before, values });
   }
 
   add(plan: TablePlan, type: RecordedRow["type"], row: ChangedRow): void {
@@ -124,6 +128,14 @@ export class HistoryRecorder {
     this.#tables.at(-1)?.pieces.push(this.#rows.finish());
     this.#rows.reset();
   }
+}
+
+/** With the base that a reset has found, a revert can tell concurrent resets from successive ones. */
+function updated(row: RowChange, stored: Row | null): ChangedRow {
+  const { key, before, values, assigned, whole } = row;
+  const resets =
+    stored && row.resets?.map((value, i) => ({ value, formerBase: counterBase(stored, i) }));
+  return { key, before, values, assigned, whole, resets: resets ?? null };
 }
 
 /** With the writes that the delete has seen, a revert can add the increments that were on their way. */

@@ -3,6 +3,7 @@ import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Hlc } from "../../../../core/clock/hlc.ts";
 import type { Affinity } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
+import type { Reset } from "../../../../core/revert/row-writes.ts";
 import type { HistoryChange, HistoryStatement } from "../../../client/wire/history.ts";
 
 /** Who asked for a transaction, and with what. A transaction without one is the store's own, and is not recorded. */
@@ -76,8 +77,7 @@ export interface RecordedRow {
   readonly before: readonly (Value | undefined)[] | null;
   /** Null for a delete. */
   readonly after: readonly (Value | undefined)[] | null;
-  /** For a counter that an update has reset: the value that it was reset to. The rest up to `after` is an increment. */
-  readonly resets: readonly (Value | undefined)[] | null;
+  readonly resets: readonly (Reset | undefined)[] | null;
   /** For a deleted row with counters: by actor, the last version that it had a value of. */
   readonly counted?: ReadonlyMap<ActorId, number> | undefined;
 }

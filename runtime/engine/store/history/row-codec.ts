@@ -7,6 +7,7 @@ import {
   valuesEqual,
 } from "../../../../core/crdt/value.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
+import type { Reset } from "../../../../core/revert/row-writes.ts";
 import { maxPayloadBytes } from "../../../../core/wire/limits.ts";
 import { Reader } from "../../../../core/wire/reader.ts";
 import { readValue, writeValue } from "../../../../core/wire/values.ts";
@@ -34,7 +35,10 @@ export interface ChangedRow extends Partial<Pick<RecordedRow, "resets" | "counte
 const hasCounted = 0x80;
 
 /** Whether an update writes data column `i`. An assignment is a write even if the value stays. */
-export function writesColumn({ values, before, assigned, whole }: ChangedRow, i: number): boolean {
+export function writesColumn(
+  { values, before, assigned, whole }: Omit<ChangedRow, "resets">,
+  i: number,
+): boolean {
   const [old, value] = [before[i], values[i]];
   if (old === undefined || value === undefined) return false;
   return assigned?.[i] === true || whole === true || !valuesEqual(old, value);
@@ -55,7 +59,7 @@ export function writeRow(w: Writer, type: RecordedRow["type"], row: ChangedRow):
     w.varint(2 * (i + 1) + Number(reset !== undefined));
     writeValue(w, before[i] as Value);
     writeValue(w, values[i] as Value);
-    if (reset !== undefined) writeValue(w, reset);
+    if (reset !== undefined) writeValues(w, [reset.value, reset.formerBase]);
   }
   w.u8(0);
 }
@@ -102,12 +106,12 @@ export function readRow(r: Reader, table: RecordedTable): RecordedRow {
   }
   const unwritten = (): (Value | undefined)[] => table.columns.map(() => undefined);
   const [before, after] = [unwritten(), unwritten()];
-  let resets: (Value | undefined)[] | null = null;
+  let resets: (Reset | undefined)[] | null = null;
   for (let mark = r.varint(); mark > 0; mark = r.varint()) {
     const i = (mark >> 1) - 1;
     before[i] = readValue(r);
     after[i] = readValue(r);
-    if (mark % 2 === 1) (resets ??= unwritten())[i] = readValue(r);
+    if (mark % 2 === 1) (resets ??= [])[i] = { value: readValue(r), formerBase: readValue(r) };
   }
   return { table, type, key, before, after, resets };
 }

@@ -320,7 +320,10 @@ class LocalCommit {
     }
     if (pending.alive) normaliseRow(this.#engine, plan, pending, cell);
     if (this.#history !== null) {
-      const endsCounters = plan.rules.hasCounters && pending.aliveBefore && !pending.alive;
+      const endsCounters =
+        plan.rules.hasCounters &&
+        pending.aliveBefore &&
+        (!pending.alive || pending.resets !== null);
       const stored = endsCounters ? rowBefore(this.#engine, plan, pending, cell) : null;
       this.#history.changed(plan, pending, stored);
     }

@@ -48,7 +48,7 @@ export function writtenRows(
       if (plan === undefined) continue;
       const rows = getOrAdd(tables, plan, () => new Map<string, WrittenRow>());
       const places = placesIn(plan, table);
-      const today = (values: RecordedRow["before"]) => places.map((i) => values?.[i]);
+      const today = <T>(values: readonly T[] | null) => places.map((i) => values?.[i]);
       const isConverted = converted.some(
         (one) => one.tables.has(table.id) && (one.held[actor] ?? 0) >= version,
       );

@@ -68,6 +68,23 @@ test("UN06: an increment that a later reset has cancelled is not taken back", as
   expect(a.rows(all)).toEqual([[1, null, 3]]);
 });
 
+test.each([
+  ["both", 100],
+  ["the later", 5],
+])("UN06: of two concurrent resets, reverting %s gives %i", async (which, expected) => {
+  const { cluster, a, b } = start(simple);
+  a.write("app", "INSERT INTO t VALUES (1, NULL, 60)");
+  b.write("app", "UPDATE t SET n = n + 40");
+  const first = a.tryWrite("bad", "UPDATE t SET n = counter_reset(5)")?.id as string;
+  const second = b.tryWrite("bad", "UPDATE t SET n = counter_reset(7)")?.id as string;
+  cluster.sync();
+  expect(a.rows(all)).toEqual([[1, null, 7]]);
+  const { written } = await a.revert(which === "both" ? [first, second] : [second]);
+  expect(b.rows(all)).toEqual([[1, null, expected]]);
+  await a.revert(written);
+  expect(b.rows(all)).toEqual([[1, null, 7]]);
+});
+
 test("UN06: an upsert that inserted is taken back from a row that has to stay", async () => {
   const { a, b } = start(simple);
   const upsert = "INSERT INTO t (id, n) VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n = n + 1";
