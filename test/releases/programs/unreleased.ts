@@ -50,6 +50,7 @@ export function copiedStore(dir: string): void {
     assert.deepEqual(into.copyStripped(from, Date.now(), "shared"), []);
     into.setBaseline(from.baseline);
     assert.deepEqual([...into.rows("kv")], [["colour", "green"]]);
+    assert.equal(into.rowState("kv", ["colour"], []).state, "present");
   } finally {
     from.close();
     into.close();

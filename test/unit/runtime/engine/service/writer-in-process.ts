@@ -136,6 +136,8 @@ export class WriterInProcess {
       return { statements: plain, deadlineMs: null, key: null, replay, schemaVersion };
     });
     const { results } = this.store.groups.run(Date.now(), ++this.#group, structuredClone(members));
+    // The store creates some of its own tables when it first needs them. A node learns of that too.
+    if (results.some(({ type }) => type === "committed")) this.#schema = this.#readSchema();
     queued.forEach(([, resolve], i) => resolve(resultOf(results[i] as PlainResult)));
   }
 }
