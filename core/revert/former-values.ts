@@ -13,15 +13,16 @@ export function touches({ before, after }: RowWrite, column: number): boolean {
  * The value of the last write that counts. That may be one which the first void write has never seen, because the two were
  * concurrent. It may also be one that is not recorded, and shows only as the value that a void write has found.
  * @param cell the writes that touch the column; at least one
- * @param isComplete whether every member has told of all its writes
+ * @param completeFromMs from this time on, every member has told of all its writes
  */
 export function formerValue(
   writes: RowWrites,
   cell: readonly RowWrite[],
   column: number,
-  isComplete: boolean,
+  completeFromMs: number,
 ): Value {
   const last = cell.findLastIndex((write) => !writes.isVoid(write));
+  const isComplete = (cell[last]?.stamp.ms ?? 0) >= completeFromMs;
   for (let at = cell.length - 1; at > last; at--) {
     const { before, after, revert } = cell[at] as RowWrite;
     const isRestored = revert !== undefined && after[column] !== undefined;
@@ -32,11 +33,16 @@ export function formerValue(
     const [earlier, end] = isRestored
       ? [writes.all, writes.all.lastIndexOf(cell[at] as RowWrite)]
       : [cell, at];
-    // An absent member may have written a value that the cell has had before.
+    // An absent member may have written a value that the cell has had before, but hardly a void one.
     const from = isComplete || isRestored ? 0 : last + 1;
     let isKnown = isFound(cell[last]?.after[column]);
-    for (let k = end - 1; k >= from && !isKnown; k--)
-      isKnown = isFound(earlier[k]?.after[column]) || isFound(earlier[k]?.before[column]);
+    for (let k = end - 1; k >= 0 && !isKnown; k--) {
+      const write = earlier[k] as RowWrite;
+      isKnown =
+        k >= from
+          ? isFound(write.after[column]) || isFound(write.before[column])
+          : writes.isVoid(write) && write.revert === undefined && isFound(write.after[column]);
+    }
     if (!isKnown) return found;
   }
   return cell[Math.max(last, 0)]?.after[column] ?? null;

@@ -60,14 +60,14 @@ export interface RowPlan {
   readonly kept: readonly Kept[];
 }
 
-/** @param isComplete whether every member has told of all its writes to the row */
+/** @param completeFromMs from this time on, every member has told of all its writes to the row */
 export function planRow(
   rules: TableRules,
   row: Row,
   writes: RowWrites,
-  isComplete: boolean,
+  completeFromMs: number,
 ): RowPlan {
-  return new RowPlanner(rules, row, writes, isComplete).plan();
+  return new RowPlanner(rules, row, writes, completeFromMs).plan();
 }
 
 /** The result of replaying the row's inserts and deletes. */
@@ -106,17 +106,17 @@ class RowPlanner {
   readonly #rules: TableRules;
   readonly #row: Row;
   readonly #writes: RowWrites;
-  readonly #isComplete: boolean;
+  readonly #completeFromMs: number;
   readonly #asked: readonly RowWrite[];
   readonly #cells: RestoredCell[] = [];
   readonly #increments: Increment[] = [];
   readonly #kept: Kept[] = [];
 
-  constructor(rules: TableRules, row: Row, writes: RowWrites, isComplete: boolean) {
+  constructor(rules: TableRules, row: Row, writes: RowWrites, completeFromMs: number) {
     this.#rules = rules;
     this.#row = row;
     this.#writes = writes;
-    this.#isComplete = isComplete;
+    this.#completeFromMs = completeFromMs;
     this.#asked = writes.asked;
   }
 
@@ -146,6 +146,9 @@ class RowPlanner {
     };
     const insert = this.#insertOf(life);
     if (insert === undefined || !writes.isVoid(insert)) return false;
+    // The history may lack what tells why an earlier revert has brought the row back.
+    if (insert.revert !== undefined && this.#asked.every(({ kind }) => kind === "update"))
+      return false;
     if (exists && (!writes.isAsked(insert) || livesOf(this.#row).every(isVoidLife))) return false;
     return !originsOf(life).some((origin) => writes.isLater(origin, insert.stamp));
   }
@@ -177,7 +180,7 @@ class RowPlanner {
         return sum(0, countLost(counted, column));
       }
       return isLastWriterWins(schema)
-        ? formerValue(writes, cell, column, this.#isComplete)
+        ? formerValue(writes, cell, column, this.#completeFromMs)
         : formerJoin(writes, cell, column, schema);
     });
   }
@@ -225,7 +228,7 @@ class RowPlanner {
     if (asked !== undefined && (isOverwritten || isFollowed))
       this.#keep(column, "changed", isOverwritten ? held : counting);
     if (isOverwritten || !writes.isVoid(last)) return;
-    const value = formerValue(writes, cell, column, this.#isComplete);
+    const value = formerValue(writes, cell, column, this.#completeFromMs);
     if (valuesEqual(value, shown)) return;
     this.#cells.push({ column, value, written: value, stamp: stampAfter([last.stamp, held?.hlc]) });
   }

@@ -52,7 +52,8 @@ export class RowWrites {
   readonly #void = new Set<RowWrite>();
   readonly #ownStamps = new Set<string>();
 
-  constructor(writes: readonly RowWrite[], asked: Reversal) {
+  constructor(recorded: readonly RowWrite[], asked: Reversal) {
+    const writes = withoutLoneReverts(recorded);
     this.all = writes.toSorted(compareWrites);
     this.#asked = asked;
     this.asked = this.all.filter((write) => names(asked, write));
@@ -81,6 +82,15 @@ export class RowWrites {
     if (!origin || compareHlc(origin.hlc, stamp) <= 0) return false;
     return !this.#ownStamps.has(stampText({ actor: origin.actor, stamp: origin.hlc }));
   }
+}
+
+/** The history may begin between a write and its revert. That revert then stands for nothing known, and counts like any write. */
+function withoutLoneReverts(writes: readonly RowWrite[]): RowWrite[] {
+  return writes.map((write) => {
+    const { revert } = write;
+    const isLone = revert !== undefined && !writes.some((other) => names(revert, other));
+    return isLone ? { ...write, revert: undefined } : write;
+  });
 }
 
 export function names({ undone, redone }: Reversal, { actor, version }: RowWrite): boolean {

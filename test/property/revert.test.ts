@@ -1,6 +1,6 @@
 /** Random transactions are reverted among concurrent writes, and the rows are compared with a model that never ran them. */
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { deep } from "../depth.ts";
 import { RevertCluster, type RevertNode } from "../support/revert-cluster.ts";
 
@@ -169,6 +169,32 @@ test("UN08: reverting the last transactions gives the rows before them, and reve
       expect(rowsOf(cluster)).toEqual(after);
       if (again.written.length > 0) await operator.revert(again.written);
       expect(rowsOf(cluster)).toEqual(before);
+    },
+  );
+  await fc.assert(property, { numRuns: deep(25) });
+});
+
+test("UN08: each of several accidents is reverted exactly, wherever the examined history begins", async () => {
+  const pause = fc.constantFrom(0, 25_000, 40_000, 100_000);
+  const writes = fc.array(fc.tuple(anyWrite, pause), { minLength: 1, maxLength: 4 });
+  const episode = fc.record({ writes, isBad: fc.nat(3).map((n) => n > 0), operator: node });
+  const property = fc.asyncProperty(
+    fc.array(episode, { minLength: 2, maxLength: 4 }),
+    async (all) => {
+      using cluster = found();
+      for (const { writes: own, isBad, operator } of all) {
+        const before = rowsOf(cluster);
+        const ids = own.flatMap(([one, pauseMs]) => {
+          const written = at(cluster, one.node).tryWrite("any", ...one.sql);
+          cluster.sync();
+          vi.setSystemTime(Date.now() + pauseMs);
+          return written?.id ?? [];
+        });
+        if (!isBad || ids.length === 0) continue;
+        await at(cluster, operator).revert(ids);
+        expect(rowsOf(cluster)).toEqual(before);
+        vi.setSystemTime(Date.now() + 30_000);
+      }
     },
   );
   await fc.assert(property, { numRuns: deep(25) });

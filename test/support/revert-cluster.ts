@@ -22,7 +22,7 @@ export interface Written {
 }
 
 export class RevertCluster {
-  readonly nodes: readonly RevertNode[];
+  nodes: readonly RevertNode[];
   /** All versions, in the order in which they were written. */
   readonly log: { readonly from: RevertNode; readonly chunks: readonly Chunk[] }[] = [];
   /** The node that reaches no other. */
@@ -39,6 +39,12 @@ export class RevertCluster {
 
   reaches(a: RevertNode, b: RevertNode): boolean {
     return a === b || (a !== this.cutOff && b !== this.cutOff);
+  }
+
+  /** The others keep what it has sent. */
+  remove(node: RevertNode): void {
+    this.nodes = this.nodes.filter((one) => one !== node);
+    node.store.close();
   }
 
   sync(): void {

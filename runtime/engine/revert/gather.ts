@@ -14,6 +14,7 @@ import {
 import { rowsIn } from "../store/history/row-codec.ts";
 import type { RecordedTable } from "../store/history/records.ts";
 import {
+  type AccountedPeriod,
   type FoundTransaction,
   fromBackup,
   type HistoryPage,
@@ -36,6 +37,8 @@ export interface Told {
   readonly lacks: string | null;
   readonly hasAnswered: boolean;
   readonly fromMs: number | null;
+  readonly completeFromMs: number | null;
+  readonly actors: readonly string[];
   readonly elsewhere: number;
 }
 
@@ -90,6 +93,28 @@ export async function select(ask: AskMembers, request: RevertRequest): Promise<S
   );
   const asked = { undone: undone.ranges(), redone: redone.ranges() };
   return { named, told: [...named, ...originals], asked, notes: [...lacking, ...left] };
+}
+
+/** Null if it does not matter who else has written in the period. */
+export async function accountedFor(
+  ask: AskMembers,
+  { target, allowsIncomplete }: RevertRequest,
+  named: readonly Told[],
+): Promise<AccountedPeriod | null> {
+  if (target.type !== "period" || allowsIncomplete) return null;
+  const { node, sinceMs } = target;
+  // One node can have had another disk in the period only if its history is younger.
+  if (node !== null && named.every(({ fromMs }) => fromMs !== null && fromMs <= sinceMs))
+    return null;
+  const members = node === null ? named : await ask("revertProbe", null);
+  const present = members.flatMap(({ member }) => member.actorId ?? []);
+  return { sinceMs, actors: [...present, ...named.flatMap(({ actors }) => actors)] };
+}
+
+/** The time from which on all of them lack nothing; null if there is none. */
+export function completeFromMs(told: readonly Told[]): number | null {
+  const ms = Math.max(0, ...told.map((one) => one.completeFromMs ?? Infinity));
+  return Number.isFinite(ms) ? ms : null;
 }
 
 function move(
@@ -222,7 +247,15 @@ async function search(
   ];
   const told: Told[] = [];
   for (const { member, answer, failure } of replies) {
-    const silent = { member, pages: [], hasAnswered: false, fromMs: null, elsewhere: 0 };
+    const silent = {
+      member,
+      pages: [],
+      hasAnswered: false,
+      fromMs: null,
+      completeFromMs: null,
+      actors: [],
+      elsewhere: 0,
+    };
     if (failure?.error?.code === "refused") throw errorOf(failure.error);
     if (answer === undefined) {
       told.push({ ...silent, lacks: failure.message });

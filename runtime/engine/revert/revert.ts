@@ -15,7 +15,14 @@ import {
   runAgain,
 } from "../service/revert/questions.ts";
 import type { AuthorsIncrement, HistoryPage, RowsJob } from "../store/revert/jobs.ts";
-import { select, type Told, transactionsOf, writesAround } from "./gather.ts";
+import {
+  accountedFor,
+  completeFromMs,
+  select,
+  type Told,
+  transactionsOf,
+  writesAround,
+} from "./gather.ts";
 import { answerOf } from "./revert-answer.ts";
 import type { RevertHost } from "./revert-member.ts";
 
@@ -52,8 +59,9 @@ export class Revert {
       type: "rows",
       asked,
       pages: withoutRepeats([...told, ...around]),
-      isComplete: around.every(({ lacks }) => lacks === null),
+      completeFromMs: completeFromMs(around),
       allowsIncomplete,
+      accounted: await accountedFor(askMembers, this.#request, named),
       limit,
     });
     this.#reports.push(report);

@@ -76,7 +76,15 @@ export async function searchHistory(
   }
   const lacks = unrecorded ?? whatIsMissing(reader, period, found);
   const fromMs = Number.isFinite(reader.fromMs) ? reader.fromMs : null;
-  return { pages: pages.finish(), lacks, fromMs, elsewhere: found.elsewhere };
+  const completeFromMs =
+    unrecorded !== null || fromMs === null
+      ? null
+      : Math.max(
+          lacks === null || reader.isFirst ? 0 : fromMs,
+          ...reader.gaps.map(({ toMs }) => toMs),
+        );
+  const [actors, { elsewhere }] = [[...reader.actors], found];
+  return { pages: pages.finish(), lacks, fromMs, completeFromMs, actors, elsewhere };
 }
 
 /** @param found without a period, only gaps between the transactions that were found matter */

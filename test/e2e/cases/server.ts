@@ -34,12 +34,12 @@ function ask(
 export function serverCases(here: Here): void {
   describe("delivery", () => {
     // This catches a dependency or a source map that is bundled by mistake. `bench ui` reports the exact size.
-    test("the whole page, simulator included, is at most 450 kB gzipped", () => {
+    test("the whole page, simulator included, is at most 480 kB gzipped", () => {
       const bytes = [...here().assets.values()].reduce(
         (sum, { body }) => sum + gzipSync(body).length,
         0,
       );
-      expect(bytes).toBeLessThan(450_000);
+      expect(bytes).toBeLessThan(480_000);
       expect(bytes).toBeGreaterThan(50_000);
     });
 

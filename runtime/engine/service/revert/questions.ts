@@ -81,6 +81,10 @@ export interface SearchResult {
   readonly lacks: string | null;
   /** When the history begins; null if the member keeps none. */
   readonly fromMs: number | null;
+  /** From this time on it lacks nothing; null if there is no such time. */
+  readonly completeFromMs: number | null;
+  /** Those under which it has written in the searched period. */
+  readonly actors: readonly string[];
   /** How many transactions are left out, because their rows must not leave their region. */
   readonly elsewhere: number;
 }

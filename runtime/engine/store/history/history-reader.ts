@@ -24,6 +24,8 @@ export class HistoryReader {
   readonly fromMs: number;
   /** The gaps in the periods that have been read so far. Damaged files count too. */
   readonly gaps: HistoryGap[] = [];
+  /** The node's actors in the periods that have been read so far. */
+  readonly actors = new Set<string>();
   /** Whether the node wrote nothing before `fromMs`. */
   readonly isFirst: boolean;
   /** The oldest first. */
@@ -76,7 +78,9 @@ export class HistoryReader {
       for (const entry of new SegmentReader(path, header.end).entries()) {
         end = entry.end;
         if (entry.type === "gap") note(entry.gap);
+        if (entry.type === "head") this.actors.add(entry.actor);
         if (entry.type === "transaction") {
+          this.actors.add(entry.transaction.actor);
           readMs = entry.transaction.ms;
           if (readMs >= sinceMs && readMs <= untilMs) found.push(entry.transaction);
         }

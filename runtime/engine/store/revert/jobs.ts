@@ -53,15 +53,23 @@ export interface JobOptions {
   readonly historyFromMs: number;
 }
 
+/** The actors whose writes since some time the members have told of. */
+export interface AccountedPeriod {
+  readonly sinceMs: number;
+  readonly actors: readonly string[];
+}
+
 /** Reverts rows, and this node's own increments. */
 export interface RowsJob extends JobOptions {
   readonly type: "rows";
   readonly asked: RevertedRanges;
   /** The asked transactions, and all others that are known to have written their rows. */
   readonly pages: readonly HistoryPage[];
-  /** Whether every member has told of all its writes to those rows. */
-  readonly isComplete: boolean;
+  /** From this time on, every member has told of all its writes to those rows. Null if there is no such time. */
+  readonly completeFromMs: number | null;
   readonly allowsIncomplete: boolean;
+  /** If given, the job is refused when another actor has written since. */
+  readonly accounted: AccountedPeriod | null;
   /** How many rows to list. */
   readonly limit: number;
 }

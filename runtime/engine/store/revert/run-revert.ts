@@ -22,6 +22,7 @@ import {
   type RowsJob,
 } from "./jobs.ts";
 import { pairKeyChanges } from "./key-changes.ts";
+import { checkAccounted } from "./lost-history.ts";
 import { OwnIncrements } from "./own-increments.ts";
 import { reversalOf, writtenRows } from "./recorded-rows.ts";
 import { RevertReport } from "./revert-report.ts";
@@ -76,6 +77,7 @@ class Revert {
   }
 
   planRows(job: RowsJob): void {
+    if (job.accounted !== null) checkAccounted(this.#engine, job.accounted);
     const asked = reversalOf(job.asked);
     this.#asked = asked;
     this.#rows = [...writtenRows(this.#engine, job, asked)].flatMap(([table, written]) => {
@@ -84,7 +86,7 @@ class Revert {
       const refusalOf = this.#refusalsIn(table);
       const rows = found.map(({ key, writes: all }, i) => {
         const [row, writes] = [stored[i] as Row, new RowWrites(all, asked)];
-        const plan = planRow(table.rules, row, writes, job.isComplete);
+        const plan = planRow(table.rules, row, writes, job.completeFromMs ?? Infinity);
         const revert = new RowRevert(table, row, plan, writes.asked);
         revert.refusal = refusalOf(key);
         return revert;

@@ -1,5 +1,5 @@
 /** What a revert does with each kind of table, and when it refuses. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { installPolicies } from "../../../../core/crdt/custom-policy.ts";
 import { RevertCluster, type RevertNode } from "../../../support/revert-cluster.ts";
 
@@ -84,6 +84,70 @@ test.each([
   await a.revert(written);
   expect(b.rows(all)).toEqual([[1, null, 7]]);
 });
+
+test.each([false, true])(
+  "UN09: a period in which a removed host wrote is refused (purged: %s)",
+  async (isPurged) => {
+    const { cluster, a, b } = start(simple);
+    a.write("app", "INSERT INTO t (id, v) VALUES (1, 'one'), (2, 'two')");
+    b.write("bad", "UPDATE t SET v = 'bad' WHERE id = 2");
+    const afterMs = Date.now() + 1;
+    a.write("bad", "UPDATE t SET v = 'bad' WHERE id = 1");
+    if (isPurged) {
+      const stable = [{ actor: b.store.actor, from: 1, to: 1 }];
+      a.store.keepCollection({
+        era: 2,
+        stable,
+        members: [],
+        free: true,
+        agreed: null,
+        erases: true,
+      });
+      while (a.store.forgetDead(1000));
+      expect(a.store.engine.stamps.isEmpty).toBe(false);
+    }
+    cluster.remove(b);
+    await expect(a.revert({ token: "bad" })).rejects.toThrow(/incomplete: a node that was removed/);
+    const plan = await a.revert({ token: "bad" }, { applies: false, allowsIncomplete: true });
+    expect(plan.tables).toMatchObject([{ updated: 1 }]);
+    await a.revert({ token: "bad", sinceMs: afterMs });
+    expect(a.rows("SELECT v FROM t ORDER BY id").flat()).toEqual(["one", "bad"]);
+  },
+);
+
+test.each([
+  "UPDATE t SET v = 'bad', n = n + 5",
+  "DELETE FROM t",
+  "REPLACE INTO t VALUES (1, 'bad', 0)",
+])(
+  "UN01: a row that was brought back is no void insert once its delete is long past: %s",
+  async (sql) => {
+    const { a, b } = start(simple);
+    a.write("app", "INSERT INTO t VALUES (1, 'good', 3)");
+    const deleting = a.write("bad", "DELETE FROM t");
+    vi.setSystemTime(Date.now() + 50_000);
+    await a.revert([deleting]);
+    vi.setSystemTime(Date.now() + 50_000);
+    await a.revert([b.write("bad", sql)]);
+    expect(b.rows(all)).toEqual([[1, "good", 3]]);
+  },
+);
+
+test.each(["a young history", "an absent member"])(
+  "UN03: a good write between two bad ones comes back despite %s",
+  async (circumstance) => {
+    const { cluster, a, b } = start(simple, ["", "", ""]);
+    a.write("app", "INSERT INTO t (id, v) VALUES (1, 'first')");
+    vi.setSystemTime(Date.now() + 1000);
+    if (circumstance === "an absent member") cluster.cutOff = cluster.nodes[2] as RevertNode;
+    else for (const { store } of cluster.nodes) store.engine.history?.files.erase();
+    const first = a.write("bad", "UPDATE t SET v = 'bad'");
+    b.tryWrite("app", "UPDATE t SET v = 'good'");
+    const second = a.write("bad", "UPDATE t SET v = 'worse'");
+    await a.revert([first, second]);
+    expect(b.rows("SELECT v FROM t")).toEqual([["good"]]);
+  },
+);
 
 test("UN06: an upsert that inserted is taken back from a row that has to stay", async () => {
   const { a, b } = start(simple);
