@@ -26,3 +26,8 @@ export class SqlErrors {
 export function isMistake(code: string): boolean {
   return /^(SQLITE_(ERROR|MISUSE|RANGE|AUTH)|NOT_READONLY)$/.test(code);
 }
+
+/** Whether the error depends on the data, although SQLite gives it the code of a syntax error. */
+export function isOfData(message: string): boolean {
+  return /^(malformed JSON|integer overflow)/.test(message);
+}

@@ -9,11 +9,13 @@ export type UntestedCounts = Readonly<Partial<Record<UntestedReason, number>>>;
 
 export const reasonTexts: Readonly<Record<UntestedReason, string>> = {
   "failed-calls": "all or nearly all calls of some kind failed",
+  "no-calls": "no call was made, and no program reached another or printed to standard output",
   "no-faults": "faults were asked for, but none began",
   "no-nodes": "no node was alive at the end",
   "no-properties": "the module has no workload and no property",
   "shared-variables": "the nodes behave differently because they share variables",
   "unfinished-clients": "clients were cut off at durationMs",
+  "unfinished-programs": "a program that runs once finished on no host",
 };
 
 /** Fails a run that would pass for one of the reasons `found`, unless its scenario allows that. */
@@ -42,10 +44,14 @@ export function countUntested(
   return Object.fromEntries(sums.filter(([, count]) => count > 0));
 }
 
-/** The reasons that fail a sweep: those of most runs. A fault may be meant to be rare, so one run with a fault is enough. */
+/** A fault may be meant to be rare, and faults may end a program in most runs. So one run without these is enough. */
+const excusedByOne: readonly UntestedReason[] = ["no-faults", "unfinished-programs"];
+
+/** The reasons that fail a sweep: those of most runs. */
 export function failingReasons(counts: UntestedCounts, runs: number): UntestedReason[] {
   return untestedReasons.filter(
-    (reason) => (counts[reason] ?? 0) > (reason === "no-faults" ? Math.max(0, runs - 1) : runs / 2),
+    (reason) =>
+      (counts[reason] ?? 0) > (excusedByOne.includes(reason) ? Math.max(0, runs - 1) : runs / 2),
   );
 }
 

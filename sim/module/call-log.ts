@@ -18,6 +18,8 @@ export class CallLog {
   readonly history = new GrowingList<Call>("sim.history");
   /** Called when a program of the module has an answer from this node. */
   answered: (node: number) => void = () => {};
+  /** Whether a program of the module has connected to another. */
+  hasReachedProgram = false;
   readonly #world: SimWorld;
   #unlisted = 0;
 

@@ -19,7 +19,7 @@ import {
   readOneOf,
   ScenarioError,
 } from "../scenario/json-reader.ts";
-import { isMistake } from "../measure/sql-errors.ts";
+import { isMistake, isOfData } from "../measure/sql-errors.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { Answer, Call, Failure, StatementResult, Success } from "./api.ts";
 import { type CallLog, momentOf, type Request, success } from "./call-log.ts";
@@ -40,9 +40,6 @@ const defaultWaitMs = 5000;
 /** A refused connection takes time too, so that a client that retries at once does not stop the clock. */
 const refusalUs = 1000;
 const dayMs = 86_400_000;
-
-/** Matches errors that depend on the data, although SQLite gives them the code of a syntax error. */
-const ofDataPattern = /^(malformed JSON|integer overflow)/;
 
 /** How often a write that is held looks whether its node has become ready. */
 const heldPollMs = 10;
@@ -225,7 +222,7 @@ export class Calls {
   }
 
   #noteMistake({ call }: Pending, { code, error }: TaskFailure): void {
-    if (isMistake(code) && !ofDataPattern.test(error)) this.mistake ??= { call, error };
+    if (isMistake(code) && !isOfData(error)) this.mistake ??= { call, error };
   }
 
   /** Sends the answer, which takes a moment. It is lost if the process ends first. */

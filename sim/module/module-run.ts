@@ -20,6 +20,7 @@ import { Calls } from "./calls.ts";
 import { OwnSpreading } from "./dissemination.ts";
 import { type Filter, Filters } from "./filters.ts";
 import { ObserverView } from "./injection.ts";
+import { type InvalidStatement, InvalidStatements } from "./invalid-statements.ts";
 import { outcomesOf } from "./outcomes.ts";
 import { Properties } from "./properties.ts";
 import { failedCalls } from "./failed-calls.ts";
@@ -28,6 +29,7 @@ import { frozenCopy, GrowingList } from "./read-only.ts";
 import { reasonTexts, type Untested } from "../measure/untested.ts";
 import { RunningScript, type Stage } from "./scripts.ts";
 import { readStatements, storeForm } from "./statements.ts";
+import { type OneOff, oneOffsOf } from "./unfinished-programs.ts";
 import { UserCode } from "../protocol/user-code.ts";
 import { type Seen, sqlStoreOf } from "./views.ts";
 import { WorkloadRun } from "./workload-run.ts";
@@ -297,11 +299,39 @@ export class ModuleRun implements Check {
       : (failedCalls(this.history, this.workload !== null) ?? this.workload?.whyUntested ?? null);
     const isBare = !this.#hasProperties && this.settling !== null && this.#scripts.length === 0;
     const [cutOff] = this.#hasProperties && this.history.length > 0 ? [] : this.#cutOff();
+    const unfinished = this.#oneOffs.find(({ hasFinished }) => !hasFinished)?.problem;
     return {
+      ...(this.#isIdle && { "no-calls": reasonTexts["no-calls"] }),
+      ...(unfinished != null && { "unfinished-programs": unfinished }),
       ...(failed !== null && { "failed-calls": failed }),
       ...(isBare && !isWatched && { "no-properties": reasonTexts["no-properties"] }),
       ...(cutOff !== undefined && { "unfinished-clients": cutOff }),
     };
+  }
+
+  /** Whether it has programs, and nothing shows that they did any work. Complaints on standard error are none. */
+  get #isIdle(): boolean {
+    const { programs, sometimes = {} } = this.#module;
+    // With `sometimes`, the module says itself what must happen.
+    if (programs === undefined || Object.keys(sometimes).length > 0) return false;
+    const hasPrinted = this.seen.output.items.some(({ stream }) => stream === "stdout");
+    return this.history.length === 0 && !hasPrinted && !this.#log.hasReachedProgram;
+  }
+
+  get #oneOffs(): OneOff[] {
+    const { nodes } = this.#world.scenario;
+    return oneOffsOf(this.#module.programs, this.seen.exits.items, nodes.length);
+  }
+
+  get #hasSchemaFaults(): boolean {
+    const { schema = 0, alter = 0 } = this.#stage.faults.begun;
+    return schema + alter > 0;
+  }
+
+  get #invalidStatements(): InvalidStatement[] {
+    // A program that has not finished may have been the migration.
+    const isFixed = !this.#hasSchemaFaults && this.#oneOffs.every((one) => one.hasFinished);
+    return new InvalidStatements().add(this.history).found(isFixed);
   }
 
   /** Whether anything but the assertions of its scripts looks at the run. */
@@ -330,17 +360,22 @@ export class ModuleRun implements Check {
   }
 
   #warnings(): string[] {
+    const probes = this.#invalidStatements.filter(({ mayProbe }) => mayProbe);
+    const ofPrograms = [...this.#programWarnings, ...probes.map(({ text }) => text)];
     // A refusal that a program has caught may be why it has failed.
-    if (this.#world.violations.length > 0) return [...this.#programWarnings];
+    if (this.#world.violations.length > 0) return ofPrograms;
     const { allow = [] } = this.#world.scenario.expect;
     const isUnchecked =
       !this.#hasProperties && this.settling !== null && !allow.includes("no-properties");
     return [
-      ...this.#programWarnings,
+      ...ofPrograms,
       ...(this.workload?.warnings ?? []),
       ...Array.from(this.code.missed, (what) => `${what} is not simulated: its callback never ran`),
       ...(isUnchecked ? [reasonTexts["no-properties"]] : []),
       ...(allow.includes("unfinished-clients") ? [] : this.#cutOff()),
+      ...(allow.includes("unfinished-programs")
+        ? []
+        : this.#oneOffs.flatMap(({ problem }) => problem ?? [])),
     ];
   }
 
@@ -382,9 +417,11 @@ export class ModuleRun implements Check {
    * statement may legitimately fit only one of two schemas.
    */
   #reportMistake(): void {
-    const { calls, faults } = this.#stage;
-    const { schema = 0, alter = 0 } = faults.begun;
-    if (calls.mistake === null || schema + alter > 0) return;
+    const wrong = this.#invalidStatements.find(({ mayProbe }) => !mayProbe);
+    if (wrong !== undefined)
+      this.#world.report("module", null, wrong.text, { calls: [wrong.call.id] });
+    const { calls } = this.#stage;
+    if (calls.mistake === null || this.#hasSchemaFaults) return;
     const { call, error } = calls.mistake;
     const sql = show(call.statements.map((statement) => statement.sql).join("; "));
     this.#world.report("module", null, `${call.client}: a statement is wrong: ${error}, in ${sql}`);

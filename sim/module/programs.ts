@@ -107,6 +107,11 @@ export function optionsOf(program: Program): ProgramOptions {
     : program;
 }
 
+/** Whether the program is meant to end, because nothing starts it again. */
+export function isOneOff({ atMs, restart }: Pick<ProgramOptions, "atMs" | "restart">): boolean {
+  return atMs !== undefined || restart === "never";
+}
+
 /** @throws ScenarioError */
 export function checkProgram(program: unknown, path: string): void {
   const given = optionsOf(program as Program);

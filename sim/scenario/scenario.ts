@@ -110,6 +110,8 @@ export const untestedReasons = [
   "no-properties",
   "unfinished-clients",
   "shared-variables",
+  "no-calls",
+  "unfinished-programs",
 ] as const;
 
 /** Why a run tested nothing. */

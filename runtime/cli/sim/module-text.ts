@@ -43,7 +43,7 @@ export function runFacts(result: RunResult & Pick<ModuleTotals, "lasting">, pain
     ...untestedFacts(untested, paint),
     ...listed(
       "warning",
-      others.map((text) => paint("yellow", text)),
+      others.map((text) => paint("yellow", escapeForTerminal(text))),
     ),
     ...idleFilterFacts(result, paint),
     ...errorFacts(result, paint),
@@ -83,7 +83,7 @@ export function sweepFacts(totals: ModuleTotals, paint: Paint): Fact[] {
     ...listed(
       "warning",
       Object.entries(warned).map(([text, runs]) =>
-        paint("yellow", `in ${plural(runs, "run")}: ${text}`),
+        paint("yellow", `in ${plural(runs, "run")}: ${escapeForTerminal(text)}`),
       ),
     ),
     ...listed("lasting", lastingLines(totals.lasting, paint)),

@@ -20,6 +20,7 @@ import { despiteSuspension, guardOf } from "../../lab/run/guard.ts";
 import { outsideCalls } from "../../lab/run/outside-calls.ts";
 import type { Instance } from "../../lab/run/protocol-files.ts";
 import { runSighted } from "../../lab/run/sharing.ts";
+import { shortStory } from "../../lab/run/short-story.ts";
 import { type Course, CourseRecorder } from "../../lab/study/course.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { OutputFile, insertBeforeExtension } from "../common/output-file.ts";
@@ -75,6 +76,10 @@ export type TaskResult = RunResult & {
   readonly doublecheck?: Doublecheck;
   /** The command that repeats a run which failed without a violation. */
   readonly repro?: string;
+  /** What led to the failure of a run with programs. */
+  readonly story?: readonly string[];
+  /** The file that has the trace of that run. */
+  readonly trace?: string;
 };
 
 /** The `patina sim …` command, without the seed, that repeats a run of this plan with this many nodes. */
@@ -113,7 +118,7 @@ export async function runAlone(
   progress?: (progress: Progress) => void,
 ): Promise<TaskResult> {
   const first = await runOnce(plan, seed, { trace: plan.trace, dump: plan.dump }, progress);
-  return plan.doublecheck ? withDoublecheck(plan, seed, first) : first;
+  return withTrace(plan.doublecheck ? await withDoublecheck(plan, seed, first) : first, plan.trace);
 }
 
 /** A run of a sweep. It writes its files only if it fails, with its number before the extension. */
@@ -127,8 +132,13 @@ export async function runOfSweep(plan: RunPlan, seed: string, run: number): Prom
     const numbered = (path: string | null): string | null =>
       path === null ? null : insertBeforeExtension(path, String(run));
     await runOnce(plan, seed, { trace: numbered(plan.trace), dump: numbered(plan.dump) });
+    return withTrace(result, numbered(plan.trace));
   }
   return result;
+}
+
+function withTrace(result: TaskResult, trace: string | null): TaskResult {
+  return result.story === undefined || trace === null ? result : { ...result, trace };
 }
 
 /** @throws CliError (exit 2) when the store cannot do what the scenario asks. */
@@ -271,7 +281,9 @@ async function runScenario(
   return await withStores(plan.store, scenario, (storeFactory) => {
     const trace = files.trace === null ? null : new OutputFile(files.trace);
     const recorder = plan.course ? new CourseRecorder(scenario.durationMs) : null;
+    const lines: string[] | null = use?.programs === undefined ? null : [];
     const onLine = (line: string): void => {
+      lines?.push(line);
       trace?.write(line);
       recorder?.take(line);
     };
@@ -286,15 +298,17 @@ async function runScenario(
         guard: guardOf(scenario),
         wallClock: () => performance.now(),
         command: commandOf(plan, nodes),
-        ...((trace ?? recorder) && { trace: onLine }),
+        ...((trace ?? recorder ?? lines) && { trace: onLine }),
         ...(progress === undefined ? {} : { progress }),
       });
       follow?.(run);
       const watch = plan.learns === true ? new SituationWatch(run.world, run.faults) : null;
       run.step(Number.POSITIVE_INFINITY);
       if (files.dump !== null) writeDump(run, files.dump);
+      const result = run.result();
       return {
-        ...run.result(),
+        ...result,
+        ...(lines !== null && !result.ok && { story: storyOf(run, lines) }),
         ...(watch && { reached: watch.reached }),
         ...(recorder && { course: recorder.course() }),
       };
@@ -310,6 +324,12 @@ async function runScenario(
       trace?.close();
     }
   });
+}
+
+/** Without its last line, the violation, which the result has anyway. */
+function storyOf(run: Run, lines: readonly string[]): string[] {
+  const [violation] = run.world.violations;
+  return shortStory(run, lines, violation).slice(0, violation === undefined ? undefined : -1);
 }
 
 function writeDump(run: Run, path: string): void {

@@ -92,6 +92,11 @@ export async function planScenarios(
 ): Promise<PlannedScenario[]> {
   if (words.length === 0 && (flags.use ?? flags.workload ?? flags.program) === undefined)
     throw usageError("no scenario given; see `patina sim --list` for the built-in ones");
+  const stray = words.find((word) => /\.[cm]?[jt]s$/.test(word));
+  if (flags.program !== undefined && stray !== undefined)
+    throw usageError(
+      `${stray} is not a scenario; write --program ${stray} for another program, or --use ${stray} for a module`,
+    );
   const isPlotted = (flags.plot ?? flags.cdf ?? flags.overTime) !== undefined;
   const isStudy =
     (flags.vary ?? flags.variant ?? flags.csv ?? flags.measure) !== undefined ||

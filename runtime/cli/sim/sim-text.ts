@@ -1,7 +1,9 @@
 /** What `patina sim` prints for people. */
+import { shellWord } from "../../../core/base/shell-word.ts";
 import type { RunResult, Times } from "../../../sim/measure/result.ts";
 import { failingReasons } from "../../../sim/measure/untested.ts";
 import { verdictOf, wasEndedEarly, writesText } from "../../../sim/measure/verdict.ts";
+import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import { neverHappened } from "./module-tally.ts";
@@ -38,7 +40,9 @@ export function runText(
   lines.push(
     ...facts(shown, result),
     ...doublecheckLines(result, paint),
+    ...storyLines(result),
     ...violationLines(result, paint),
+    ...replayLines(result),
   );
   return lines;
 }
@@ -125,6 +129,17 @@ function violationLines(result: TaskResult, paint: Paint): string[] {
   const [first] = result.violations;
   if (first !== undefined && !result.ok) lines.push(`  repeat with: ${first.repro}`);
   return lines;
+}
+
+function storyLines({ story = [] }: TaskResult): string[] {
+  return story.map((line) => `  ${escapeForTerminal(line)}`);
+}
+
+function replayLines({ story, trace }: TaskResult): string[] {
+  if (story === undefined) return [];
+  return trace === undefined
+    ? ["  to watch it: add --trace FILE, and then run patina replay FILE"]
+    : [`  to watch it: patina replay ${shellWord(trace)}`];
 }
 
 function trafficText(
@@ -223,11 +238,13 @@ export function failedLines(
   where: (result: TaskResult) => string = () => "",
 ): string[] {
   const shown = some.slice(0, maxListed);
-  const lines = shown.flatMap((result) => [
+  const lines = shown.flatMap((result, i) => [
     `run ${result.run}${where(result)}: ${verdict(result, paint)}`,
     ...doublecheckLines(result, paint),
+    ...(i === 0 ? storyLines(result) : []),
     ...violationLines(result, paint),
     ...(result.repro === undefined ? [] : [`  repeat with: ${result.repro}`]),
+    ...(i === 0 || result.trace !== undefined ? replayLines(result) : []),
   ]);
   const more = count - shown.length;
   return more === 0

@@ -110,6 +110,12 @@ export async function assertCluster(
     await fc.assert(property, { ...parameters, seed, ...(numRuns !== undefined && { numRuns }) });
   } catch (error) {
     const { cause, message } = error as Error;
+    // No drawn value is to blame for these.
+    if (cause instanceof ScenarioError && /^(setup|programs)\b/.test(cause.path ?? "")) {
+      const lacksSchema =
+        cause.path === "setup" && !("schema" in test && test.schema !== undefined);
+      throw lacksSchema ? new ScenarioError("", `${cause.message}; the test has no schema`) : cause;
+    }
     // The test itself is wrong, as with a drawn cluster that is not valid. Some reporters show no cause.
     throw cause instanceof ScenarioError
       ? new ScenarioError("", `${cause.message}\n${message}`)

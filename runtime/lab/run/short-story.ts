@@ -116,7 +116,11 @@ function linesOf(
         if (event.k === "fault" && struckAt.has(event.t)) told.add(event.id);
         return told.has(event.id) ? [] : line(ranks.fault);
       case "note":
-        return event.client === "trigger" ? line(ranks.fault, event.text) : line(ranks.role);
+        if (event.client === "trigger") return line(ranks.fault, event.text);
+        // A program's notes are its requests to other programs.
+        if (event.client?.includes("@") === true)
+          return line(ranks.call, `${event.client} ${event.text}`);
+        return line(ranks.role);
       case "log":
         return line(lastLines.has(event) ? ranks.output : ranks.call);
       case "exit":

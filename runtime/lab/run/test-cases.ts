@@ -18,7 +18,7 @@ import type { RunResult } from "../../../sim/measure/result.ts";
 import { isMistake } from "../../../sim/measure/sql-errors.ts";
 import { excused } from "../../../sim/measure/untested.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
-import { hostsNeeded } from "../../../sim/module/programs.ts";
+import { hostsNeeded, optionsOf } from "../../../sim/module/programs.ts";
 import { moduleKeys, readModule, withModule } from "../../../sim/module/read-module.ts";
 import type { Any } from "../../../sim/protocol/api.ts";
 import { callersFolder } from "../../../sim/protocol/user-code.ts";
@@ -58,6 +58,7 @@ const testKeys = [
   "shrinkMs",
   "trace",
 ];
+const parameterKeys = ["numRuns", "seed", "path", "endOnFailure", "verbose"];
 /** The least common multiple of 1 to 6: taken modulo their number, the nodes of small clusters are equally likely. */
 const nodeDraws = 60;
 /** How many values of an arbitrary tell what sort of test it makes. */
@@ -83,6 +84,12 @@ export class TestCases {
 
   /** @param seed that of fast-check, if it is known @throws ScenarioError if the test is not valid */
   constructor(test: AnyTest, seed?: number) {
+    const misplaced = parameterKeys.find((key) => Object.hasOwn(test ?? {}, key));
+    if (misplaced !== undefined)
+      throw new ScenarioError(
+        misplaced,
+        "is a parameter of fast-check; put it in the second argument of assertCluster or fc.assert",
+      );
     readObject(test, "", [...moduleKeys, ...testKeys]);
     const {
       schema,
@@ -121,6 +128,7 @@ export class TestCases {
     this.#traceFile = trace === undefined ? null : resolve(readString(trace, "trace"));
     if (cluster !== undefined && !isArbitrary(cluster))
       withModule(defineScenario({ ...(cluster as ScenarioFile), ...this.#fixed }), this.#module);
+    if (cluster === undefined) checkStarts(module);
     const drawnClusters = arbitraryOf(cluster ?? this.#usualClusters());
     this.mustAwait =
       hasProtocol || isWhole || samplesOf(drawnClusters).some((one) => one?.wholeNodes === true);
@@ -212,6 +220,18 @@ export class TestCases {
     this.#stories.set(one, text);
     const ofSeed = this.#seed === undefined ? "" : ` with { seed: ${this.#seed} }`;
     this.arbitrary.failed(`A case has failed${ofSeed}: ${why.split("\n")[0]}${text}`);
+  }
+}
+
+/** @throws ScenarioError if a program would start after the end of a default case */
+function checkStarts({ programs = {} }: SimModule): void {
+  for (const [name, program] of Object.entries(programs)) {
+    const { atMs = 0 } = optionsOf(program);
+    if (atMs > programDurationMs)
+      throw new ScenarioError(
+        `programs.${name}.atMs`,
+        `${atMs} is after durationMs, ${programDurationMs}; start it sooner, or give cluster a longer durationMs`,
+      );
   }
 }
 

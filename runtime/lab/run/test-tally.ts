@@ -1,6 +1,8 @@
 /** What the cases of one test have done. A single case may do nothing, as when its node is down; all together may not. */
 import type { SimModule } from "../../../sim/module/api.ts";
+import { InvalidStatements } from "../../../sim/module/invalid-statements.ts";
 import { mergeOutcomes, neverSeen, type Outcomes } from "../../../sim/module/outcomes.ts";
+import { type OneOff, oneOffsOf } from "../../../sim/module/unfinished-programs.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { reasonTexts, untestedIn } from "../../../sim/measure/untested.ts";
 import type { Run } from "./run.ts";
@@ -17,11 +19,18 @@ export class TestTally {
   /** A test with `sometimes` says itself what must happen, which may be that every call is refused. */
   readonly #hasSometimes: boolean;
   #hasProperty: boolean;
-  readonly #transactions = { all: 0, finished: 0 };
+  readonly #transactions = { all: 0, finished: 0, ended: 0 };
   readonly #writes = { all: 0, ok: 0, changing: 0 };
   readonly #calls = { all: 0, ok: 0 };
   readonly #hasPrograms: boolean;
-  #hasOutput = false;
+  readonly #programs: SimModule["programs"];
+  readonly #invalid = new InvalidStatements();
+  /** For each way in which a program did not finish, the number of cases. */
+  readonly #unfinished = new Map<string, number>();
+  /** The programs that run once, each with the reason why it has finished in no case, or null. */
+  readonly #neverFinished = new Map<string, string | null>();
+  /** Whether programs have printed, or reached each other. */
+  #haveWorked = false;
   #outcomes: Outcomes = {};
   #reachedNode = false;
   #refusal: string | null = null;
@@ -38,6 +47,7 @@ export class TestTally {
       ...clients,
     });
     this.#hasPrograms = module.programs !== undefined;
+    this.#programs = module.programs;
     // A program may make assertions.
     this.#hasProperty =
       hasChecks || this.#hasPrograms || named.length > 0 || (observe ?? workload) !== undefined;
@@ -49,22 +59,30 @@ export class TestTally {
 
   add(
     { sometimes, outcomes, untested = {}, warnings = [] }: RunResult,
-    { history, output, exits }: Pick<Run, "history" | "output" | "exits">,
+    { history, exits, scenario }: Pick<Run, "history" | "exits" | "scenario">,
     clients: TransactionClients,
   ): void {
-    const { all, finished } = clients.counts(exits);
+    const { all, finished, ended } = clients.counts(exits);
     this.#outcomes = mergeOutcomes(this.#outcomes, outcomes);
-    this.#hasOutput ||= output.length > 0;
-    // A case has too few transactions to judge its calls alone.
-    const { "failed-calls": _, ...others } = untested;
+    // A case has too few transactions to judge its calls alone, and a fault may end any program.
+    const { "failed-calls": _, "no-calls": idle, "unfinished-programs": __, ...others } = untested;
+    this.#haveWorked ||= this.#hasPrograms && idle === undefined;
+    this.#invalid.add(history);
+    if (scenario.expect.allow?.includes("unfinished-programs") !== true)
+      for (const one of oneOffsOf(this.#programs, exits, scenario.nodes.length))
+        this.#addOneOff(one);
     this.#results.push({ untested: all > 0 || this.#hasPrograms ? others : untested });
-    this.#warnings = warnings.filter(
-      (text) => this.#warnings?.includes(text) ?? text !== reasonTexts["no-properties"],
-    );
+    const isCounted = (text: string): boolean =>
+      this.#unfinished.has(text) ||
+      clients.programs.some((name) => text.startsWith(`programs.${name} did not finish`));
+    this.#warnings = warnings
+      .filter((text) => !isCounted(text))
+      .filter((text) => this.#warnings?.includes(text) ?? text !== reasonTexts["no-properties"]);
     for (const name of this.#never) if (sometimes?.[name] === true) this.#never.delete(name);
     this.#hasProperty ||= clients.mayAssert;
     this.#transactions.all += all;
     this.#transactions.finished += finished;
+    this.#transactions.ended += ended;
     for (const { op, options, answer } of history) {
       const isWrite = op !== "query" && options.readOnly !== true;
       for (const counts of isWrite ? [this.#calls, this.#writes] : [this.#calls]) {
@@ -91,10 +109,17 @@ export class TestTally {
 
   /** What the cases have left out. */
   get warning(): string | null {
-    const { all, finished } = this.#transactions;
-    if (finished === all)
-      return this.#isUnlucky ? "every call found its node down" : (this.#warnings?.[0] ?? null);
-    return `${all - finished} of ${all} transactions did not finish; give calls a timeoutMs, or the cluster a longer durationMs`;
+    const usual = this.#isUnlucky ? "every call found its node down" : this.#warnings?.[0];
+    const lines = new Set([
+      this.#cutOff ?? usual,
+      this.#ended,
+      ...this.#invalid.found().map(({ text }) => text),
+      ...Array.from(
+        this.#unfinished,
+        ([text, cases]) => `in ${cases} of ${this.cases} cases, ${text}`,
+      ),
+    ]);
+    return [...lines].filter((line) => line != null).join("\n") || null;
   }
 
   /** The documented outcomes that the calls could have had, and never had. */
@@ -102,16 +127,38 @@ export class TestTally {
     return neverSeen(this.#outcomes);
   }
 
+  #addOneOff({ name, hasFinished, problem }: OneOff): void {
+    if (problem !== null) this.#unfinished.set(problem, (this.#unfinished.get(problem) ?? 0) + 1);
+    if (hasFinished) this.#neverFinished.set(name, null);
+    else if (!this.#neverFinished.has(name)) this.#neverFinished.set(name, problem);
+  }
+
+  get #cutOff(): string | null {
+    const { all, finished } = this.#transactions;
+    if (finished === all) return null;
+    return `${all - finished} of ${all} transactions did not finish; give calls a timeoutMs, or the cluster a longer durationMs`;
+  }
+
+  get #ended(): string | null {
+    const { all, ended } = this.#transactions;
+    if (ended === 0) return null;
+    return `${ended} of ${all + ended} transactions were killed, or crashed of an outage`;
+  }
+
   get #isUnlucky(): boolean {
     return !this.#reachedNode && this.#calls.all > 0 && this.#calls.all < fewCalls;
   }
 
   #whyUntested(): string | null {
-    if (this.#transactions.all > 0 && this.#transactions.finished === 0) return this.warning;
+    const unfinished = this.#transactions.finished === 0 ? (this.#cutOff ?? this.#ended) : null;
+    if (unfinished !== null) return unfinished;
+    const never = this.#neverFinished.values().find((problem) => problem !== null);
+    if (never !== undefined)
+      return `in every case, ${never}; a program with atMs or restart: "never" must exit with 0`;
     if (this.#hasSometimes || this.#isUnlucky) return null;
     const remedy = "if that is intended, state it as a sometimes property";
     // Programs may have only each other to talk to.
-    if (this.#calls.all === 0) return this.#hasOutput ? null : `no call was made; ${remedy}`;
+    if (this.#calls.all === 0) return this.#haveWorked ? null : `no call was made; ${remedy}`;
     const [{ all, ok }, what] =
       this.#writes.all > 0 ? [this.#writes, "writes"] : [this.#calls, "calls"];
     if (ok === 0) return `all ${all} ${what} failed (${this.#refusal ?? "no answer"}); ${remedy}`;

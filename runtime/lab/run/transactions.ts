@@ -87,6 +87,11 @@ export class TransactionClients {
     }
   }
 
+  /** The names of the programs that are transactions. */
+  get programs(): string[] {
+    return Object.keys(this.#programs);
+  }
+
   addedTo(module: SimModule): SimModule {
     const programs = { ...module.programs, ...this.#programs };
     const hasPrograms = Object.keys(programs).length > 0;
@@ -97,11 +102,15 @@ export class TransactionClients {
     };
   }
 
-  /** Leaves out the async transactions that a fault has ended, or kept from starting. */
-  counts(exits: readonly ProgramExit[]): { readonly all: number; readonly finished: number } {
+  /** `ended` counts the async transactions that a fault has ended. `all` has neither those, nor those that never started. */
+  counts(exits: readonly ProgramExit[]): Readonly<Record<"all" | "finished" | "ended", number>> {
     const cutOff = this.#running.difference(new Set(exits.map(({ program }) => program)));
     const all = Object.keys(this.#scripts).length + this.#returned + cutOff.size;
-    return { all, finished: this.#finished + this.#returned };
+    return {
+      all,
+      finished: this.#finished + this.#returned,
+      ended: this.#running.size - cutOff.size,
+    };
   }
 
   async #await(name: string, transaction: AsyncTransaction, host: ProgramHost): Promise<void> {

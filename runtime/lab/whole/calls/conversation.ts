@@ -19,8 +19,13 @@ export const connecting: Asked = {
 };
 
 export type Heard =
-  /** `opensStream`: further lines follow. */
-  | { readonly asked: Asked; readonly answer: Answer; readonly opensStream?: boolean }
+  /** `opensStream`: further lines follow. `isNew`: only this answer makes it a call. */
+  | {
+      readonly asked: Asked;
+      readonly answer: Answer;
+      readonly opensStream?: boolean;
+      readonly isNew?: boolean;
+    }
   | { readonly asked: Asked; readonly lines: readonly string[] }
   | { readonly asked: Asked; readonly end: string };
 

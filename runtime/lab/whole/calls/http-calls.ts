@@ -129,7 +129,7 @@ export function rowsAnswer(lines: readonly string[]): Answer {
 }
 
 /** A body as JSON if it is that, and otherwise as text. */
-function valueOf(text: string): unknown {
+export function valueOf(text: string): unknown {
   if (text === "") return null;
   if (text.length > maxParsedLength) return `(${text.length} characters)`;
   try {

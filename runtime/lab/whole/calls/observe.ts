@@ -1,4 +1,4 @@
-/** Watches the connections from programs to nodes. Whichever library a program uses, its calls pass here. */
+/** Watches the connections that programs open. Whichever library a program uses, its calls pass here. */
 import type { CallFaults } from "../../../../sim/faults/call-faults.ts";
 import type { CallLog } from "../../../../sim/module/call-log.ts";
 import { clientName } from "../../../../sim/module/programs.ts";
@@ -11,6 +11,7 @@ import { HeldLocks } from "./held-locks.ts";
 import { HttpConversation } from "./http-conversation.ts";
 import { ObservedConnection } from "./observed-connection.ts";
 import { PostgresConversation } from "./postgres-conversation.ts";
+import { ProgramConnection } from "./program-connection.ts";
 
 const interfaces = new Map<number | string, "http" | "consul" | "postgres">([
   [ports.api, "http"],
@@ -29,8 +30,15 @@ export function observeCalls(
     const { program } = process.options;
     const via = interfaces.get(to);
     const node = bridge.world.nodes[target.n] as HostedNode | undefined;
-    if (program === undefined || via === undefined || node === undefined) return null;
-    if (!bridge.hasBegun) return null;
+    if (program === undefined || node === undefined || !bridge.hasBegun) return null;
+    const client = clientName(program.name, machine.name);
+    if (via === undefined) {
+      if (program.isBuiltIn === true) return null;
+      return new ProgramConnection(`${target.name}:${to}`, {
+        connected: () => void (log.hasReachedProgram = true),
+        note: (text) => bridge.note(machine.n, client, text),
+      });
+    }
     const locks = locksOf.get(process) ?? new HeldLocks();
     locksOf.set(process, locks);
     return new ObservedConnection({
@@ -42,7 +50,7 @@ export function observeCalls(
       via,
       locks,
       conversation: via === "postgres" ? new PostgresConversation() : new HttpConversation(),
-      client: clientName(program.name, machine.name),
+      client,
       program: { name: program.name, host: machine.n },
       isOfModule: program.isBuiltIn !== true,
     });

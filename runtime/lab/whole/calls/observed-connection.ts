@@ -142,6 +142,7 @@ export class ObservedConnection implements Interceptor {
   #hear(heard: Heard, next: () => void): void {
     const { log } = this.#parts;
     const { asked } = heard;
+    if ("isNew" in heard && heard.isNew === true) this.#begin(asked);
     const open = this.#open.get(asked);
     if (open === undefined) return next();
     if ("end" in heard) {

@@ -36,8 +36,10 @@ export class PostgresConversation implements Conversation {
   readonly #fromNode = new Inbox();
   readonly #prepared = new Map<string, string>();
   readonly #portals = new Map<string, Statement>();
-  /** What each ReadyForQuery will answer; null where nothing was executed. */
-  readonly #waiting: (Asked | null)[] = [];
+  /** What each ReadyForQuery will answer; where nothing was executed, the text that was prepared, if any. */
+  readonly #waiting: (Asked | string)[] = [];
+  /** The last text that was prepared since the last Sync. */
+  #parsed = "";
   /** The statements since the last Sync, and whether they are a call already. */
   #batch: Statement[] = [];
   #isBatchAsked = false;
@@ -72,8 +74,10 @@ export class PostgresConversation implements Conversation {
       const message = this.#fromNode.take(backendTypes, maxBytes);
       if (message === null) return heard;
       if (!this.#response(message)) continue;
-      const [asked, answer] = [this.#waiting.shift(), this.#takeAnswer()];
-      if (asked != null) heard.push({ asked, answer: completed(answer, asked) });
+      const [asked = "", answer] = [this.#waiting.shift(), this.#takeAnswer()];
+      if (typeof asked !== "string") heard.push({ asked, answer: completed(answer, asked) });
+      else if (asked !== "" && !answer.ok)
+        heard.push({ asked: refused(asked), answer, isNew: true });
     }
   }
 
@@ -85,9 +89,12 @@ export class PostgresConversation implements Conversation {
         return this.#hasStarted ? [this.#await(connecting)] : [];
       case "Q":
         return [this.#ask([{ sql: message.string() }])];
-      case "P":
-        this.#prepared.set(message.string(), message.string());
+      case "P": {
+        const name = message.string();
+        this.#parsed = message.string();
+        this.#prepared.set(name, this.#parsed);
         return [];
+      }
       case "B":
         this.#portals.set(message.string(), this.#bound(message));
         return [];
@@ -96,8 +103,8 @@ export class PostgresConversation implements Conversation {
         return [];
       case "S": {
         const calls = this.#askBatch();
-        if (!this.#isBatchAsked) this.#waiting.push(null);
-        [this.#batch, this.#isBatchAsked] = [[], false];
+        if (!this.#isBatchAsked) this.#waiting.push(this.#parsed);
+        [this.#batch, this.#isBatchAsked, this.#parsed] = [[], false, ""];
         return calls;
       }
       default:
@@ -124,7 +131,7 @@ export class PostgresConversation implements Conversation {
   #ask(statements: readonly Statement[]): Asked {
     const sql = statements.map((statement) => statement.sql).join(";");
     const commits = commitPattern.test(sql);
-    const writes = !readPattern.test(firstWord(sql)) || writePattern.test(sql);
+    const writes = isWrite(sql);
     const staysOpen = this.#isInTransaction || /^(BEGIN|START)$/i.test(firstWord(sql));
     if (writes && !commits) this.#lastWrite = shapeOf(sql);
     return this.#await({
@@ -190,6 +197,16 @@ export class PostgresConversation implements Conversation {
       return { ok: false, status: 400, ...error, mayHaveRun: unknownStates.includes(error.code) };
     return success(results.length > 0 ? results : [{ rows, rowsAffected: 0 }], "", null);
   }
+}
+
+function isWrite(sql: string): boolean {
+  return !readPattern.test(firstWord(sql)) || writePattern.test(sql);
+}
+
+/** Some drivers prepare a statement first, and never execute one that is refused then. */
+function refused(sql: string): Asked {
+  const op = isWrite(sql) ? "execute" : "query";
+  return { op, statements: [{ sql }], options: {}, mayCommit: false };
 }
 
 function completed(answer: Answer, { op }: Asked): Answer {

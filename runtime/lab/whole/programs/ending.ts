@@ -2,7 +2,7 @@
  * Decides when a module's programs have had their time after the faults. Most never end by themselves, and one that
  * waits for a lease to expire looks like one that has nothing left to do. So the properties have a say.
  */
-import type { ProgramStage } from "../../../../sim/module/programs.ts";
+import { isOneOff, type ProgramStage } from "../../../../sim/module/programs.ts";
 import type { SimWorld } from "../../../../sim/world/world.ts";
 import type { Service } from "./service.ts";
 
@@ -54,7 +54,7 @@ export class Ending {
       isStarting || nowMs - Math.max(startedMs, scenario.durationMs) < restMs;
     // One that runs once is meant to end, and one that keeps failing must be seen to do so.
     const isAwaited = (one: Service): boolean =>
-      one.spec.atMs !== undefined || (isYoung(one) && (one.hasFailed || pastMs < busyMs));
+      isOneOff(one.spec) || (isYoung(one) && (one.hasFailed || pastMs < busyMs));
     if (active.some(isAwaited)) return false;
     const isAtRest =
       nowMs - Math.max(this.printedMs, disturbedUs / 1000) >= restMs && !stage.hasOpenCalls();

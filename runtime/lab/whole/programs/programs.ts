@@ -148,7 +148,7 @@ export class Programs implements Supervisor {
     thrown?: { readonly error: unknown },
   ): string | null {
     if (code === null || code === 0) return null;
-    const how = error ?? `exits with ${code}`;
+    const how = (error ?? `exits with ${code}`) + realAddressHint(service.spec, error);
     const isBuiltIn = service.spec.heard !== undefined;
     if (thrown !== undefined && (isBuiltIn || !isOutage(thrown.error))) return how;
     if (isBuiltIn || this.#ending.hasStopped) return null;
@@ -176,4 +176,10 @@ export class Programs implements Supervisor {
   get #ofModule(): Service[] {
     return this.#services.filter(({ spec }) => spec.heard === undefined);
   }
+}
+
+/** A pool opens its sockets only when it is used, so those of one from outside a function are simulated, and nothing refuses them. */
+function realAddressHint({ run }: ProgramSpec, error = ""): string {
+  if (run instanceof URL || !/ECONNREFUSED 127\./.test(error)) return "";
+  return "\nif this is a pool from outside the function, its address may be of the real machine; make clients and pools within the function";
 }
