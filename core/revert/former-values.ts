@@ -41,7 +41,7 @@ export function formerValue(
       isKnown =
         k >= from
           ? isFound(write.after[column]) || isFound(write.before[column])
-          : writes.isVoid(write) && write.revert === undefined && isFound(write.after[column]);
+          : writes.isTakenBack(write) && isFound(write.after[column]);
     }
     if (!isKnown) return found;
   }

@@ -76,7 +76,7 @@ interface Existence {
   readonly exists: boolean;
   /** The writes since the last delete that counts. */
   readonly writes: readonly RowWrite[];
-  /** The last insert among them that counts, or whose row a write that counts has changed. */
+  /** The last insert or revert among them that counts, or the insert whose row a write that counts has changed. */
   readonly birth: RowWrite | undefined;
 }
 
@@ -96,7 +96,8 @@ function replay(all: RowWrites): Existence {
     if (write.kind !== "update") lastInsert = write;
     // This update was concurrent with a delete, and has lost to it.
     else if (!exists && lastInsert === undefined) continue;
-    if (counts && (!exists || write.kind !== "update")) [exists, birth] = [true, lastInsert];
+    if (counts && write.revert?.adds === false) [exists, birth] = [true, write];
+    else if (counts && (!exists || write.kind !== "update")) [exists, birth] = [true, lastInsert];
     writes.push(write);
   }
   return { exists, writes, birth };

@@ -50,6 +50,7 @@ export class RowWrites {
   readonly asked: readonly RowWrite[];
   readonly #asked: Reversal;
   readonly #void = new Set<RowWrite>();
+  readonly #takenBack = new Set<RowWrite>();
   readonly #ownStamps = new Set<string>();
 
   constructor(recorded: readonly RowWrite[], asked: Reversal) {
@@ -59,17 +60,28 @@ export class RowWrites {
     this.asked = this.all.filter((write) => names(asked, write));
     const earlier = writes.flatMap(({ revert }) => revert ?? []).sort((a, b) => a.atMs - b.atMs);
     const reversals = [...earlier, asked];
+    const arePast = writes.every((write) => !write.revert || precedes(write, this.asked));
     for (const write of writes) {
       const last = reversals.findLast((one) => names(one, write));
-      const isVoid = write.revert !== undefined || last?.undone.has(write.actor, write.version);
+      const isTakenBack = last?.undone.has(write.actor, write.version) === true;
+      const isVoid = arePast ? isTakenBack && last === asked : isTakenBack || !!write.revert;
+      if (isTakenBack) this.#takenBack.add(write);
       if (isVoid) this.#void.add(write);
       if (isVoid || last === asked) this.#ownStamps.add(stampText(write));
     }
   }
 
-  /** Whether the row is to be as if the write had not happened. A revert only stands for other writes, so it never counts. */
+  /**
+   * Whether the row is to be as if the write had not happened. A revert only stands for other writes, so it does not count.
+   * But if all reverts ran before the asked writes, the row that they left holds, since the history may lack their reasons.
+   */
   isVoid(write: RowWrite): boolean {
     return this.#void.has(write);
+  }
+
+  /** Whether this revert or an earlier one takes the write back. */
+  isTakenBack(write: RowWrite): boolean {
+    return this.#takenBack.has(write);
   }
 
   /** Whether this revert takes the write back, or brings it back. */
@@ -91,6 +103,15 @@ function withoutLoneReverts(writes: readonly RowWrite[]): RowWrite[] {
     const isLone = revert !== undefined && !writes.some((other) => names(revert, other));
     return isLone ? { ...write, revert: undefined } : write;
   });
+}
+
+/** Whether a revert made the write before any of the others was made. */
+function precedes(write: RowWrite, others: readonly RowWrite[]): boolean {
+  const revert = write.revert as EarlierRevert;
+  return others.every(
+    (other) =>
+      revert.atMs <= other.stamp.ms && compareWrites(write, other) < 0 && !names(revert, other),
+  );
 }
 
 export function names({ undone, redone }: Reversal, { actor, version }: RowWrite): boolean {

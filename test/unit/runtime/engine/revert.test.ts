@@ -133,6 +133,22 @@ test.each([
   },
 );
 
+test.each(["DELETE FROM t", "UPDATE t SET v = 'bad', n = n + 1"])(
+  "UN01: a second accident is reverted when the history shows only part of the first: %s",
+  async (sql) => {
+    const { a, b } = start(simple);
+    a.write("app", "INSERT INTO t VALUES (1, NULL, 3)");
+    const first = a.write("bad", sql);
+    vi.setSystemTime(Date.now() + 25_000);
+    const second = a.write("bad", "REPLACE INTO t VALUES (1, NULL, 0)");
+    vi.setSystemTime(Date.now() + 25_000);
+    await a.revert([first, second]);
+    vi.setSystemTime(Date.now() + 30_000);
+    await a.revert([b.write("bad", "DELETE FROM t")]);
+    expect(b.rows(all)).toEqual([[1, null, 3]]);
+  },
+);
+
 test.each(["a young history", "an absent member"])(
   "UN03: a good write between two bad ones comes back despite %s",
   async (circumstance) => {
