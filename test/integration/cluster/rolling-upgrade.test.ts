@@ -110,6 +110,19 @@ async function askEachOther({ cluster, consul, postgresPorts }: Fleet, upgraded:
   }
 }
 
+/** The older members keep no history, and apply a revert like any write. */
+async function undoMistake(cluster: LocalCluster, upgraded: number): Promise<void> {
+  const client = new PatinaClient({ address: cluster.node(upgraded).api });
+  const before = await tableOf(cluster, upgraded, "holders");
+  await cluster.node(upgraded).commit(["DELETE FROM holders"]);
+  const { transactions, members } = await client.history({ table: "holders", limit: 1 });
+  const silent = members.flatMap(({ name, error }) => (error === null ? [] : name));
+  expect(silent).toEqual(all.filter((i) => i > upgraded).map((i) => `n${i}`));
+  await client.revert({ transactions: transactions.map(({ id }) => id), apply: true });
+  await cluster.node(upgraded).transact([hit("/undone")], "?wait=all&wait_timeout=60");
+  for (const i of all) expect(await tableOf(cluster, i, "holders")).toEqual(before);
+}
+
 async function restart(cluster: LocalCluster, i: number): Promise<void> {
   await cluster.stop(i);
   await cluster.start(i);
@@ -178,7 +191,7 @@ class Clients {
 }
 
 test(
-  "a rolling upgrade under writes, waits, locks and purges ends with the right rows",
+  "a rolling upgrade under writes, waits, locks, reverts and purges ends with the right rows",
   needs,
   async () => {
     const fleet = await olderFleet();
@@ -192,6 +205,7 @@ test(
       await restart(cluster, i);
       clients.start(i);
       await askEachOther(fleet, i);
+      await undoMistake(cluster, i);
     }
     for (const state of await purgeNow(cluster)) expect(state).toMatch(/erased|keeping/);
     await bringBack(cluster);
@@ -200,7 +214,11 @@ test(
 
     const kv = { ...Object.fromEntries(clients.kv), inserted: "there", updated: "there" };
     for (const i of [...all, off]) {
-      expect(await tableOf(cluster, i, "hits")).toEqual({ ...clients.hits, "/off": 2 });
+      expect(await tableOf(cluster, i, "hits")).toEqual({
+        ...clients.hits,
+        "/off": 2,
+        "/undone": 3,
+      });
       expect(await tableOf(cluster, i, "kv")).toEqual(kv);
       const { db, counters } = await cluster.node(i).status();
       expect([db.left_out, counters["rebuilds_total"]]).toEqual([0, Number(i === off)]);

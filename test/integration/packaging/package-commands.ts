@@ -26,7 +26,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     import: { args: [at("copy.csv"), ...node], says: "no such file" },
     export: { args: ["-", ...node], says: "INSERT INTO" },
     sql: { args: [...node, "-e", "SELECT v FROM kv"], says: "one" },
-    history: { args: node, says: "the history reaches back to" },
+    history: { args: node, says: "INSERT INTO kv VALUES" },
     purge: { args: node, says: "all members have erased" },
     revert: { args: ["n0:999", ...node], says: "is not in the history" },
     init: { args: ["--dir", at("first")], says: "patina agent" },
