@@ -17,17 +17,24 @@ import { timeText } from "../common/time-text.ts";
 /** `--json` has them whole. */
 const maxValueLength = 120;
 
-/** @param isRow whether the question was about one row, so that the transaction's others are not missing */
+/** Of a transaction in a list. */
+const maxStatements = 5;
+
+/** @param asked what the question was about. For a row, the transaction's other rows are not missing. */
 export function transactionLines(
   { id, time, token, statements, tables, changes }: HistoryTransaction,
-  isRow: boolean,
+  asked: "transaction" | "row" | "list",
   paint: Paint,
 ): string[] {
+  const isRow = asked === "row";
+  const shown = statements?.slice(0, asked === "transaction" ? undefined : maxStatements);
+  const hidden = (statements?.length ?? 0) - (shown?.length ?? 0);
   const who = token === null ? "no token" : `token ${token}`;
   const count = tables.reduce((sum, one) => sum + one.inserted + one.updated + one.deleted, 0);
   const left = isRow || changes.length === 0 ? 0 : count - changes.length;
   const details = [
-    ...(statements?.map(statementText) ?? ["(you may not see its statements)"]),
+    ...(shown?.map(statementText) ?? ["(you may not see its statements)"]),
+    ...(hidden > 0 ? [`… and ${plural(hidden, "more statement")}`] : []),
     ...changes.map(changeText),
     ...(left > 0 ? [`… and ${plural(left, "more row")}`] : []),
     ...(isRow && changes.length === 0 ? ["it may have changed this row"] : []),

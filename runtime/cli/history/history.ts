@@ -42,9 +42,10 @@ export async function historyCommand(
   });
   if (flags.json === true) terminal.print(historyText(answer));
   else {
+    const asked = isId ? "transaction" : isRow ? "row" : "list";
     answer.transactions.forEach((transaction, i) => {
       if (i > 0) terminal.print("");
-      for (const line of transactionLines(transaction, isRow, terminal.paint)) terminal.print(line);
+      for (const line of transactionLines(transaction, asked, terminal.paint)) terminal.print(line);
     });
     if (answer.transactions.length === 0) terminal.talk("no transaction found");
     for (const line of reachLines(answer)) terminal.talk(line);

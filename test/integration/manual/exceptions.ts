@@ -75,6 +75,8 @@ const canaries = "it takes several nodes; test/integration/cluster/canary.test.t
 const backups =
   "it needs a mounted folder; test/integration/node/continuous-backup.test.ts has its like";
 const procedure = "it takes several hosts; procedures.test.ts runs it";
+const reverts =
+  "it needs a bad write and its name; test/integration/whole/revert.test.ts has its like";
 const goesOn = "it goes on until Ctrl-C; test/integration/http/subscriptions.test.ts has its like";
 
 /** By page and first line. Their `patina` commands are still held against the program. */
@@ -86,6 +88,9 @@ export const cannotRun: Readonly<Record<string, string>> = {
     "it installs the project and runs these tests; test/integration/cli/demo.test.ts runs the demo",
   "README.md: npx patina run --use raft.ts --nodes 5 --record failure    # ✗ not linearizable":
     real,
+  "README.md: npx patina history people 1     # who changed this row, when, and from what": reverts,
+  "docs/operate/revert.md: patina revert fra-1:5812": reverts,
+  "docs/operate/revert.md: patina revert --by deploy --since 15m": reverts,
   "docs/simulate/real-nodes.md: patina run --use raft.ts --nodes 5 --record failure": real,
   "docs/develop/custom-policies.md: npm install --save-dev fast-check":
     "it installs a package; test/integration/node/custom-policies.test.ts runs such a module",

@@ -1,10 +1,12 @@
-/** Keeps the values of tables without history out of the statements that are recorded. */
+/** Chooses the statements that are recorded: no queries, and none with the values of a table without history. */
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { WriteSource } from "./records.ts";
 import type { PendingTable } from "./segment-encoder.ts";
 
 /** It has the secrets of health checks, which only an administrator may read. */
 const secretTable = "catalog_registrations";
+
+const query = /^\s*SELECT\b/i;
 
 export class StatementFilter {
   #plans: ReadonlyMap<string, TablePlan> | null = null;
@@ -24,7 +26,8 @@ export class StatementFilter {
     const mayTell =
       tables.some(({ plan }) => plan.schema.noHistory === true) ||
       statements.some(({ sql }, i) => sql !== statements[i - 1]?.sql && this.#unrecorded.test(sql));
-    return mayTell ? { ...source, statements: [] } : source;
+    const recorded = mayTell ? [] : statements.filter(({ sql }) => !query.test(sql));
+    return { ...source, statements: recorded };
   }
 
   #adopt(plans: ReadonlyMap<string, TablePlan>): void {

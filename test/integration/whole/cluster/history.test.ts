@@ -142,6 +142,17 @@ test("the history follows renames, and a dropped table is only for those who may
     expect((await history({}, "watcher")).transactions).toEqual([]);
   }));
 
+test("a list shows a transaction's first statements, and no history has its queries", () =>
+  run(async () => {
+    const writes = [3, 4, 5, 6, 7, 8, 9].map((n) => `REPLACE INTO apps (id) VALUES (${n})`);
+    await write(a, "deployer", "SELECT 1", ...writes);
+    const listed = (await patina("history", "apps", "7", "--limit", "1")).stdout;
+    expect(listed.match(/REPLACE|SELECT/g)).toHaveLength(5);
+    expect(listed).toContain("… and 2 more statements");
+    const whole = (await patina("history", listed.split(" ")[0] as string)).stdout;
+    expect(whole.match(/REPLACE|SELECT/g)).toEqual(writes.map(() => "REPLACE"));
+  }));
+
 test("a member that is away is named, and has its history again after a crash", () =>
   run(async () => {
     await a.stop("SIGKILL");
