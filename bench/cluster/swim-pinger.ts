@@ -106,6 +106,7 @@ async function ping({
     tls,
     kind,
     events: {
+      greeting: () => ({ marks: [], history: "none", role: "joiner", expects: "nothing" }),
       message(_from, channel, bytes) {
         if (channel !== "swim") return;
         const decoded = decodeSwim(bytes);

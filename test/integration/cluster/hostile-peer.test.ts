@@ -27,6 +27,7 @@ async function mallory(cluster: LocalCluster): Promise<Transport> {
     tls: { ca: file("ca.pem"), cert: file("n2.pem"), key: file("n2.key") },
     kind: "auto",
     events: {
+      greeting: () => ({ marks: [], history: "none", role: "joiner", expects: "nothing" }),
       message: () => {},
       unreachable: () => {},
       rtt: () => {},
