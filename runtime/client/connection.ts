@@ -187,9 +187,9 @@ export class Connection {
     }
   }
 
-  /** Yields the lines of a response as they arrive. @throws PatinaError */
+  /** Yields the whole lines of a response as they arrive, often several at once. @throws PatinaError */
   async *lines(request: Request): AsyncGenerator<string> {
-    for await (const { lines } of linesOf(await this.open(request))) yield* lines;
+    for await (const { lines } of linesOf(await this.open(request))) yield lines.join("\n");
   }
 
   /**

@@ -19,22 +19,29 @@ type List = readonly Value[];
 export class QueryRows<Row = List> implements AsyncIterable<Row> {
   readonly columns: readonly string[];
   readonly #lines: AsyncGenerator<string>;
+  /** The lines that have arrived with the column names. */
+  readonly #early: string[];
   readonly #make: (row: List) => Row;
   readonly #seconds: { value: number | null };
 
   private constructor(
     columns: readonly string[],
     lines: AsyncGenerator<string>,
+    early: string[],
     make: (row: List) => Row,
     seconds: { value: number | null } = { value: null },
   ) {
     this.columns = columns;
     this.#lines = lines;
+    this.#early = early;
     this.#make = make;
     this.#seconds = seconds;
   }
 
-  /** @param exact the `exact` option, or a function that converts each value. */
+  /**
+   * @param lines each has one or more whole lines.
+   * @param exact the `exact` option, or a function that converts each value.
+   */
   static async open(
     lines: AsyncGenerator<string>,
     exact: boolean | ((value: Value) => Value) = false,
@@ -43,12 +50,13 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
     const first = await lines.next();
     try {
       if (first.done === true) throw brokenOff("the response is empty");
-      const parsed = parseResponse(() => readLine(first.value));
+      const [line = "", ...early] = first.value.split("\n");
+      const parsed = parseResponse(() => readLine(line));
       if (parsed.type === "columns") {
-        return new QueryRows(parsed.columns, lines, (row: List) => row.map(read));
+        return new QueryRows(parsed.columns, lines, early, (row: List) => row.map(read));
       }
       // For a line of unknown form, the line itself becomes the error message.
-      if (parsed.type === "error" && parsed.error !== first.value) throw errorFrom(200, parsed);
+      if (parsed.type === "error" && parsed.error !== line) throw errorFrom(200, parsed);
       throw notOfNode(200, "the response does not begin with column names");
     } catch (error) {
       await lines.return(undefined);
@@ -71,30 +79,56 @@ export class QueryRows<Row = List> implements AsyncIterable<Row> {
       throw error;
     }
     const make = (row: List): Named => name(this.#make(row) as List) as Named;
-    return new QueryRows<Named>(this.columns, this.#lines, make, this.#seconds);
+    return new QueryRows<Named>(this.columns, this.#lines, this.#early, make, this.#seconds);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Row> {
+    for await (const rows of this.batches()) for (const row of rows) yield row;
+  }
+
+  /** The rows in lists, as they arrive. That is faster than one by one. */
+  async *batches(): AsyncGenerator<Row[]> {
     try {
-      for await (const line of this.#lines) {
-        const parsed = parseResponse(() => readLine(line));
-        if (parsed.type === "row") yield this.#make(parsed.row);
-        else if (parsed.type === "error") throw errorFrom(200, parsed);
-        else if (parsed.type === "end") {
-          this.#seconds.value = parsed.seconds;
-          return;
+      for (let lines: readonly string[] = this.#early.splice(0); ; ) {
+        const rows: Row[] = [];
+        let hasEnded: boolean;
+        try {
+          hasEnded = this.#read(lines, rows);
+        } finally {
+          // The rows before an error are delivered.
+          if (rows.length > 0) yield rows;
         }
+        if (hasEnded) return;
+        const next = await this.#lines.next();
+        if (next.done === true) break;
+        lines = next.value.split("\n");
       }
     } catch (error) {
       throw ofRead(error);
+    } finally {
+      await this.#lines.return(undefined);
     }
     throw new PatinaError("unreachable", "the response ended before its last row", 0);
   }
 
+  /** @returns whether the result has ended */
+  #read(lines: readonly string[], rows: Row[]): boolean {
+    for (const line of lines) {
+      const parsed = parseResponse(() => readLine(line));
+      if (parsed.type === "row") rows.push(this.#make(parsed.row));
+      else if (parsed.type === "error") throw errorFrom(200, parsed);
+      else if (parsed.type === "end") {
+        this.#seconds.value = parsed.seconds;
+        return true;
+      }
+    }
+    return false;
+  }
+
   async all(): Promise<Row[]> {
-    const rows: Row[] = [];
-    for await (const row of this) rows.push(row);
-    return rows;
+    const all: Row[] = [];
+    for await (const rows of this.batches()) for (const row of rows) all.push(row);
+    return all;
   }
 }
 

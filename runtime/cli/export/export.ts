@@ -103,16 +103,17 @@ export async function exportCommand(
   const warn = (text: string): void => terminal.complain(text);
   await withOutput(file, flags.force === true, ({ folder, open, isDraft }) =>
     withNode(flags, async (client) => {
-      async function* read(tables: readonly ExportedTable[]): AsyncGenerator<TableRow> {
+      async function* read(tables: readonly ExportedTable[]): AsyncGenerator<readonly TableRow[]> {
         if (tablesByQuery(tables).length > 1)
           terminal.talk("too many columns for one query: the tables are read at different moments");
         for (const { name, isInternal } of tables) if (!isInternal) counts.set(name, 0);
-        for await (const row of readWithMissing(client, tables, leaveOutData)) {
-          yield row;
-          const { name, isInternal } = row[0];
-          if (isInternal) continue;
-          counts.set(name, (counts.get(name) ?? 0) + 1);
-          if (++total % 10_000 === 0) terminal.progress(`${name}: ${plural(total, "row")}`);
+        for await (const some of readWithMissing(client, tables, leaveOutData)) {
+          yield some;
+          for (const [{ name, isInternal }] of some) {
+            if (isInternal) continue;
+            counts.set(name, (counts.get(name) ?? 0) + 1);
+            if (++total % 10_000 === 0) terminal.progress(`${name}: ${plural(total, "row")}`);
+          }
         }
       }
       const write = (source: AsyncIterable<string | Buffer>): Promise<void> => {
@@ -132,7 +133,7 @@ export async function exportCommand(
         return await write(createReadStream(join(folder, "script"), "utf8"));
       }
       const plan = await planOf(client, format, flags);
-      async function* rows(): AsyncGenerator<TableRow> {
+      async function* rows(): AsyncGenerator<readonly TableRow[]> {
         yield* read(plan.tables);
         if (format === "sql" || format === "sqlite") await addPositions(client, plan, warn);
       }
@@ -231,12 +232,12 @@ async function* escaped(source: AsyncIterable<string | Buffer>): AsyncGenerator<
 async function* textOf(
   format: ExportFormat,
   plan: ExportPlan,
-  rows: AsyncIterable<TableRow>,
+  rows: AsyncIterable<readonly TableRow[]>,
 ): AsyncGenerator<string> {
   let text = "";
   const writer = exportWriter(format, plan, (line) => (text += `${line}\n`));
-  for await (const row of rows) {
-    writer.row(row);
+  for await (const some of rows) {
+    for (const row of some) writer.row(row);
     if (text.length < 1 << 16) continue;
     yield text;
     text = "";
@@ -248,7 +249,7 @@ async function* textOf(
 async function writeDatabase(
   path: string,
   { before, tables, after }: ExportPlan,
-  rows: AsyncIterable<TableRow>,
+  rows: AsyncIterable<readonly TableRow[]>,
 ): Promise<void> {
   const db = new Database(path);
   try {
@@ -263,7 +264,8 @@ async function writeDatabase(
         return [table, db.prepare(`INSERT INTO ${into} VALUES (${columns.map(() => "?").join()})`)];
       }),
     );
-    for await (const [table, values] of rows) inserts.get(table)?.run(values.map(toSqlExact));
+    for await (const some of rows)
+      for (const [table, values] of some) inserts.get(table)?.run(values.map(toSqlExact));
     for (const sql of [...after, "COMMIT"]) db.exec(sql);
   } finally {
     db.close();

@@ -15,18 +15,19 @@ export async function* readWithMissing(
   client: PatinaClient,
   tables: readonly ExportedTable[],
   missing: (what: readonly string[]) => void,
-): AsyncGenerator<TableRow> {
+): AsyncGenerator<readonly TableRow[]> {
   const counts = await asideCounts(client, tables);
   let found: string[] | null = await ofOtherRegions(client, tables);
-  for await (const row of readTables(client, counts === null ? tables : [counts, ...tables])) {
-    if (row[0] === counts) {
-      const [name, count] = row[1] as [string, number];
+  for await (const some of readTables(client, counts === null ? tables : [counts, ...tables])) {
+    for (const [, values] of some.filter(([table]) => table === counts)) {
+      const [name, count] = values as [string, number];
       found?.push(`${plural(count, "row")} in ${asidePrefix}${name}: see patina_conflicts`);
-      continue;
     }
+    const rows = some.filter(([table]) => table !== counts);
+    if (rows.length === 0) continue;
     if (found !== null) missing(found);
     found = null;
-    yield row;
+    yield rows;
   }
   if (found !== null) missing(found);
 }

@@ -25,10 +25,11 @@ export function tablesByQuery(tables: readonly ExportedTable[]): ExportedTable[]
   return groups;
 }
 
+/** Yields the rows in lists, since a step of a generator costs more than a row. */
 export async function* readTables(
   client: PatinaClient,
   tables: readonly ExportedTable[],
-): AsyncGenerator<TableRow> {
+): AsyncGenerator<readonly TableRow[]> {
   // The API writes an infinity as null, so the query replaces it with text that no row contains.
   const [plus, minus] = [randomUUID(), randomUUID()];
   const encoded = (name: string): string =>
@@ -42,9 +43,12 @@ export async function* readTables(
       return `SELECT ${i}, ${list}${", NULL".repeat(width - columns.length)} FROM ${from} AS t`;
     });
     const options = { exact: true, timeout: 0 };
-    for await (const row of await client.query(selects.join(" UNION ALL "), [], options)) {
-      const table = group[row[0] as number] as ExportedTable;
-      yield [table, row.slice(1, table.columns.length + 1).map(decoded)];
+    const result = await client.query(selects.join(" UNION ALL "), [], options);
+    for await (const rows of result.batches()) {
+      yield rows.map((row) => {
+        const table = group[row[0] as number] as ExportedTable;
+        return [table, row.slice(1, table.columns.length + 1).map(decoded)];
+      });
     }
   }
 }

@@ -1,8 +1,9 @@
 /** The text formats of an export. Each writes a value so that `patina import` reads the same value of the same type. */
-import { type Value } from "../../../core/crdt/value.ts";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
+import type { Value } from "../../../core/crdt/value.ts";
 import { literalText, type RowWriter, textWriter } from "../../client/wire/row-writer.ts";
 import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
-import type { ExportPlan } from "./export-plan.ts";
+import type { ExportedTable, ExportPlan } from "./export-plan.ts";
 import type { TableRow } from "./read-tables.ts";
 
 export type ExportFormat = "sql" | "csv" | "tsv" | "json" | "ndjson";
@@ -21,13 +22,18 @@ export function exportWriter(
     statements.forEach((sql) => print(`${sql};`));
   // Merged rows may break constraints (docs/develop/merging.md), and are exported as they are.
   put("PRAGMA foreign_keys = OFF", "PRAGMA ignore_check_constraints = ON", "BEGIN", ...before);
+  const intos = new Map<ExportedTable, string>();
   return {
-    row: ([{ name, columns }, values]) =>
-      put(
-        `INSERT INTO ${quoteName(name)} (${columns.map(quoteName).join(",")}) VALUES (${values.map(sqlLiteral).join(",")})`,
-      ),
+    row([table, values]) {
+      const into = getOrAdd(intos, table, () => intoOf(table));
+      print(`${into} VALUES (${values.map(sqlLiteral).join(",")});`);
+    },
     end: () => put(...after, "COMMIT", "PRAGMA ignore_check_constraints = OFF"),
   };
+}
+
+function intoOf({ name, columns }: ExportedTable): string {
+  return `INSERT INTO ${quoteName(name)} (${columns.map(quoteName).join(",")})`;
 }
 
 function sqlLiteral(value: Value): string {

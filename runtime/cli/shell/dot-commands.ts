@@ -106,8 +106,8 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
       // A refusal comes with the first row, and the writer prints the tables at once.
       const first = await rows.next();
       const writer = exportWriter("sql", plan, (line) => terminal.printExact(line));
-      if (first.done !== true) writer.row(first.value);
-      for await (const row of rows) writer.row(row);
+      if (first.done !== true) for (const row of first.value) writer.row(row);
+      for await (const some of rows) for (const row of some) writer.row(row);
       await addPositions(client, plan, (text) => terminal.complain(text));
       writer.end();
     },

@@ -53,10 +53,17 @@ export function rowLine(id: number, row: readonly Value[], infinity = false): st
 }
 
 export function exactRowText(row: readonly Value[]): string {
-  return `[${row.map(exactText).join(",")}]`;
+  return row.some(isReal) ? `[${row.map(exactText).join(",")}]` : rowText(row);
+}
+
+/** Whether `JSON.stringify` writes the value as `valueText` does, and `JSON.parse` gives it back. */
+export function isJsonValue(value: Value): boolean {
+  return typeof value === "string" || typeof value === "number" || value === null;
 }
 
 export function rowText(row: readonly Value[]): string {
+  // One call takes half the time of one for each value.
+  if (row.every(isJsonValue)) return JSON.stringify(row);
   let text = "[";
   for (let i = 0; i < row.length; i++) {
     if (i > 0) text += ",";

@@ -2,7 +2,7 @@
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Parameters } from "../service/node-service.ts";
 import type { Rehearsal } from "./rehearsal.ts";
-import type { SentRows } from "./sent-rows.ts";
+import type { PackedRows, SentRows } from "./sent-rows.ts";
 import type { PlainError, PlainResult } from "../service/result.ts";
 import type { BackupOrigin } from "../store/copies/backup-origin.ts";
 import type { Overlay } from "./overlay.ts";
@@ -29,7 +29,7 @@ export type ReaderCommand =
     }
   /** For all queries that begin from now on. */
   | { readonly type: "overlay"; readonly overlay: Overlay | null }
-  /** Requests the next batch, once the previous rows have been consumed. */
+  /** Requests the next batch. At most one waits for its consumer. */
   | { readonly type: "more"; readonly id: number }
   /** Drops the rest of a query. Its queued commands are skipped. */
   | { readonly type: "cancel"; readonly id: number }
@@ -47,7 +47,7 @@ export type ReaderAnswer =
       readonly id: number;
       /** The column names. Only the first batch has them. */
       readonly columns: readonly string[] | null;
-      readonly rows: readonly Row[];
+      readonly rows: PackedRows;
       /** The point to resume from if this reader dies; null after the last batch. */
       readonly sent: SentRows | null;
       /** The CPU time that this step took. */

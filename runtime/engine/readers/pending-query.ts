@@ -4,7 +4,7 @@ import { errorOf, type PlainResult } from "../service/result.ts";
 import type { ReaderAnswer, ReaderCommand, Row } from "./messages.ts";
 import type { PooledReader } from "./pooled-reader.ts";
 import type { Rehearsal } from "./rehearsal.ts";
-import type { SentRows } from "./sent-rows.ts";
+import { type SentRows, unpacked } from "./sent-rows.ts";
 
 export type ReaderRequest = QueryRequest & { readonly rehearsal?: Rehearsal };
 export type ReaderResult = QueryResult & { readonly rehearsed?: PlainResult | undefined };
@@ -75,7 +75,7 @@ export class PendingQuery {
       return;
     }
     this.asking = false;
-    this.#batch = answer.rows;
+    this.#batch = unpacked(answer.rows);
     this.#sent = answer.sent;
     this.#workedMs += answer.workedMs ?? 0;
     if (answer.sent === null) this.#end();
@@ -110,9 +110,15 @@ export class PendingQuery {
     this.ended();
   }
 
+  #askForMore(): void {
+    if (this.over) return;
+    this.asking = true;
+    this.#owner.more(this);
+  }
+
   async *#batches(): AsyncGenerator<readonly Row[], void, undefined> {
     try {
-      for (;;) {
+      for (let isFirst = true; ; isFirst = false) {
         while (this.#batch === null && this.#error === null) {
           await new Promise<void>((resolve) => {
             this.#wake = resolve;
@@ -122,12 +128,11 @@ export class PendingQuery {
         const rows = this.#batch as readonly Row[];
         const last = this.#sent === null;
         this.#batch = null;
+        // The reader fills one batch while the one before is consumed. Many callers want only the first, though.
+        if (!isFirst) this.#askForMore();
         if (rows.length > 0) yield rows;
         if (last) return;
-        if (this.over) continue;
-        // Request the next batch only now, so that a slow consumer causes no read-ahead.
-        this.asking = true;
-        this.#owner.more(this);
+        if (isFirst) this.#askForMore();
       }
     } finally {
       if (!this.over) {

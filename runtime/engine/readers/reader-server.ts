@@ -8,7 +8,7 @@ import { assert } from "../../../core/base/assert.ts";
 import { backupDatabase } from "../store/copies/backup.ts";
 import { StoreOpenError } from "../store/database/open-database.ts";
 import { fromSqlExact } from "../../base/sqlite/sql-value.ts";
-import { type SentRows, withSent, nothingSent } from "./sent-rows.ts";
+import { nothingSent, packed, type SentRows, withSent } from "./sent-rows.ts";
 import { ServiceError } from "../service/node-service.ts";
 import { type PlainError, plainError } from "../service/result.ts";
 import { sqlFailure } from "../service/sql-failure.ts";
@@ -212,10 +212,11 @@ export class ReaderServer {
     if (open.failure !== null) throw open.failure;
     const rows: Row[] = [];
     const done = fill(rows, open);
+    const batch = packed(rows);
     if (done) this.#close(id, open);
-    else open.sent = withSent(open.sent, rows);
+    else open.sent = withSent(open.sent, batch);
     const sent = done ? null : open.sent;
-    this.#answer({ type: "rows", id, columns, rows, sent, workedMs: this.#workedMs() });
+    this.#answer({ type: "rows", id, columns, rows: batch, sent, workedMs: this.#workedMs() });
   }
 
   #close(id: number, { connection, rows }: OpenQuery): void {
@@ -244,7 +245,7 @@ function skipSentRows(open: OpenQuery, { batches, digest }: SentRows): void {
   for (let i = 0; i < batches; i++) {
     const rows: Row[] = [];
     if (open.failure !== null || fill(rows, open)) throw changed;
-    open.sent = withSent(open.sent, rows);
+    open.sent = withSent(open.sent, packed(rows));
   }
   if (open.sent.digest !== digest) throw changed;
 }

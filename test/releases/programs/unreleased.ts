@@ -24,6 +24,7 @@ export async function leftOutWrites(dir: string): Promise<void> {
     await assert.rejects(client.whyRow("nothing", [1]), { code: "not_found" });
     assert.equal((await client.whyService("web")).offered, false);
     assert.equal((await client.history({ since: "10m" })).complete, true);
+    assert.deepEqual(await Array.fromAsync((await client.query("SELECT 1")).batches()), [[[1]]]);
     assert.equal((await client.purge()).erased, true);
     assert.deepEqual((await client.tokenUses()).uses, []);
   } finally {

@@ -19,7 +19,7 @@ import { textWriterOf } from "./values.ts";
 export interface DumpHost {
   readonly client: PatinaClient;
   /** Reads tables in one snapshot. */
-  read(tables: readonly ExportedTable[]): AsyncIterable<TableRow>;
+  read(tables: readonly ExportedTable[]): AsyncIterable<readonly TableRow[]>;
   warn(text: string): void;
   /** Reports a part of the schema that the script lacks. `read` may then refuse to go on. */
   readonly leaveOut: (what: string) => void;
@@ -93,7 +93,7 @@ async function* copyRows(
   const tables = [conflicts, ...copies.keys()];
   if (tablesByQuery(tables).length > 1)
     host.leaveOutData(["parts of transactions, if any write during the export"]);
-  for await (const [table, values] of host.read(tables)) {
+  for await (const [table, values] of singly(host.read(tables))) {
     const copy = copies.get(table);
     if (copy === undefined) {
       const [kind, name, n] = values as [string, string, number];
@@ -183,4 +183,8 @@ async function setPositions(
     statements.push(set(sequence, 1, [highest(table, key, 2n ** 63n - 1n)]));
   }
   return statements;
+}
+
+async function* singly(lists: AsyncIterable<readonly TableRow[]>): AsyncGenerator<TableRow> {
+  for await (const rows of lists) for (const row of rows) yield row;
 }

@@ -24,7 +24,7 @@ const stalledMs = 30_000;
 /** Output is buffered up to this length before it is written to the connection. */
 const pieceLength = 65_536;
 /** The memory counted for a streamed response: rows that were read ahead, and their text. */
-const aheadBytes = 512 * 1024;
+const aheadBytes = 768 * 1024;
 
 export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void> {
   await joinBatch();
