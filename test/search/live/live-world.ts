@@ -57,6 +57,8 @@ export const lowLimits: RunLimits = {
   bytesOfRun: 300,
   timesOfKey: 2,
   rowsOfPath: 12,
+  // So few rows would otherwise often be cheaper in full.
+  leastFullRunMs: Infinity,
   changesOfMessage: 2,
 };
 

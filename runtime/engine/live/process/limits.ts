@@ -14,6 +14,8 @@ export interface RunLimits {
   readonly timesOfKey: number;
   /** Written rows that lead to more rows than this on their way to the keys cause a full run. */
   readonly rowsOfPath: number;
+  /** What any full run is taken to cost besides its measured time. Less work on keys is not worth avoiding. */
+  readonly leastFullRunMs: number;
   /** The maximum number of changes in one message. */
   readonly changesOfMessage: number;
 }
@@ -26,5 +28,6 @@ export const defaultLimits: RunLimits = {
   bytesOfRun: 2 * 1024 * 1024,
   timesOfKey: 5,
   rowsOfPath: 20_000,
+  leastFullRunMs: 0.5,
   changesOfMessage: 200,
 };

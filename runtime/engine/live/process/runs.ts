@@ -8,6 +8,7 @@ import type { SubscribedQuery } from "./queries/live-query.ts";
 import { describesSchema } from "./queries/live-schema.ts";
 import type { ActorVersions } from "../messages.ts";
 import type { Replacing } from "./results/query-rows.ts";
+import type { Meter } from "./scheduling/background.ts";
 import type { Steps } from "../../../client/wire/steps.ts";
 import { type Subscription, tablesOf, wake } from "./subscription.ts";
 
@@ -57,11 +58,11 @@ export class Runs {
     if (this.#stopped) return;
     scheduler.ran(live);
     live.shown = tablesOf(query.request);
-    await this.#inBackground(live, replacing);
+    await this.#inBackground(live, replacing, meterOfRows(live));
     this.#lifecycle.admit(live, "new");
     const { request, columns } = query;
     log.begin({ n, id, request, columns, heardMs: live.heardMs });
-    await this.#inBackground(live, publisher.keepRows(live));
+    await this.#inBackground(live, publisher.keepRows(live), live.cost);
     log.flush();
     assert(live.lastChange === 0, "a first run publishes no changes");
     live.opening = null;
@@ -72,9 +73,9 @@ export class Runs {
   }
 
   /** Runs the steps in the background. The promise never settles if the engine is closed meanwhile. */
-  #inBackground(live: Subscription, steps: Steps<unknown>): Promise<void> {
+  #inBackground(live: Subscription, steps: Steps<unknown>, meter: Meter): Promise<void> {
     const { background } = this.#parts;
-    background.start(live, steps, live.cost);
+    background.start(live, steps, meter);
     return background.done(live);
   }
 
@@ -111,7 +112,7 @@ export class Runs {
       return;
     }
     this.#begin(live, sinceMs);
-    background.start(live, this.#publish(live, replacing, this.versions), live.cost);
+    background.start(live, this.#publish(live, replacing, this.versions), meterOfRows(live));
   }
 
   async #runLater(live: Subscription, sinceMs: number | null): Promise<void> {
@@ -129,7 +130,7 @@ export class Runs {
         return;
       }
       scheduler.ran(live);
-      background.start(live, this.#publish(live, replacing, versions), live.cost);
+      background.start(live, this.#publish(live, replacing, versions), meterOfRows(live));
       publisher.flush();
     } catch (error) {
       this.#end(live);
@@ -211,6 +212,17 @@ export class Runs {
     this.#parts.scheduler.checkSchema();
     return schemaChanges !== this.#schemaChanges;
   }
+}
+
+/** Measures the work on the rows of the run that has just ended. */
+function meterOfRows({ cost, query }: Subscription): Meter {
+  if (!query.ranAll) return cost;
+  return {
+    add: (ms) => {
+      cost.add(ms);
+      query.costs.comparedRows(ms);
+    },
+  };
 }
 
 function readsSchema({ request: { reads } }: SubscribedQuery): boolean {

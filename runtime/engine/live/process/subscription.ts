@@ -4,6 +4,7 @@ import { holds } from "../../rights/authenticator.ts";
 import type { LiveInfo, LiveRequest, LiveStart } from "../../service/live.ts";
 import { valueText } from "../../../client/wire/value-text.ts";
 import { CostMeter } from "./scheduling/cost-meter.ts";
+import { Pause } from "./scheduling/pause.ts";
 import type { SubscribedQuery } from "./queries/live-query.ts";
 import type { ActorVersions } from "../messages.ts";
 
@@ -32,10 +33,8 @@ export interface Subscription {
   staleMs: number | null;
   /** How long the changes of its last run had waited when they were sent. */
   lastLagMs: number;
-  /** No full run starts before this time. */
-  restsUntilMs: number;
-  /** When the pauses for all its full runs so far would end. */
-  owesUntilMs: number;
+  /** Each kind of run has its own pause, so that a small write is not held up by the full run for a large one. */
+  readonly pauses: { readonly full: Pause; readonly keys: Pause };
   /** The versions reported to listeners as reflected in the rows. */
   versions: ActorVersions;
   wantVersions: boolean;
@@ -73,8 +72,7 @@ export function subscriptionOf(
     heardMs,
     staleMs: null,
     lastLagMs: 0,
-    restsUntilMs: 0,
-    owesUntilMs: 0,
+    pauses: { full: new Pause(), keys: new Pause() },
     versions: {},
     wantVersions: false,
     busy: false,

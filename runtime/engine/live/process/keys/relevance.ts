@@ -5,6 +5,7 @@
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
+import { beginWork } from "../../../../base/process/clock.ts";
 import { encodeNullableKey } from "../../../../base/sqlite/nullable-key.ts";
 import type { TableChange } from "../../../service/node-service.ts";
 import type { QueryRunner } from "../scheduling/query-runner.ts";
@@ -16,6 +17,8 @@ export interface QueryDependencies {
   readonly sources: ReadonlySet<string> | null;
   /** Null if each write needs a full run. */
   readonly keyed: KeyPaths | null;
+  /** Whether it would rather run in full than pay for a search for its keys. */
+  readonly prefersFullRun: boolean;
 }
 
 /** The key of one of a query's sources. */
@@ -24,8 +27,12 @@ export interface SourceKey {
   readonly key: Key;
 }
 
-/** @param written null if any row of the result may have changed. */
-type Mark<T> = (one: T, written: SourceKey | null) => void;
+export interface RelevanceEvents<T> {
+  /** @param written null if any row of the result may have changed. */
+  mark(one: T, written: SourceKey | null): void;
+  /** Reports the query's share of the CPU time of a long walk. */
+  charge(one: T, ms: number): void;
+}
 
 interface Follower<T> {
   readonly query: T;
@@ -39,6 +46,8 @@ interface SharedPath<T> {
   readonly needsOnlyKey: boolean;
   /** By the value that they select; all are under "" if the path has no filter. */
   readonly followers: Map<string, Set<Follower<T>>>;
+  /** Whether its last walk visited thousands of rows, for example for want of an index. */
+  wasLong: boolean;
 }
 
 class Interest<T> {
@@ -58,12 +67,12 @@ export class Relevance<T extends QueryDependencies> {
   readonly #undo = new Map<T, (() => void)[]>();
   readonly #runner: QueryRunner;
   readonly #walker: PathWalker;
-  readonly #mark: Mark<T>;
+  readonly #events: RelevanceEvents<T>;
 
-  constructor(runner: QueryRunner, mark: Mark<T>) {
+  constructor(runner: QueryRunner, events: RelevanceEvents<T>) {
     this.#runner = runner;
     this.#walker = new PathWalker(runner);
-    this.#mark = mark;
+    this.#events = events;
   }
 
   /** Call again when the query's dependencies have changed. */
@@ -93,7 +102,7 @@ export class Relevance<T extends QueryDependencies> {
   #follow({ paths }: Interest<T>, query: T, { path, source, values }: FollowedPath): () => void {
     const id = JSON.stringify(path);
     const needsOnlyKey = path.steps[0].columns.every((name) => path.writtenKey.includes(name));
-    const shared = getOrAdd(paths, id, () => ({ path, needsOnlyKey, followers: new Map() }));
+    const shared = getOrAdd(paths, id, () => ({ path, needsOnlyKey, followers: new Map(), wasLong: false }));
     const { followers } = shared;
     const follower = { query, source };
     const selected = path.filter === null ? [""] : values;
@@ -145,10 +154,10 @@ export class Relevance<T extends QueryDependencies> {
   changed({ table: name, keys, former }: TableChange): void {
     const table = foldCase(name);
     this.#walker.forget(table);
-    for (const one of this.#any) this.#mark(one, null);
+    for (const one of this.#any) this.#events.mark(one, null);
     const interest = this.#byTable.get(table);
     if (interest === undefined) return;
-    for (const one of interest.whole) this.#mark(one, null);
+    for (const one of interest.whole) this.#events.mark(one, null);
     if (interest.paths.size === 0) return;
     const waiting = Math.max(interest.keys.size, interest.former.length);
     const isListed = keys !== null && waiting + keys.length <= this.#runner.limits.rowsOfPath;
@@ -174,17 +183,33 @@ export class Relevance<T extends QueryDependencies> {
       interest.keys.clear();
       interest.former = [];
       for (const shared of interest.paths.values()) {
-        try {
-          this.#settle(shared, keys, former);
-        } catch {
-          // The rows lead to too many others, or date from another schema. A query reports its own error, if it has one.
-          this.#markAll(shared);
-        }
+        if (isWorthWalking(shared)) this.#settle(shared, keys, former);
+        else this.#markAll(shared);
       }
     }
   }
 
   #settle(
+    shared: SharedPath<T>,
+    keys: readonly (readonly Value[])[],
+    former: readonly Row[],
+  ): void {
+    const runner = this.#runner;
+    const [workedMs, visitsBefore] = [beginWork(), runner.visits];
+    try {
+      this.#walk(shared, keys, former);
+    } catch {
+      // The rows lead to too many others, or date from another schema. A query reports its own error, if it has one.
+      this.#markAll(shared);
+    }
+    shared.wasLong = runner.visits - visitsBefore > runner.limits.rowsOfRun;
+    // Sharing out the time of every walk would make each write cost more with each query.
+    if (!shared.wasLong) return;
+    const [ms, queries] = [workedMs(), new Set(queriesOf(shared))];
+    for (const query of queries) this.#events.charge(query, ms / queries.size);
+  }
+
+  #walk(
     { path, needsOnlyKey, followers }: SharedPath<T>,
     keys: readonly (readonly Value[])[],
     former: readonly Row[],
@@ -197,13 +222,21 @@ export class Relevance<T extends QueryDependencies> {
     for (const { row, key } of this.#walker.walk(path, written)) {
       const value = filter === null ? "" : keyOf(row, [filter])[0];
       for (const { query, source } of followers.get(value) ?? [])
-        this.#mark(query, { source, key: key as Key });
+        this.#events.mark(query, { source, key: key as Key });
     }
   }
 
-  #markAll({ followers }: SharedPath<T>): void {
-    for (const all of followers.values()) for (const { query } of all) this.#mark(query, null);
+  #markAll(shared: SharedPath<T>): void {
+    for (const query of queriesOf(shared)) this.#events.mark(query, null);
   }
+}
+
+function* queriesOf<T>({ followers }: SharedPath<T>): Generator<T> {
+  for (const all of followers.values()) for (const { query } of all) yield query;
+}
+
+function isWorthWalking<T extends QueryDependencies>(shared: SharedPath<T>): boolean {
+  return !shared.wasLong || queriesOf(shared).some(({ prefersFullRun }) => !prefersFullRun);
 }
 
 /** A report may date from before a change of the primary key, or from before these former values were asked for. */

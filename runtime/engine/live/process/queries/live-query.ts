@@ -13,9 +13,10 @@ import type { KeyedQuery } from "../keys/keyed-query.ts";
 import { QueryAnalysis } from "./query-analysis.ts";
 import type { RunPlan } from "./run-plan.ts";
 import type { FreshRow, KeyedRows } from "../results/keyed-rows.ts";
-import { KeyedRun, type WrittenRows } from "../results/keyed-run.ts";
+import { countKeys, KeyedRun, type WrittenRows } from "../results/keyed-run.ts";
 import type { LiveSchema } from "./live-schema.ts";
 import { keyValues, type QueryRunner, tooMuch } from "../scheduling/query-runner.ts";
+import { RunCosts } from "../scheduling/run-costs.ts";
 import { areSortable, freshRow, CurrentRows, type Replacing } from "../results/query-rows.ts";
 import type { QueryDependencies, SourceKey } from "../keys/relevance.ts";
 import { ResultList } from "../../../../client/wire/result-list.ts";
@@ -37,10 +38,7 @@ const againMs = 60_000;
 const blockingMs = 200;
 /** A longer program, as from a list of a thousand values, takes too long to analyze here. It runs in a reader. */
 const maxInstructions = 2000;
-/** The rough cost of a re-run for one key. Up to `fewKeys` keys are always re-run one by one. */
-const msOfKey = 0.02;
-const fewKeys = 20;
-const tooManyRows = "a key that reads too many rows: a large group, or a join without an index";
+const tooManyRows = "a key that reads too many rows: a large group, a join without an index, or a LEFT JOIN to a grouped subquery";
 
 /** Ends a run that waits for a reader although its clients have left. */
 export const notWanted = new ServiceError(
@@ -56,7 +54,7 @@ export class SubscribedQuery implements QueryDependencies {
   readonly #analysis: QueryAnalysis;
   /** Called when `sources` or `keyed` has been worked out again. */
   analyzed = (): void => {};
-  /** Whether its last re-run by key was given up. */
+  /** Whether its last re-run by key was given up for what one key costs. */
   #wasKeyTooLarge = false;
   /** The schema that the query was analyzed for; null until it has adopted the current one. */
   schemaText: string | null = null;
@@ -71,8 +69,7 @@ export class SubscribedQuery implements QueryDependencies {
   tookMs = 0;
   /** Whether the last run was a full run. */
   ranAll = true;
-  /** The CPU time of the last full run; null before the first. */
-  #fullRunMs: number | null = null;
+  readonly costs: RunCosts;
   /** Where the query's current or last run takes place. */
   place: LiveInfo["runs"] = "shared";
   /** When a reader started its current run; null if no reader is running it. */
@@ -90,6 +87,7 @@ export class SubscribedQuery implements QueryDependencies {
     this.#runner = runner;
     this.result = new CurrentRows(request.ordered, list);
     this.request = request;
+    this.costs = new RunCosts(runner.limits.leastFullRunMs);
     this.#analysis = new QueryAnalysis(runner, request.statement);
     this.sources = request.reads === null ? null : new Set(request.reads);
   }
@@ -191,8 +189,23 @@ export class SubscribedQuery implements QueryDependencies {
     let keys = this.#written.get(source);
     if (keys === undefined) this.#written.set(source, (keys = new Map()));
     keys.set(...key);
-    const isMuch = keys.size > fewKeys && keys.size * msOfKey > (this.#fullRunMs ?? 0);
-    if (isMuch) this.#written = null;
+    this.#weighKeys();
+  }
+
+  /** Gives up the keys that are left, if a full run is likely to cost less. */
+  #weighKeys(): void {
+    if (this.#written === null || this.costs.affords(countKeys(this.#written))) return;
+    this.#written = null;
+    this.#wasKeyTooLarge ||= this.costs.areKeysLarge;
+  }
+
+  get prefersFullRun(): boolean {
+    return this.asksAll || !this.costs.affords(0);
+  }
+
+  /** Whether a re-run by key continues in the next turn. */
+  get isAmidRun(): boolean {
+    return this.#keyedRun !== null;
   }
 
   /** Whether the next run is a full run. */
@@ -231,9 +244,9 @@ export class SubscribedQuery implements QueryDependencies {
     this.place = "shared";
     this.#runner.beginRun();
     try {
-      if (!isFull) return this.#runKeys(keyed, byKey, written, run);
+      if (!isFull) return this.#runKeys(keyed, byKey, written, run, workedMs);
       const replacing = this.#runAll(run);
-      this.#ranInFull(workedMs());
+      this.#ranInFull(workedMs(), "shared");
       return replacing;
     } catch (error) {
       if (error !== tooMuch) throw error;
@@ -251,8 +264,9 @@ export class SubscribedQuery implements QueryDependencies {
     }
   }
 
-  #ranInFull(tookMs: number): void {
-    this.tookMs = this.#fullRunMs = tookMs;
+  #ranInFull(tookMs: number, place: "shared" | "reader"): void {
+    this.tookMs = tookMs;
+    this.costs.ranInFull(tookMs, place);
     this.ranAll = true;
     this.#keyedRun = null;
   }
@@ -266,6 +280,7 @@ export class SubscribedQuery implements QueryDependencies {
       fresh.push(this.#counted(run, freshRow(this.keyed, row)));
     });
     this.#written = new Map();
+    this.costs.nextResult();
     return this.#replaceAll(fresh);
   }
 
@@ -298,38 +313,55 @@ export class SubscribedQuery implements QueryDependencies {
     byKey: KeyedRows,
     written: WrittenRows,
     run: RunUsage,
+    workedMs: () => number,
   ): Replacing | null {
+    const keyedRun = (this.#keyedRun ??= new KeyedRun(keyed.keyWidths.length));
+    const keysBefore = countKeys(written);
+    try {
+      this.#advance(keyedRun, keyed, written, run);
+    } finally {
+      this.costs.ranKeys(keysBefore - countKeys(written), workedMs());
+    }
+    // A full run finds out whether the result has outgrown its limit.
+    if (byKey.bytes + keyedRun.bytes > this.#runner.memory.limit) throw tooMuch;
+    if (countKeys(written) > 0) {
+      this.#weighKeys();
+      return null;
+    }
+    this.#keyedRun = null;
+    this.#wasKeyTooLarge = false;
+    const { asked, found } = keyedRun;
+    const canPlace = keyed.sort !== null && areSortable(found);
+    if (!canPlace && (found.length > 0 || byKey.hasAny(asked))) {
+      this.#written = null;
+      return null;
+    }
+    this.costs.nextResult();
+    return canPlace ? byKey.replace(asked, found) : unchanged();
+  }
+
+  /** Re-runs as many keys as fit into one turn. @throws tooMuch */
+  #advance(keyedRun: KeyedRun, keyed: KeyedQuery, written: WrittenRows, run: RunUsage): void {
     const runner = this.#runner;
-    const { sql, sort } = keyed;
-    const keyedRun = (this.#keyedRun ??= new KeyedRun(sql.byKey.length));
     let usedPart = 0;
     const isEnough = (count: number): boolean => count >= runner.limits.keysOfTurn || usedPart >= 1;
-    const isDone = keyedRun.advance(written, isEnough, (i, key) => {
+    keyedRun.advance(written, isEnough, (i, key) => {
       const ready = this.#analysis.prepareByKey(keyed, i);
       const rows: FreshRow[] = [];
       runner.beginKey();
-      runner.eachRow(ready, sql.parameters, keyValues(key), (row) => {
+      runner.eachRow(ready, keyed.sql.parameters, keyValues(key), (row) => {
         rows.push(this.#counted(run, freshRow(this.keyed, row)));
       });
       usedPart += runner.usedPart;
       return rows;
     });
-    // A full run finds out whether the result has outgrown its limit.
-    if (byKey.bytes + keyedRun.bytes > runner.memory.limit) throw tooMuch;
-    if (!isDone) return null;
-    this.#keyedRun = null;
-    this.#wasKeyTooLarge = false;
-    const { asked, found } = keyedRun;
-    if (sort !== null && areSortable(found)) return byKey.replace(asked, found);
-    if (found.length === 0 && !byKey.hasAny(asked)) return unchanged();
-    this.#written = null;
-    return null;
   }
 
   get #timeoutMs(): number {
     if (!this.#isRecursive) return againMs;
     // After a restart, the duration of the last run is unknown.
-    return this.#fullRunMs === null ? firstMs : recursiveTimeoutMs(this.#fullRunMs);
+    const { queryMs } = this.costs;
+    return queryMs === null ? firstMs : recursiveTimeoutMs(queryMs);
   }
 
   #givesUp(untilMs: number): ServiceError | null {
@@ -350,6 +382,7 @@ export class SubscribedQuery implements QueryDependencies {
     const schemas = this.#schemas;
     this.#written = new Map();
     this.#keyedRun = null;
+    this.costs.nextResult();
     this.place = "queued";
     const run = (this.#readRows = memory.begin(untilMs < Infinity));
     const maxRows = this.#isRecursive ? maxRecursiveRows : Infinity;
@@ -359,7 +392,7 @@ export class SubscribedQuery implements QueryDependencies {
       schemaVersion: () => this.#runner.versionOf(schemaText),
       timeoutMs,
       maxRowBytes: memory.rowLimit,
-      lastMs: this.#fullRunMs,
+      lastMs: this.costs.queryMs,
       isScan: plan.areKeysSafe && keyed?.isScan === true,
       tables: request.reads,
       givesUp: () => this.#givesUp(untilMs),
@@ -396,7 +429,7 @@ export class SubscribedQuery implements QueryDependencies {
       this.#dropKeys();
       return await this.runLater(timeoutMs, untilMs);
     }
-    this.#ranInFull(read.tookMs);
+    this.#ranInFull(read.tookMs, "reader");
     this.#checkColumns(keyed?.columns ?? read.columns);
     return this.#replaceRead(read.rows, run);
   }

@@ -1,7 +1,7 @@
 /**
  * A re-run of a keyed query for the keys that writes have led to. Many keys take several turns, each in a newer
  * snapshot. That is sound, because a key that is affected meanwhile is queried again: when no key is left, all rows
- * found are valid in the last snapshot.
+ * found are valid in the last snapshot. If writes keep it from ending, a full run replaces it (`../scheduling/run-costs.ts`).
  */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import type { FreshRow } from "./keyed-rows.ts";
@@ -9,6 +9,12 @@ import { bytesOfRow } from "../../../../client/wire/row-bytes.ts";
 
 /** By the index of a source, the keys to re-run: as `encodeNullableKey` encodes them, and as values. */
 export type WrittenRows = Map<number, Map<string, readonly Value[]>>;
+
+export function countKeys(written: WrittenRows): number {
+  let count = 0;
+  for (const keys of written.values()) count += keys.size;
+  return count;
+}
 
 export class KeyedRun {
   readonly #found = new Set<FreshRow>();
@@ -33,17 +39,16 @@ export class KeyedRun {
    * Queries the keys, and removes them from `written`.
    * @param isEnough asked after each key, with the number of keys or of rows so far, whichever is higher.
    * @param rowsOf the result rows that come from one key of the source with this index.
-   * @returns whether no key is left.
    */
   advance(
     written: WrittenRows,
     isEnough: (count: number) => boolean,
     rowsOf: (source: number, key: readonly Value[]) => readonly FreshRow[],
-  ): boolean {
+  ): void {
     let [keys, rows] = [0, 0];
     for (const [source, left] of written) {
       for (const [text, key] of left) {
-        if (keys > 0 && isEnough(Math.max(keys, rows))) return false;
+        if (keys > 0 && isEnough(Math.max(keys, rows))) return;
         left.delete(text);
         const found = rowsOf(source, key);
         this.#replace(source, text, found);
@@ -52,7 +57,6 @@ export class KeyedRun {
       }
       written.delete(source);
     }
-    return true;
   }
 
   #replace(source: number, text: string, rows: readonly FreshRow[]): void {

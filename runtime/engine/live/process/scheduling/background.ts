@@ -1,9 +1,10 @@
 /** Runs long jobs in slices, round robin, so that the process can handle messages between them. */
 import { assert } from "../../../../../core/base/assert.ts";
+import { beginWork } from "../../../../base/process/clock.ts";
 import { TaskQueue } from "../../../../base/process/time-slice.ts";
 import type { Steps } from "../../../../client/wire/steps.ts";
 
-interface Meter {
+export interface Meter {
   add(ms: number): void;
 }
 
@@ -72,6 +73,7 @@ export class Background {
 
   #runSlice(owner: object, job: Job): void {
     const beganMs = performance.now();
+    const workedMs = beginWork();
     // A step may drop its own job.
     while (this.#jobs.get(owner) === job) {
       if (job.steps.next().done === true) {
@@ -85,6 +87,6 @@ export class Background {
         break;
       }
     }
-    job.meter?.add(performance.now() - beganMs);
+    job.meter?.add(workedMs());
   }
 }

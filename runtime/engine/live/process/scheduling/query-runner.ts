@@ -49,6 +49,8 @@ export class QueryRunner {
   readonly overlay = new CurrentOverlay();
   /** The overlay of the open snapshot. Only the SQL of `counted-rows.ts` reads it. */
   shownOverlay: Overlay | null = null;
+  /** How many table rows all runs and all searches for keys have visited. */
+  visits = 0;
   #overlayTables: OverlayTables | null = null;
   readonly #connection: ReadConnection;
   #schema: LiveSchema | null = null;
@@ -73,6 +75,7 @@ export class QueryRunner {
       this.#overlayTables = new OverlayTables(db);
       this.shownOverlay = null;
       db.function(visitFunction, (_row: unknown) => {
+        this.visits++;
         if (--this.#visitsLeft < 0) throw tooMuch;
         return 1;
       });

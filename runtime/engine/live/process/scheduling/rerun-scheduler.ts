@@ -13,9 +13,10 @@ import type { Subscriptions } from "../subscriptions.ts";
 
 /** After this long the process checks for new commands before it runs the next query. */
 const sliceMs = 4;
-/** A query that takes longer than this gets at most a tenth of the time. */
+/** A full run that takes longer than this is followed by a pause. */
 const cheapMs = 1;
-const restTimes = 9;
+/** A garbage collection within a re-run by key may take this long, and should cause no pause. */
+const noiseMs = 20;
 const retryMs = 50;
 /** After this long a report of changed rows is considered lost. */
 const reportMs = 1000;
@@ -58,10 +59,16 @@ export class RerunScheduler {
 
   constructor(options: RerunSchedulerOptions) {
     this.#options = options;
-    this.relevance = new Relevance(options.runner, (query, written) => {
-      query.note(written);
-      const live = options.subscriptions.of(query);
-      if (live !== undefined) this.mark(live);
+    this.relevance = new Relevance(options.runner, {
+      mark: (query, written) => {
+        query.note(written);
+        const live = options.subscriptions.of(query);
+        if (live !== undefined) this.mark(live);
+      },
+      charge: (query, ms) => {
+        query.costs.foundKeys(ms);
+        options.subscriptions.of(query)?.cost.add(ms);
+      },
     });
   }
 
@@ -114,27 +121,26 @@ export class RerunScheduler {
 
   /** Schedules a run without a pause, because a client is waiting for it. */
   hurry(live: Subscription): void {
-    live.restsUntilMs = 0;
+    live.pauses.full.untilMs = live.pauses.keys.untilMs = 0;
     this.#enqueue(live);
     this.soon();
   }
 
   /** Schedules a retry of a run that could not be done this time. */
   again(live: Subscription): void {
-    live.restsUntilMs = performance.now() + retryMs;
+    live.pauses.full.untilMs = performance.now() + retryMs;
     this.#enqueue(live);
-    this.#scheduleAt(live.restsUntilMs);
+    this.#scheduleAt(live.pauses.full.untilMs);
   }
 
   /** Records a run's cost, and pauses the query if it was slow. */
   ran(live: Subscription): void {
-    const { tookMs, ranAll, plan } = live.query;
+    const { tookMs, ranAll, plan, costs, isAmidRun } = live.query;
     live.cost.add(tookMs);
-    if (tookMs <= cheapMs || !ranAll || this.#options.runner.readers === null) return;
+    if (isAmidRun || this.#options.runner.readers === null) return;
+    live.pauses.keys.add(costs.takeExcessMs(), costs.fullMs + noiseMs);
     // A keyed query rarely runs in full, but then often twice: after a restart, or a write in several large parts.
-    const beginsMs = Math.max(performance.now(), plan.areKeysSafe ? live.owesUntilMs : 0);
-    live.owesUntilMs = beginsMs + restTimes * tookMs;
-    live.restsUntilMs = plan.areKeysSafe ? beginsMs : live.owesUntilMs;
+    if (ranAll && tookMs > cheapMs) live.pauses.full.add(tookMs, plan.areKeysSafe ? tookMs : 0);
   }
 
   remove(live: Subscription): void {
@@ -250,8 +256,9 @@ export class RerunScheduler {
         this.#unschedule(live);
         continue;
       }
-      if (live.restsUntilMs > beganMs && live.query.asksAll) {
-        nextMs = Math.min(nextMs, live.restsUntilMs);
+      const { untilMs } = live.query.asksAll ? live.pauses.full : live.pauses.keys;
+      if (untilMs > beganMs) {
+        nextMs = Math.min(nextMs, untilMs);
         if (this.#stale.has(live)) postponed.add(live);
         continue;
       }
