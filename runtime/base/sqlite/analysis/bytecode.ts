@@ -52,6 +52,15 @@ export function callsFunctions(program: Program): boolean {
   return program.some(({ opcode }) => opcode.includes("Func") || opcode === "Concat");
 }
 
+/** Which tables and indexes the program opens, and how it finds their rows. Equal for programs with the same plan. */
+export function accessesOf(program: Program): string {
+  const accesses = program.flatMap(({ opcode, p2 }) => {
+    if (opcode === "OpenRead" || opcode === "ReopenIdx") return [`${opcode} ${p2}`];
+    return /^(?:Seek|Idx[GL]|Rewind$|Last$|Open|Sorter)/.test(opcode) ? [opcode] : [];
+  });
+  return accesses.join();
+}
+
 export function hasAggregates(program: Program): boolean {
   return program.some(({ opcode }) => /^(?:Agg|Count$)/.test(opcode));
 }

@@ -3,8 +3,6 @@
  * rows from the query's own expressions. This folder only decides which rows to ask for.
  */
 import type { Value } from "../../../../../core/crdt/value.ts";
-import { type Edit, edited } from "../../../../../core/sql/sql-edits.ts";
-import { eachVariable } from "../../../../../core/sql/sql-text.ts";
 import { SchemaError } from "../../../../../core/sql/sql-tokens.ts";
 import {
   callsFunctions,
@@ -18,6 +16,7 @@ import type { LiveSchema } from "../queries/live-schema.ts";
 import { plannedOnce } from "./counted-rows.ts";
 import { type KeyPaths, keyPathsOf } from "./key-paths.ts";
 import { keyedSql } from "./keyed-sql.ts";
+import { withNames } from "./named-values.ts";
 import { NeedsFullRuns, type QueryShape } from "./query-shape.ts";
 import { readQuery } from "./read-query.ts";
 import { type SortTerm, sortingOf } from "./sorting.ts";
@@ -25,6 +24,8 @@ import { type Source, sourcesOf } from "./sources.ts";
 
 export interface KeyedQuery extends KeyPaths {
   readonly sql: KeyedSql;
+  /** All have names, since `sql` may have them in another order than the query. */
+  readonly parameters: Parameters;
   /** The number of columns in the key of each source. A query without sources has only full runs. */
   readonly keyWidths: readonly number[];
   /** The sort order. Null if only SQLite can determine it, by running the full query. */
@@ -44,8 +45,6 @@ export interface KeyedSql {
   readonly counted: string;
   /** For each source, the same for only the key `patina_0`, `patina_1`… */
   readonly byKey: readonly string[];
-  /** All have names, since the text may have them in another order than the query. */
-  readonly parameters: Parameters;
 }
 
 interface Asked {
@@ -84,8 +83,8 @@ export function keyedQuery(
       full: keyedSql(shape, found, more, null),
       counted: counted(null),
       byKey: found.sources.map((source) => plannedOnce(counted(source))),
-      parameters,
     },
+    parameters,
     keyWidths: found.sources.map((source) => source.columns.length),
     sort: "terms" in sorting ? sorting.terms : null,
     columns,
@@ -109,19 +108,4 @@ function shapeOf(
   } catch (error) {
     throw error instanceof SchemaError ? new NeedsFullRuns(error.message) : error;
   }
-}
-
-/** Names each `?`, and rewrites `?1` as `:1`, which binds by the same name but does not depend on its position. */
-function withNames({ sql, parameters }: Statement): Statement {
-  const list = Array.isArray(parameters) ? (parameters as readonly Value[]) : null;
-  const named = list === null ? { ...(parameters as Record<string, Value>) } : {};
-  const edits: Edit[] = [];
-  eachVariable(sql, (text, at) => {
-    if (!text.startsWith("?")) return;
-    const name = text === "?" ? `:patina_parameter_${edits.length}` : `:${text.slice(1)}`;
-    if (list !== null) named[name] = list[edits.length] ?? null;
-    // `?AND` would otherwise become one name.
-    edits.push({ at, end: at + text.length, text: `${name} ` });
-  });
-  return { sql: edited(sql, edits), parameters: named };
 }

@@ -102,7 +102,12 @@ export class Relevance<T extends QueryDependencies> {
   #follow({ paths }: Interest<T>, query: T, { path, source, values }: FollowedPath): () => void {
     const id = JSON.stringify(path);
     const needsOnlyKey = path.steps[0].columns.every((name) => path.writtenKey.includes(name));
-    const shared = getOrAdd(paths, id, () => ({ path, needsOnlyKey, followers: new Map(), wasLong: false }));
+    const shared = getOrAdd(paths, id, () => ({
+      path,
+      needsOnlyKey,
+      followers: new Map(),
+      wasLong: false,
+    }));
     const { followers } = shared;
     const follower = { query, source };
     const selected = path.filter === null ? [""] : values;

@@ -130,12 +130,16 @@ function selectedBy({ subqueries }: Scope, expression: Tokens): Origin | null {
   return columns.length === 1 ? (columns[0]?.origin ?? null) : null;
 }
 
+/** The value of a string or an integer; null for any other token. */
+export function literalOf(token: Token): string | number | null {
+  if (token.kind === "string") return token.name;
+  return token.kind === "number" && /^\d{1,15}$/.test(token.text) ? Number(token.text) : null;
+}
+
 /** The value of a string, an integer or a variable; null for anything else. */
 function constantOf({ parameters }: Scope, tokens: Tokens): Value {
   const [first, second] = tokens;
-  if (tokens.length === 1 && first?.kind === "string") return first.name;
-  if (tokens.length === 1 && first?.kind === "number")
-    return /^\d{1,15}$/.test(first.text) ? Number(first.text) : null;
+  if (tokens.length === 1 && first !== undefined) return literalOf(first);
   if (tokens.length !== 2 || first?.kind !== "punctuation" || !":@$".includes(first.text))
     return null;
   const name = second?.kind === "number" ? second.text : (nameOf(second) ?? "");

@@ -38,7 +38,8 @@ const againMs = 60_000;
 const blockingMs = 200;
 /** A longer program, as from a list of a thousand values, takes too long to analyze here. It runs in a reader. */
 const maxInstructions = 2000;
-const tooManyRows = "a key that reads too many rows: a large group, a join without an index, or a LEFT JOIN to a grouped subquery";
+const tooManyRows =
+  "a key that reads too many rows: a large group, a join without an index, or a LEFT JOIN to a grouped subquery";
 
 /** Ends a run that waits for a reader although its clients have left. */
 export const notWanted = new ServiceError(
@@ -59,6 +60,8 @@ export class SubscribedQuery implements QueryDependencies {
   /** The schema that the query was analyzed for; null until it has adopted the current one. */
   schemaText: string | null = null;
   columns: readonly string[] = [];
+  /** The connection for which `columns` were last checked. Each change of the schema brings a new one. */
+  #checkedConnection = -1;
   /** The keys that writes have led to since the last run; null if any row may have changed. */
   #written: WrittenRows | null = null;
   /** A re-run by key that continues in the next turn. */
@@ -272,9 +275,10 @@ export class SubscribedQuery implements QueryDependencies {
   }
 
   #runAll(run: RunUsage): Replacing {
-    const { query, parameters, isNew } = this.#analysis.prepareFull();
-    if (isNew || this.columns.length === 0)
+    const { query, parameters } = this.#analysis.prepareFull();
+    if (query.connection !== this.#checkedConnection)
       this.#checkColumns(this.#runner.columns(this.request.statement));
+    this.#checkedConnection = query.connection;
     const fresh: FreshRow[] = [];
     this.#runner.eachRow(query, parameters, {}, (row) => {
       fresh.push(this.#counted(run, freshRow(this.keyed, row)));
@@ -349,7 +353,7 @@ export class SubscribedQuery implements QueryDependencies {
       const ready = this.#analysis.prepareByKey(keyed, i);
       const rows: FreshRow[] = [];
       runner.beginKey();
-      runner.eachRow(ready, keyed.sql.parameters, keyValues(key), (row) => {
+      runner.eachRow(ready, keyed.parameters, keyValues(key), (row) => {
         rows.push(this.#counted(run, freshRow(this.keyed, row)));
       });
       usedPart += runner.usedPart;

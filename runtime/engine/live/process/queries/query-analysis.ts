@@ -2,10 +2,12 @@
 import type { Program } from "../../../../base/sqlite/analysis/bytecode.ts";
 import type { Overlay } from "../../../readers/overlay.ts";
 import { ServiceError, type Statement } from "../../../service/node-service.ts";
-import { type KeyedQuery, keyedQuery } from "../keys/keyed-query.ts";
+import { type KeyedQuery, keyedQuery, type KeyedSql } from "../keys/keyed-query.ts";
 import { NeedsFullRuns } from "../keys/query-shape.ts";
 import type { PreparedQuery, QueryRunner } from "../scheduling/query-runner.ts";
+import { formOf, ownForm, programOfForm, type QueryForm, textOfForm } from "./query-form.ts";
 import { onlyInReaders, planRuns, type RunPlan } from "./run-plan.ts";
+import type { SharedPlan } from "./shared-plans.ts";
 
 const unplanned = { schemaVersion: -1, overlaid: "" };
 
@@ -16,42 +18,61 @@ export class QueryAnalysis {
   isTooLargeForKeys = false;
   readonly #runner: QueryRunner;
   readonly #statement: Statement;
+  #form: QueryForm;
   /** The tables that it reads, in lower case; null if it may read any. */
   #sources: ReadonlySet<string> | null = null;
   #whyUnkeyed: string | null = null;
+  /** The SQL of `keyed` while there is no overlay. */
+  #storedSql: KeyedSql | null = null;
   /** The schema version for which `plan` was made, and the overlaid tables among its sources. */
   #plannedFor = unplanned;
-  #full: PreparedQuery | null = null;
-  #byKey: (PreparedQuery | null)[] = [];
+  #prepared: SharedPlan["prepared"] = new Map();
 
   constructor(runner: QueryRunner, statement: Statement) {
     this.#runner = runner;
     this.#statement = statement;
+    this.#form = ownForm(statement);
   }
 
   /** Call within a snapshot. @param program null if the query may not be prepared in this process. */
   analyze(program: Program | null, sources: ReadonlySet<string> | null): void {
     this.#sources = sources;
-    this.keyed = this.#keyedBy(program, null);
-    if (this.#overlaidTables !== "") this.#adoptOverlay(program);
-    this.#plan(program);
+    this.dropKeys();
+    if (program === null) {
+      this.#form = ownForm(this.#statement);
+      this.#whyUnkeyed = "the time that SQLite takes to prepare it";
+      return;
+    }
+    this.#form = formOf(this.#runner, this.#statement, program);
+    const found = this.isTooLargeForKeys ? null : this.#keyedBy(program, null);
+    this.#whyUnkeyed = typeof found === "string" ? found : null;
+    this.keyed = typeof found === "string" ? null : found;
+    this.#storedSql = this.keyed?.sql ?? null;
+    this.renew();
   }
 
   /** Plans again if the statistics or the overlaid tables have changed. It may lose its keys. Call within a snapshot. */
   renew(): void {
-    const { schemaVersion, overlaid } = this.#plannedFor;
-    const isSameOverlay = overlaid === this.#overlaidTables;
-    if (schemaVersion === this.#runner.schemaVersion && isSameOverlay) return;
-    const program = this.#runner.programOf(this.#statement);
-    if (!isSameOverlay) this.#adoptOverlay(program);
-    this.#plan(program);
+    const [{ schemaVersion, plans }, overlaid] = [this.#runner, this.#overlaidTables];
+    const before = this.#plannedFor;
+    if (before.schemaVersion === schemaVersion && before.overlaid === overlaid) return;
+    const key = [overlaid, textOfForm(this.#form), this.#storedSql?.counted].join("\n");
+    const { plan, sql, whyUnkeyed, prepared } = plans.get(key, () => this.#plan(overlaid !== ""));
+    this.#plannedFor = { schemaVersion, overlaid };
+    this.plan = plan;
+    this.#prepared = prepared;
+    this.#whyUnkeyed = whyUnkeyed ?? this.#whyUnkeyed;
+    // An overlay's views give the same rows as the stored ones, so the keys and the paths to them stay.
+    this.keyed = this.keyed === null || sql === null ? null : { ...this.keyed, sql };
+    if (this.keyed === null) this.#storedSql = null;
   }
 
   /** Until the next `renew`, it then runs only in readers. */
   dropKeys(): void {
-    this.keyed = null;
+    this.keyed = this.#storedSql = null;
     this.plan = onlyInReaders;
     this.#plannedFor = unplanned;
+    this.#prepared = new Map();
   }
 
   /** The part of its SQL for which some or all writes need a full run; null if there is none. */
@@ -63,38 +84,46 @@ export class QueryAnalysis {
   /** The statement for a full run in a reader. */
   get fullStatement(): Statement {
     if (this.keyed === null) return this.#statement;
-    const { full, parameters } = this.keyed.sql;
-    return { sql: full, parameters };
+    return { sql: this.keyed.sql.full, parameters: this.keyed.parameters };
   }
 
-  /** The statement for a full run in this process, and whether it is newly prepared. Call within a snapshot. */
-  prepareFull(): Statement & { readonly query: PreparedQuery; readonly isNew: boolean } {
-    const statement = this.plan.inline ?? this.fullStatement;
-    const before = this.#full;
-    this.#full = this.#runner.prepare(statement.sql, before);
-    return { ...statement, query: this.#full, isNew: this.#full !== before };
+  /** The statement for a full run in this process. Call within a snapshot. */
+  prepareFull(): Pick<Statement, "parameters"> & { readonly query: PreparedQuery } {
+    const { inline } = this.plan;
+    const { sql, parameters } = this.fullStatement;
+    if (inline === null) return { query: this.#prepare(sql), parameters };
+    return {
+      query: this.#prepare(inline),
+      parameters: (this.keyed ?? this.#form.statement).parameters,
+    };
   }
 
   /** The statement for one key of a source. Call within a snapshot. */
   prepareByKey({ sql }: KeyedQuery, source: number): PreparedQuery {
-    const known = this.#byKey[source] ?? null;
-    return (this.#byKey[source] = this.#runner.prepare(sql.byKey[source] as string, known));
+    return this.#prepare(sql.byKey[source] as string);
   }
 
-  #plan(program: Program | null): void {
-    const overlaid = this.#overlaidTables;
-    this.#plannedFor = { schemaVersion: this.#runner.schemaVersion, overlaid };
-    this.#full = null;
-    const planned = { statement: this.#statement, keyed: this.keyed, isOverlaid: overlaid !== "" };
-    this.plan = program === null ? onlyInReaders : planRuns(this.#runner, { ...planned, program });
+  #prepare(sql: string): PreparedQuery {
+    const query = this.#runner.prepare(sql, this.#prepared.get(sql) ?? null);
+    this.#prepared.set(sql, query);
+    return query;
   }
 
-  /** An overlay's views give the same rows as the stored ones, so the keys and the paths to them stay. */
-  #adoptOverlay(program: Program | null): void {
-    if (this.keyed === null) return;
-    const overlay = this.#overlaidTables === "" ? null : this.#runner.shownOverlay;
-    const sql = this.#keyedBy(program, overlay)?.sql;
-    this.keyed = sql === undefined ? null : { ...this.keyed, sql };
+  #plan(isOverlaid: boolean): SharedPlan {
+    const [runner, form] = [this.#runner, this.#form];
+    const program = programOfForm(runner, form);
+    const found = this.#keyedNow(program, isOverlaid);
+    const [keyed, whyUnkeyed] = typeof found === "string" ? [null, found] : [found, null];
+    const plan =
+      program === null ? onlyInReaders : planRuns(runner, { form, program, keyed, isOverlaid });
+    return { plan, sql: keyed?.sql ?? null, whyUnkeyed, prepared: new Map() };
+  }
+
+  /** The keyed query for the open snapshot's overlay, or why there is none. Null if it has no keys anyway. */
+  #keyedNow(program: Program | null, isOverlaid: boolean): KeyedQuery | string | null {
+    if (this.keyed === null || this.#storedSql === null) return null;
+    if (!isOverlaid) return { ...this.keyed, sql: this.#storedSql };
+    return program === null ? null : this.#keyedBy(program, this.#runner.shownOverlay);
   }
 
   get #overlaidTables(): string {
@@ -102,24 +131,24 @@ export class QueryAnalysis {
     return names.filter((name) => this.#sources?.has(name) ?? true).join();
   }
 
-  #keyedBy(program: Program | null, overlay: Overlay | null): KeyedQuery | null {
-    const [runner, statement] = [this.#runner, this.#statement];
-    this.#whyUnkeyed = program === null ? "the time that SQLite takes to prepare it" : null;
-    if (program === null || this.isTooLargeForKeys) return null;
-    const columns = runner.columns(statement);
+  /** @returns the keyed query, or the part of the SQL that prevents one. */
+  #keyedBy(program: Program, overlay: Overlay | null): KeyedQuery | string {
+    const runner = this.#runner;
+    const asked = {
+      statement: this.#form.statement,
+      columns: runner.columns(this.#statement),
+      program,
+    };
     try {
-      const keyed = keyedQuery({ statement, columns, program }, runner.schema, overlay);
+      const keyed = keyedQuery(asked, runner.schema, overlay);
       const { full, byKey } = keyed.sql;
-      if (byKey.length === 0) runner.prepare(full, null);
-      this.#byKey = byKey.map((sql) => runner.prepare(sql, null));
+      for (const sql of byKey.length === 0 ? [full] : byKey) runner.prepare(sql, null);
       return keyed;
     } catch (error) {
       // SQLite refuses the keyed statement if, for example, ORDER BY computes with an alias.
-      if (error instanceof ServiceError)
-        this.#whyUnkeyed = `a name that cannot be resolved (${error.message})`;
-      else if (error instanceof NeedsFullRuns) this.#whyUnkeyed = error.message;
-      else throw error;
-      return null;
+      if (error instanceof ServiceError) return `a name that cannot be resolved (${error.message})`;
+      if (error instanceof NeedsFullRuns) return error.message;
+      throw error;
     }
   }
 }

@@ -6,14 +6,14 @@ import {
   type Program,
 } from "../../../../base/sqlite/analysis/bytecode.ts";
 import { findUnstoppable } from "../../../../base/sqlite/analysis/stoppable-query.ts";
-import type { Statement } from "../../../service/node-service.ts";
 import { visitFunction } from "../keys/counted-rows.ts";
 import type { KeyedQuery } from "../keys/keyed-query.ts";
 import { keyValues, type QueryRunner } from "../scheduling/query-runner.ts";
+import { type QueryForm, sqlToPlan } from "./query-form.ts";
 
 export interface RunPlan {
-  /** The statement for a full run in this process; null if a full run needs a reader. */
-  readonly inline: Statement | null;
+  /** The SQL for a full run in this process; null if a full run needs a reader. */
+  readonly inline: string | null;
   /** Whether it can be re-run by key without blocking others, whatever the tables hold. */
   readonly areKeysSafe: boolean;
   /** Why a keyed query cannot; null if it can, or has no keys. */
@@ -33,7 +33,7 @@ export const onlyInReaders: RunPlan = {
 };
 
 interface Planned {
-  readonly statement: Statement;
+  readonly form: QueryForm;
   readonly program: Program;
   readonly keyed: KeyedQuery | null;
   /** Whether an overlay changes its tables. Only the counted statements of a keyed query read that. */
@@ -43,13 +43,16 @@ interface Planned {
 /** Call within a snapshot. */
 export function planRuns(
   runner: QueryRunner,
-  { statement, program, keyed, isOverlaid }: Planned,
+  { form, program, keyed, isOverlaid }: Planned,
 ): RunPlan {
   const isBounded = !isOverlaid && lengthOf(program) !== "long";
   const instructions = program.length;
-  if (keyed === null)
-    return { ...onlyInReaders, inline: isBounded ? statement : null, instructions };
-  const { full, counted, byKey, parameters } = keyed.sql;
+  if (keyed === null) {
+    const inline = isBounded ? sqlToPlan(form, form.statement.sql) : null;
+    return { ...onlyInReaders, inline, instructions };
+  }
+  const { parameters } = keyed;
+  const { full, counted, byKey } = keyed.sql;
   const obstacleOf = (sql: string, keyWidth = 0): string | null => {
     if (runner.readers === null) return null;
     const anyKey = keyValues(Array.from({ length: keyWidth }, () => 0));
@@ -57,9 +60,9 @@ export function planRuns(
     return found === null ? "an expression" : findUnstoppable(found, visitFunction);
   };
   const [obstacle = null] = byKey.flatMap((sql, i) => obstacleOf(sql, keyed.keyWidths[i]) ?? []);
-  const inlineSql = isBounded ? full : obstacleOf(counted) === null ? counted : null;
+  const inline = sqlToPlan(form, isBounded ? full : counted);
   return {
-    inline: inlineSql === null ? null : { sql: inlineSql, parameters },
+    inline: isBounded || obstacleOf(inline) === null ? inline : null,
     areKeysSafe: byKey.length > 0 && obstacle === null,
     obstacle,
     isKeyShort: keyed.paths.length === 1 && !callsFunctions(program) && !hasAggregates(program),

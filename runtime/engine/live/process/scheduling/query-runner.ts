@@ -15,6 +15,7 @@ import type { Value } from "../../../../../core/crdt/value.ts";
 import { visitFunction, widthFunction } from "../keys/counted-rows.ts";
 import { LiveReaders } from "./live-readers.ts";
 import { LiveSchema } from "../queries/live-schema.ts";
+import { SharedPlans } from "../queries/shared-plans.ts";
 import {
   explain,
   explainSql,
@@ -47,6 +48,8 @@ export class QueryRunner {
   /** The reader processes; null if every query runs inline, however slow. */
   readonly readers: LiveReaders | null;
   readonly overlay = new CurrentOverlay();
+  /** The plans for the schema and the statistics of the current snapshot. */
+  readonly plans = new SharedPlans();
   /** The overlay of the open snapshot. Only the SQL of `counted-rows.ts` reads it. */
   shownOverlay: Overlay | null = null;
   /** How many table rows all runs and all searches for keys have visited. */
@@ -107,6 +110,7 @@ export class QueryRunner {
     if (!this.#connection.begin()) return;
     this.#schema?.close();
     this.#schema = null;
+    this.plans.clear();
     this.#connections++;
   }
 
