@@ -18,8 +18,12 @@ export interface QueryOwner {
 
 export class PendingQuery {
   readonly request: ReaderRequest;
-  /** The deadline on the `machineMs` clock; Infinity for none. */
-  readonly deadlineMs: number;
+  /** When it was asked, on the `machineMs` clock. */
+  readonly askedMs: number;
+  /** When its timeout is checked next, on the same clock; Infinity for never. */
+  deadlineMs: number;
+  /** The CPU time that readers have spent on the batches that have arrived. */
+  workedMs = 0;
   readonly result: Promise<ReaderResult>;
   /** The reader that runs it; null while it is queued. */
   reader: PooledReader | null = null;
@@ -40,11 +44,11 @@ export class PendingQuery {
   #batch: readonly Row[] | null = null;
   #error: ServiceError | null = null;
   #wake: (() => void) | null = null;
-  #workedMs = 0;
 
-  constructor(request: ReaderRequest, deadlineMs: number, owner: QueryOwner) {
+  constructor(request: ReaderRequest, askedMs: number, owner: QueryOwner) {
     this.request = request;
-    this.deadlineMs = deadlineMs;
+    this.askedMs = askedMs;
+    this.deadlineMs = askedMs + (request.timeoutMs ?? Infinity);
     this.#owner = owner;
     this.result = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -77,12 +81,12 @@ export class PendingQuery {
     this.asking = false;
     this.#batch = unpacked(answer.rows);
     this.#sent = answer.sent;
-    this.#workedMs += answer.workedMs ?? 0;
+    this.workedMs += answer.workedMs ?? 0;
     if (answer.sent === null) this.#end();
     if (this.begun) this.#wake?.();
     else {
       this.begun = true;
-      const workedMs = (): number => this.#workedMs;
+      const workedMs = (): number => this.workedMs;
       this.#resolve({
         columns: answer.columns ?? [],
         batches: this.#batches(),

@@ -47,11 +47,18 @@ export class PooledReader {
   #failure: string | null = null;
   /** The one that the process has been sent. */
   #overlay: Overlay | null = null;
+  /** Whether its priority was lowered for a long query. That cannot be undone. */
+  isLowered = false;
   idleSinceMs: number;
   /** When the reader started its current command. */
   headSinceMs = 0;
+  /** Its CPU time then; null if that is unknown, or not measured. */
+  #workedBeforeMs: number | null = null;
+  readonly #measuresWork: boolean;
 
-  constructor(path: string, host: ReaderHost, owner: ReaderOwner) {
+  /** @param measuresWork whether `headWorkedMs` is wanted, which costs a few system calls for each command. */
+  constructor(path: string, host: ReaderHost, owner: ReaderOwner, measuresWork = false) {
+    this.#measuresWork = measuresWork;
     this.#host = host;
     this.#owner = owner;
     this.idleSinceMs = host.nowMs();
@@ -70,6 +77,13 @@ export class PooledReader {
   get at(): PendingQuery | null {
     const head = this.#inFlight[0];
     return head === undefined || head.dropped ? null : head.query;
+  }
+
+  /** The CPU time that the reader has spent on its current command; null if unknown. */
+  headWorkedMs(): number | null {
+    if (this.#workedBeforeMs === null) return null;
+    const workedMs = this.#process.workedMs();
+    return workedMs === null ? null : workedMs - this.#workedBeforeMs;
   }
 
   /** The number of commands in flight. */
@@ -165,15 +179,21 @@ export class PooledReader {
   }
 
   #ask(run: Run, command: ReaderCommand): void {
-    if (this.#inFlight.length === 0) this.headSinceMs = this.#host.nowMs();
     this.#inFlight.push(run);
+    if (this.#inFlight.length === 1) this.#beginHead();
     this.#process.send(command);
+  }
+
+  #beginHead(): void {
+    this.headSinceMs = this.#host.nowMs();
+    const isMeasured = this.#measuresWork && this.#inFlight.length > 0;
+    this.#workedBeforeMs = isMeasured ? this.#process.workedMs() : null;
   }
 
   #onMessage(answer: ReaderAnswer): void {
     if (answer.type === "opened") {
       this.#opening = false;
-      this.headSinceMs = this.#host.nowMs();
+      this.#beginHead();
       this.#owner.free(this);
       return;
     }
@@ -184,7 +204,7 @@ export class PooledReader {
     }
     const run = this.#inFlight.shift();
     assert(run?.id === answer.id, "a reader answers in the order in which it was asked");
-    this.headSinceMs = this.#host.nowMs();
+    this.#beginHead();
     if (!run.dropped) {
       assert(answer.type !== "skipped", "only cancelled commands are skipped");
       run.begun = true;

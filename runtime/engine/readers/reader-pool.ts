@@ -20,7 +20,7 @@ import {
   type ReaderRequest,
   type ReaderResult,
 } from "./pending-query.ts";
-import { PooledReader } from "./pooled-reader.ts";
+import { PooledReader, type ReaderOwner } from "./pooled-reader.ts";
 import { type ReaderHost, thisMachine } from "./reader-host.ts";
 import type { CurrentOverlay } from "./overlay.ts";
 
@@ -34,8 +34,18 @@ export interface ReaderPoolOptions {
   readonly idleMs: number;
   /** The same for the last reader. It stays longer, because more queries are likely and a start is slow. */
   readonly lastIdleMs: number;
-  /** A query fails with `StepTooLongError`, and its reader is killed, if one batch takes longer. Default: no limit. */
-  readonly maxStepMs?: number;
+  /**
+   * A query fails with `StepTooLongError`, and its reader is killed, once one batch has taken this long by the clock and
+   * this much CPU time. Default: no limit.
+   */
+  readonly maxStep?: { readonly ms: number; readonly workedMs: number };
+  /** Whether timeouts count the readers' CPU time, where the system reports it, so that a busy machine causes none. */
+  readonly countsWork?: boolean;
+  /**
+   * Lowers a reader's priority once its query has taken this much CPU time. The reader takes no further queries, and is
+   * stopped when idle. Needs `countsWork`.
+   */
+  readonly longRuns?: { readonly workedMs: number; lower(pid: number): void };
   /** Provides the clock, timers and processes. Default: the real ones. */
   readonly host?: ReaderHost;
 }
@@ -49,6 +59,8 @@ const usualMaxOpen = 32;
 const maxQueued = 4096;
 /** How often to check a reader that is working on a cancelled query. */
 const checkMs = 25;
+/** A limit on CPU time is also one on the time by the clock, at this many times its length: a reader may hang. */
+const starvedTimes = 10;
 /** After this many failed starts in a row, the queued queries fail. */
 const maxFailures = 3;
 /** A query that was running in this many reader crashes is taken to be their cause. */
@@ -71,6 +83,8 @@ export class ReaderPool implements QueryOwner {
   readonly #host: ReaderHost;
   #cancelTimer: (() => void) | null = null;
   #timerMs = Infinity;
+  /** When the timer last checked the readers. */
+  #checkedMs = -Infinity;
   readonly #deadlines = new Set<PendingQuery>();
   kills = 0;
 
@@ -171,10 +185,8 @@ export class ReaderPool implements QueryOwner {
         new ServiceError("overloaded", "too many queries are waiting; try again in a moment"),
       );
     }
-    const deadlineMs =
-      request.timeoutMs === null ? Infinity : this.#host.nowMs() + request.timeoutMs;
-    const query = new PendingQuery(request, deadlineMs, this);
-    if (deadlineMs < Infinity) this.#deadlines.add(query);
+    const query = new PendingQuery(request, this.#host.nowMs(), this);
+    if (query.deadlineMs < Infinity) this.#deadlines.add(query);
     const { signal } = request;
     if (signal !== undefined) {
       const abort = (): void => {
@@ -211,7 +223,7 @@ export class ReaderPool implements QueryOwner {
     let best: PooledReader | null = null;
     for (const reader of this.#readers) {
       const slow = reader.depth > 0 && nowMs - reader.headSinceMs > slowMs;
-      if (reader.opening || reader.killed || slow) continue;
+      if (reader.opening || reader.killed || reader.isLowered || slow) continue;
       if (reader.depth >= depth || reader.open >= maxOpen) continue;
       if (best === null || reader.depth < best.depth) best = reader;
     }
@@ -225,14 +237,15 @@ export class ReaderPool implements QueryOwner {
   }
 
   #start(): void {
-    const reader = new PooledReader(this.#options.path, this.#host, {
+    const { path, countsWork } = this.#options;
+    const owner: ReaderOwner = {
       free: () => {
         this.#failures = 0;
         this.#dispatch();
       },
       ended: (ended, pending, why) => this.#ended(ended, pending, why),
-    });
-    this.#readers.add(reader);
+    };
+    this.#readers.add(new PooledReader(path, this.#host, owner, countsWork));
   }
 
   #ended(reader: PooledReader, pending: readonly PendingQuery[], why: string | null): void {
@@ -265,8 +278,10 @@ export class ReaderPool implements QueryOwner {
     for (const reader of this.#readers) {
       if (reader.useless) atMs = Math.min(atMs, this.#host.nowMs() + checkMs);
       if (reader.hasWaiting) atMs = Math.min(atMs, reader.headSinceMs + slowMs + 1);
-      atMs = Math.min(atMs, this.#stepEndMs(reader));
-      if (reader.idle) atMs = Math.min(atMs, reader.idleSinceMs + this.#idleLimitMs());
+      // A reader that is past these times has lacked CPU time, and is checked again.
+      const dueMs = Math.min(this.#stepEndMs(reader), this.#lowerAtMs(reader));
+      atMs = Math.min(atMs, Math.max(dueMs, this.#checkedMs + checkMs));
+      if (reader.idle) atMs = Math.min(atMs, reader.idleSinceMs + this.#idleLimitMs(reader));
     }
     const soonest = Math.max(atMs, this.#host.nowMs() + 1);
     if (this.#cancelTimer !== null && soonest >= this.#timerMs) return;
@@ -282,11 +297,11 @@ export class ReaderPool implements QueryOwner {
     if (this.#closed) return;
     this.#cancelTimer = null;
     this.#timerMs = Infinity;
-    const nowMs = this.#host.nowMs();
+    const nowMs = (this.#checkedMs = this.#host.nowMs());
     for (const query of this.#deadlines) if (query.deadlineMs <= nowMs) this.#timeOut(query);
     for (const reader of this.#readers) {
       const { at } = reader;
-      const isTooLong = at !== null && this.#stepEndMs(reader) <= nowMs;
+      const isTooLong = at !== null && this.#isStepTooLong(reader, nowMs);
       if (isTooLong) this.#cancel(at, new StepTooLongError());
       if (isTooLong || reader.isStuck()) {
         // SQLite is running the query and cannot be interrupted.
@@ -294,10 +309,11 @@ export class ReaderPool implements QueryOwner {
         reader.kill();
         continue;
       }
+      if (this.#lowerAtMs(reader) <= nowMs) this.#lowerIfLong(reader);
       if (reader.hasWaiting && nowMs - reader.headSinceMs > slowMs) {
         this.#queue.unshift(...reader.takeWaiting());
       }
-      if (reader.idle && nowMs - reader.idleSinceMs >= this.#idleLimitMs()) {
+      if (reader.idle && nowMs - reader.idleSinceMs >= this.#idleLimitMs(reader)) {
         reader.kill();
         // One at a time: the next may be the last reader, which has a longer idle limit.
         break;
@@ -307,18 +323,46 @@ export class ReaderPool implements QueryOwner {
   }
 
   #stepEndMs(reader: PooledReader): number {
-    const { maxStepMs = Infinity } = this.#options;
-    return reader.at === null || reader.killed ? Infinity : reader.headSinceMs + maxStepMs;
+    const maxMs = this.#options.maxStep?.ms ?? Infinity;
+    return reader.at === null || reader.killed ? Infinity : reader.headSinceMs + maxMs;
   }
 
-  #idleLimitMs(): number {
+  #isStepTooLong(reader: PooledReader, nowMs: number): boolean {
+    const { maxStep } = this.#options;
+    if (maxStep === undefined || nowMs < this.#stepEndMs(reader)) return false;
+    if (nowMs - reader.headSinceMs >= starvedTimes * maxStep.ms) return true;
+    return (reader.headWorkedMs() ?? Infinity) >= maxStep.workedMs;
+  }
+
+  /** The earliest time at which the reader's query can have become a long one. */
+  #lowerAtMs({ at, killed, isLowered, headSinceMs }: PooledReader): number {
+    const longMs = this.#options.longRuns?.workedMs ?? Infinity;
+    return at === null || killed || isLowered ? Infinity : headSinceMs + longMs - at.workedMs;
+  }
+
+  #lowerIfLong(reader: PooledReader): void {
+    const { longRuns } = this.#options;
+    if (longRuns === undefined || reader.at === null) return;
+    if (workOf(reader.at) < longRuns.workedMs) return;
+    reader.isLowered = true;
+    longRuns.lower(reader.pid);
+  }
+
+  #idleLimitMs({ isLowered }: PooledReader): number {
+    if (isLowered) return 0;
     const { idleMs, lastIdleMs } = this.#options;
     const staying = [...this.#readers].filter(({ killed }) => !killed);
     return staying.length > 1 ? idleMs : lastIdleMs;
   }
 
   #timeOut(query: PendingQuery): void {
-    this.#cancel(query, new ServiceError("timeout", "the query took longer than its timeout"));
+    const timeoutMs = query.request.timeoutMs ?? Infinity;
+    const leftMs = this.#options.countsWork === true ? timeoutMs - workOf(query) : 0;
+    const nowMs = this.#host.nowMs();
+    if (leftMs <= 0)
+      this.#cancel(query, new ServiceError("timeout", "the query took longer than its timeout"));
+    else if (nowMs - query.askedMs >= starvedTimes * timeoutMs) this.#cancel(query, starved());
+    else query.deadlineMs = nowMs + Math.max(leftMs, checkMs);
   }
 
   #cancel(query: PendingQuery, why: ServiceError): void {
@@ -328,6 +372,18 @@ export class ReaderPool implements QueryOwner {
     query.fail(why);
     this.#schedule();
   }
+}
+
+/** The CPU time that readers have spent on the query; Infinity if unknown. */
+function workOf(query: PendingQuery): number {
+  const { reader, workedMs } = query;
+  return reader?.at === query ? workedMs + (reader.headWorkedMs() ?? Infinity) : workedMs;
+}
+
+function starved(): ServiceError {
+  return new ServiceError("overloaded", "the machine is too busy to run the query", {
+    hint: "try again later",
+  });
 }
 
 function stopping(): ServiceError {

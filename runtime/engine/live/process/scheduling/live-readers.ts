@@ -3,10 +3,9 @@
  *
  * - scans: full runs of queries that are otherwise re-run by key. They read one table once, and others by an index.
  * - quick: new queries, and those whose last run was quick. A run that stalls is killed, and restarts in the slow lane.
- * - slow: limited only by the query's timeout, at the lowest priority.
+ * - slow: limited only by the query's timeout. A long run goes on at the lowest priority.
  */
 import { lowestPriority, lowerPriority } from "../../../../base/process/priority.ts";
-import { type ReaderHost, thisMachine } from "../../../readers/reader-host.ts";
 import {
   ReaderPool,
   type ReaderPoolOptions,
@@ -18,10 +17,12 @@ import type { CurrentOverlay } from "../../../readers/overlay.ts";
 
 /** A query whose last run took more CPU time than this is not quick. */
 const quickMs = 50;
-/** In the quick lane, finding one batch of rows may take this long. */
-const quickStepMs = 200;
+/** In the quick lane, finding one batch of rows may take this long. On a busy machine, a quick query may take longer. */
+const quickStep = { ms: 200, workedMs: quickMs };
 /** The runs that are sent to each quick reader at a time, to hide the round trip. */
 const quickDepth = 4;
+/** On a busy machine, a second of CPU time takes about a minute at the lowest priority. So only longer runs get that. */
+const longRuns = { workedMs: 1000, lower: (pid: number) => lowerPriority(pid, lowestPriority) };
 const maxTries = 3;
 /** A busy machine may take this long to start a process. */
 const startMs = 60_000;
@@ -64,12 +65,14 @@ export class LiveReaders {
   constructor(path: string, readers: number, overlay?: CurrentOverlay) {
     const lane = (slots: number, options: Partial<ReaderPoolOptions>): Lane => {
       const usual = { path, overlay, maxReaders: readers, idleMs: 60_000, lastIdleMs: 300_000 };
-      return { pool: new ReaderPool({ ...usual, ...options }), slots: new RunSlots(slots) };
+      // These readers yield to other work, so the clock says little about a query.
+      const pool = new ReaderPool({ ...usual, countsWork: true, ...options });
+      return { pool, slots: new RunSlots(slots) };
     };
     this.#lanes = {
       scans: lane(readers, { lastIdleMs: 60_000 }),
-      quick: lane(quickDepth * readers, { maxStepMs: quickStepMs }),
-      slow: lane(2 * readers, { maxReaders: 2 * readers, host: lowPriorityHost() }),
+      quick: lane(quickDepth * readers, { maxStep: quickStep }),
+      slow: lane(2 * readers, { maxReaders: 2 * readers, longRuns }),
     };
   }
 
@@ -108,26 +111,6 @@ export class LiveReaders {
     }
     return await readIn(slow);
   }
-}
-
-/** A reader host whose processes run at the lowest priority. */
-function lowPriorityHost(): ReaderHost {
-  const start: ReaderHost["start"] = (events) => {
-    const reader = thisMachine.start(events);
-    // Lower the priority only after the reader has started, or a busy machine would take minutes to start it.
-    let isLowered = false;
-    return {
-      pid: reader.pid,
-      kill: () => reader.kill(),
-      workedMs: () => reader.workedMs(),
-      send: (command) => {
-        if (command.type === "query" && !isLowered) lowerPriority(reader.pid, lowestPriority);
-        isLowered ||= command.type === "query";
-        reader.send(command);
-      },
-    };
-  };
-  return { ...thisMachine, start };
 }
 
 async function readFrom<T>(readers: ReaderPool, reading: ReaderRun<T>): Promise<ReadRows<T>> {

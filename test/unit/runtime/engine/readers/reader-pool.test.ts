@@ -2,10 +2,13 @@
 import { getEventListeners } from "node:events";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, test, vi } from "vitest";
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import type { ServiceError } from "../../../../../runtime/engine/service/node-service.ts";
-import { ReaderPool } from "../../../../../runtime/engine/readers/reader-pool.ts";
+import {
+  ReaderPool,
+  type ReaderPoolOptions,
+} from "../../../../../runtime/engine/readers/reader-pool.ts";
 import { SqliteStore } from "../../../../../runtime/engine/store/sqlite-store.ts";
 import { createRng } from "../../../../../sim/kernel/rng.ts";
 import { suiteFolder } from "../../../../support/folders.ts";
@@ -135,4 +138,80 @@ test.each<[string, Weather]>([
   ["while views change", { slow: 0.1, crash: 0.01, changes: 1 }],
 ])("every answer is complete, or ends with an error, %s", async (name, weather) => {
   for (let i = 0; i < 25; i++) await run(`${name} ${i}`, weather);
+});
+
+/** How an endless query ends in a reader that gets this part of a core, and after how many tenths of a second. */
+async function endOf(
+  share: number,
+  timeoutMs: number | null,
+  maxStep?: ReaderPoolOptions["maxStep"],
+) {
+  const readers = new SimulatedReaders(createRng("busy"), { slow: 0, crash: 0, changes: 0, share });
+  const options = { path, maxReaders: 1, idleMs: 500, lastIdleMs: 500, countsWork: true };
+  const pool = new ReaderPool({ ...options, host: readers, ...(maxStep && { maxStep }) });
+  const beganMs = readers.nowMs();
+  let end: string | null = null;
+  pool.query({ sql: `SELECT 1 ${endless}`, parameters: [], timeoutMs }).catch((error: unknown) => {
+    end = (error as ServiceError).code;
+  });
+  await readers.run(() => end !== null, 300_000);
+  pool.close();
+  return [end, Math.round((readers.nowMs() - beganMs) / 100)];
+}
+
+test("LQ12: a timeout can count CPU time, and a starved query is told that the machine is busy", async () => {
+  expect(await endOf(1, 1000)).toEqual(["timeout", 10]);
+  expect(await endOf(1 / 4, 1000)).toEqual(["timeout", 40]);
+  expect(await endOf(0, 1000)).toEqual(["overloaded", 100]);
+});
+
+test("LQ12: a step is too long only once it has had its CPU time, or hangs", async () => {
+  const maxStep = { ms: 200, workedMs: 50 };
+  expect(await endOf(1, null, maxStep)).toEqual(["timeout", 2]);
+  expect(await endOf(1 / 10, null, maxStep)).toEqual(["timeout", 5]);
+  expect(await endOf(0, null, maxStep)).toEqual(["timeout", 20]);
+});
+
+test("LQ12: only a query that has had its CPU time lowers its reader's priority", async () => {
+  const weather = { slow: 0, crash: 0, changes: 0, share: 1 / 4 };
+  const readers = new SimulatedReaders(createRng("long"), weather);
+  const beganMs = readers.nowMs();
+  const lowered: number[] = [];
+  const lower = (): void => void lowered.push(Math.round((readers.nowMs() - beganMs) / 1000));
+  const options = { path, maxReaders: 1, idleMs: 60_000, lastIdleMs: 60_000, countsWork: true };
+  const pool = new ReaderPool({ ...options, host: readers, longRuns: { workedMs: 1000, lower } });
+  const runFor = async (sql: string, ms: number): Promise<void> => {
+    pool.query({ sql, parameters: [], timeoutMs: null }).catch(() => {});
+    let isOver = false;
+    readers.later(ms, () => (isOver = true));
+    await readers.run(() => isOver, Infinity);
+  };
+  await runFor("SELECT 1", 1000);
+  expect([lowered, pool.size]).toEqual([[], 1]);
+  await runFor(`SELECT 1 ${endless}`, 10_000);
+  expect(lowered).toEqual([5]);
+  pool.close();
+});
+
+test("LQ12: a reader whose priority was lowered is replaced after its query", async () => {
+  const readers = new SimulatedReaders(createRng("lowered"), { slow: 1, crash: 0, changes: 0 });
+  const starts = vi.spyOn(readers, "start");
+  const options = { path, maxReaders: 1, idleMs: 60_000, lastIdleMs: 60_000, countsWork: true };
+  const longRuns = { workedMs: 1, lower: vi.fn<() => void>() };
+  const pool = new ReaderPool({ ...options, host: readers, longRuns });
+  for (let i = 0; i < 2; i++) {
+    const asked = {
+      from: 0,
+      timeoutMs: null,
+      endless: false,
+      leavesAfter: Infinity,
+      abortMs: Infinity,
+    };
+    let end: string | null = null;
+    void ask(pool, readers, { ...asked, keys: [], end }).then((how) => (end = how));
+    await readers.run(() => end !== null, 300_000);
+    expect(end).toBe("done");
+  }
+  expect([longRuns.lower.mock.calls.length, starts.mock.calls.length]).toEqual([2, 2]);
+  pool.close();
 });

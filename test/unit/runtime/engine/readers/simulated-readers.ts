@@ -28,6 +28,8 @@ export interface Weather {
   readonly crash: number;
   /** 0: the schema stays. */
   readonly changes: number;
+  /** The part of a core that an endless statement gets. Default: 1. */
+  readonly share?: number;
 }
 
 /** Statements with this in them never end. */
@@ -154,7 +156,7 @@ class SimulatedReader implements ReaderProcess {
     if (tookMs === Infinity) {
       // SQLite is at it for good, and all the while it works.
       const work = (): void => {
-        this.#worked += 20;
+        this.#worked += 20 * (weather.share ?? 1);
         if (!this.#dead) this.#readers.later(20, work);
       };
       work();
