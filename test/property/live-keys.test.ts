@@ -49,9 +49,9 @@ test.each(cases)(
   },
 );
 
-/** 20 hosts with 100 instances each. `web` has half of them, and each other service has ten. */
+/** 20 hosts with 100 instances each. `web` has half of them, and each other service has ten. No run is chosen by its time. */
 function fleet(): KeyedWorld {
-  const world = opened(catalogCase.schema, 1);
+  const world = opened(catalogCase.schema, 1, { ...defaultLimits, leastFullRunMs: Infinity });
   const upTo = (count: number): string =>
     `WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < ${count - 1})`;
   world.write([

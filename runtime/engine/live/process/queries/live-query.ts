@@ -28,7 +28,7 @@ import { refuseUnreported, refuseUnwatchable } from "./unwatchable.ts";
 import { maxRecursiveRows, recursiveTimeoutMs, runaway } from "./recursive-runs.ts";
 import { hints } from "../../../service/hints.ts";
 
-/** The timeout of the first run. */
+/** The timeout of the first run, in CPU time. */
 const firstMs = 15_000;
 /** How long the first run may wait for a reader. */
 const firstWaitMs = 30_000;
