@@ -35,7 +35,8 @@ const bySubquery: Lookups = {
 const checkProblem = `CASE WHEN c.type = 'maintenance' THEN 'maintenance: ' || c.notes
       ELSE 'check ' || c.id || ' is ' || c.status || coalesce(': ' || nullif(c.output, ''), '') END`;
 
-const viewWith = (ifSilent: string, by: Lookups): string => `CREATE VIEW catalog_health AS
+const viewWith = (by: Lookups, ifSilent = "", lastJoin = ""): string =>
+  `CREATE VIEW catalog_health AS
 SELECT service, node, id, address, port, tags, meta, region,
   CASE WHEN node_problem IS NOT NULL THEN 'critical' ELSE coalesce(check_status, 'passing') END AS state,
   coalesce(node_problem, check_problem, '') AS reason
@@ -50,22 +51,67 @@ FROM (
     END AS node_problem,
     ${by.ofCheck(checkProblem)} AS check_problem
   FROM catalog_instances AS i
-  LEFT JOIN catalog_nodes AS n ON n.name = i.node${by.memberJoin("m", "n", "  ")}${by.checkJoin}
+  LEFT JOIN catalog_nodes AS n ON n.name = i.node${by.memberJoin("m", "n", "  ")}${by.checkJoin}${lastJoin}
 )`;
 
-/** An instance on a silent node is critical only if its service has another that can take the requests (CA10). */
-const silentCase = (by: Lookups): string => `
-      WHEN ${by.memberState("m", "n")} = 'silent' THEN (
+/** The instances `oi` that are not critical, on nodes that are not silent. SQLite keeps the order of a CROSS JOIN. */
+const substitutesAmong = (candidates: string, by: Lookups): string => `
+      FROM ${candidates} AS oi
+      CROSS JOIN catalog_nodes AS o${by.memberJoin("om", "o", "      ")}
+      WHERE o.name = oi.node AND CASE WHEN o.member IS NULL OR ${by.memberState("om", "o")} IN ('alive', 'suspect') THEN NOT EXISTS (
+        SELECT 1 FROM catalog_checks WHERE node = oi.node AND instance IN (oi.id, '') AND status = 'critical') END`;
+
+/** So many instances from each end of a service nearly always include a substitute, if half of the hosts are silent. */
+const fewInstances = 4;
+/** Searching a service of this size for each of its instances costs as much as searching a catalog of 4,000 once. */
+const smallService = 64;
+
+/** With `=`, SQLite would drop the order as needless. With `IN`, it can read the index backwards. */
+const fewOfService = (order: "ASC" | "DESC"): string =>
+  `(SELECT service, node, id FROM catalog_instances WHERE service IN (i.service) ORDER BY service ${order} LIMIT ${fewInstances})`;
+
+/**
+ * Whether the service of `i` has another instance that can take its requests. Only then is `i` critical on a silent node (CA10).
+ *
+ * SQLite repeats a subquery that depends on the row, so each of those reads a bounded number of instances: the service's
+ * newest, its oldest, or all of a small one. The last subquery does not depend on the row, so it runs once, if it is reached.
+ */
+const hasSubstitute = (by: Lookups): string => `CASE
+    WHEN EXISTS (SELECT 1${substitutesAmong(fewOfService("DESC"), by)}) THEN 1
+    WHEN EXISTS (SELECT 1${substitutesAmong(fewOfService("ASC"), by)}) THEN 1
+    WHEN NOT EXISTS (SELECT 1 FROM catalog_instances WHERE service = i.service LIMIT 1 OFFSET ${smallService})
+    THEN EXISTS (SELECT 1${substitutesAmong("catalog_instances", by)}
+      AND oi.service = i.service)
+    ELSE EXISTS (SELECT 1 WHERE i.service IN (SELECT oi.service${substitutesAmong("catalog_instances", by)}))
+  END`;
+
+const silentCase = (by: Lookups, problem: string): string => `
+      WHEN ${by.memberState("m", "n")} = 'silent' THEN ${problem}`;
+
+/** SQLite copies a column's expression to each place where a query uses it. The condition of a join is there only once. */
+export const healthView: string = viewWith(
+  byJoin,
+  silentCase(byJoin, "CASE WHEN dropped.addr IS NOT NULL THEN 'node is silent' END"),
+  `
+  LEFT JOIN catalog_members AS dropped ON dropped.addr = n.member AND CASE WHEN m.state = 'silent' THEN ${hasSubstitute(byJoin)} END`,
+);
+
+/** The same view, for connections on which an overlay shadows its tables (`readers/shadows.ts`). */
+export const overlaidHealthView: string = viewWith(
+  bySubquery,
+  silentCase(bySubquery, `CASE WHEN ${hasSubstitute(bySubquery)} THEN 'node is silent' END`),
+);
+
+const formerSearch = `(
         SELECT 'node is silent' FROM catalog_instances AS oi
-        JOIN catalog_nodes AS o ON o.name = oi.node${by.memberJoin("om", "o", "        ")}
-        WHERE oi.service = i.service AND (o.member IS NULL OR ${by.memberState("om", "o")} IN ('alive', 'suspect')) AND NOT EXISTS (
+        JOIN catalog_nodes AS o ON o.name = oi.node
+        LEFT JOIN catalog_members AS om ON om.addr = o.member AND om.name = o.name
+        WHERE oi.service = i.service AND (o.member IS NULL OR om.state IN ('alive', 'suspect')) AND NOT EXISTS (
           SELECT 1 FROM catalog_checks WHERE node = oi.node AND instance IN (oi.id, '') AND status = 'critical')
         LIMIT 1)`;
 
-export const healthView: string = viewWith(silentCase(byJoin), byJoin);
-
-/** The same view, for connections on which an overlay shadows its tables (`readers/shadows.ts`). */
-export const overlaidHealthView: string = viewWith(silentCase(bySubquery), bySubquery);
-
-/** As releases up to 0.4.0 have stored it. */
-export const formerHealthView: string = viewWith("", byJoin);
+/** As releases up to 0.4.0, and up to 0.6.0, have stored it. A file gets today's view only if its text is exactly one of these. */
+export const formerHealthViews: readonly string[] = [
+  viewWith(byJoin),
+  viewWith(byJoin, silentCase(byJoin, formerSearch)),
+];

@@ -7,7 +7,7 @@ import {
   yieldingMark,
   yieldsName,
 } from "../../../core/schema/schema-source.ts";
-import { formerHealthView, healthView } from "./health-view.ts";
+import { formerHealthViews, healthView } from "./health-view.ts";
 
 /** A node's schema files, and the catalog's tables if it has them. @throws ConfigError */
 export function configuredSchema({
@@ -141,5 +141,5 @@ END;
 
 ${healthView};
 `,
-  supersedes: [formerHealthView],
+  supersedes: formerHealthViews,
 };

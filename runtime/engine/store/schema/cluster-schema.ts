@@ -240,7 +240,10 @@ function successorsIn(
   files: readonly SchemaSource[],
   builtIn: readonly SchemaObject[],
 ): Map<string, string> {
-  const former = storedObjects(files.flatMap(({ supersedes = [] }) => supersedes));
+  // Each is read alone, since several may define the same object.
+  const former = files
+    .flatMap(({ supersedes = [] }) => supersedes)
+    .flatMap((sql) => storedObjects([sql]));
   const today = new Map(builtIn.map(({ name, sql }) => [name, sql]));
   return new Map(former.map(({ name, sql }) => [sql, today.get(name) ?? sql]));
 }
