@@ -46,6 +46,23 @@ test("HL10, HL11: both of two nodes take writes under a wrong clock, and the lat
       expect(await host.rows("SELECT v FROM kv WHERE k = 'price'")).toEqual([["later"]]);
   }));
 
+test("HL11: transactions that take tens of seconds make no node blame its clock", () =>
+  onWholeNodes({ schema }, async (hosts, cluster) => {
+    const beganMs = cluster.nowMs;
+    // A sync then takes 30 s, so each stamp is that old when the peers first see it.
+    for (const { machine } of hosts) machine.disk.slowFactor = 60_000;
+    const listed = new Set<string>();
+    for (let round = 0; round < 3; round++) {
+      await Promise.all(hosts.map((host) => commit(host, insert, "?timeout=0")));
+      for (const host of hosts) for (const { code } of await host.problems()) listed.add(code);
+    }
+    expect(cluster.nowMs - beganMs).toBeGreaterThan(90_000);
+    for (const { machine } of hosts) machine.disk.slowFactor = 1;
+    for (const host of hosts) await commit(host, insert, "?wait=all");
+    for (const host of hosts) for (const { code } of await host.problems()) listed.add(code);
+    expect(listed).not.toContain("clock_off");
+  }));
+
 test("a node whose peers answer late reports that it sheds work", () =>
   onWholeNodes({}, async ([a, b, c]) => {
     const ends = [b, c].map((peer) => delay(peer, a, () => 900));
