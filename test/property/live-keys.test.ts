@@ -121,6 +121,27 @@ test("LQ11: a write wakes only the queries that it can affect, also beside silen
   expect(await runsAfter(() => world.overlay(null))).not.toContain("all in full");
 });
 
+test("CA10, LQ11: the silent instances of a large service follow its last substitute, wherever that is", async () => {
+  const world = fleet();
+  world.write([
+    "UPDATE catalog_members SET state = 'silent' WHERE name <> 'h10'",
+    "UPDATE catalog_checks SET status = 'critical' WHERE node = 'h10' AND id <> 'ci1510'",
+  ]);
+  const ofHost = await world.follow(`${routes} AND node = 'h0' AND id = 'i1000'`);
+  const offeredAfter = async (change: () => void): Promise<number> => {
+    change();
+    await world.check();
+    return ofHost.rows.length;
+  };
+  expect(await offeredAfter(() => {})).toBe(0);
+  expect(await offeredAfter(() => world.write([fail("i1510")]))).toBe(1);
+  const check = { node: "h10", id: "ci1530", instance: "i1530", type: "", status: "passing" };
+  const passing = { keyColumns: ["node", "id"], hidden: [["h10", "ci1530"]], rows: [check] };
+  const overlay = { tables: [{ name: "catalog_checks", ...passing }], views: catalogCase.views };
+  expect(await offeredAfter(() => world.overlay(overlay))).toBe(0);
+  expect(await offeredAfter(() => world.overlay(null))).toBe(1);
+});
+
 test("LQ11: a large query runs in full only once, although the schema is first read during that run", async () => {
   const world = fleet();
   const runs = vi.spyOn(SubscribedQuery.prototype, "adopt");

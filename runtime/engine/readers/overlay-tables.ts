@@ -1,13 +1,48 @@
-/** Holds an overlay's rows in TEMP tables of one connection. */
-import type { Db } from "../../base/sqlite/db.ts";
-import type { OverlaidTable, Overlay } from "./overlay.ts";
+/** Holds an overlay's rows in TEMP tables of one connection, and chooses how `overlaid-rows.ts` reads each table. */
+import { quoteName } from "../../../core/sql/quoting.ts";
+import type { Db, Statement } from "../../base/sqlite/db.ts";
+import { allColumnNames } from "../../base/sqlite/table-info.ts";
+import { addedTable, hiddenTable } from "./overlaid-rows.ts";
+import type { InPlaceColumn, OverlaidTable, Overlay } from "./overlay.ts";
+
+/** The plain columns of each index. It names the schema, since a TEMP view may have the table's name. */
+const indexesSql = `SELECT json_group_array(i.name ORDER BY i.seqno)
+  FROM pragma_index_list(?, 'main') AS l, pragma_index_info(l.name, 'main') AS i WHERE i.name IS NOT NULL GROUP BY l.name`;
+
+interface Held {
+  readonly table: OverlaidTable;
+  readonly columns: readonly InPlaceColumn[];
+  /** Tells whether the table can be read in place, in the open snapshot. */
+  readonly isInPlace: Statement;
+}
 
 export class OverlayTables {
+  /** The overlay that was last filled in. */
+  given: Overlay | null = null;
+  /** The same, with `inPlace` for the tables that allow it. */
+  shown: Overlay | null = null;
   readonly #db: Db;
   readonly #tables: string[] = [];
+  #held: readonly Held[] = [];
+  readonly #dataVersion: Statement;
+  #checkedVersion: unknown;
 
   constructor(db: Db) {
     this.#db = db;
+    this.#dataVersion = db.prepare("PRAGMA data_version").pluck() as Statement;
+  }
+
+  /** Whether `shown` is right for this overlay in the open snapshot. The file may have gained or lost its rows. */
+  shows(overlay: Overlay | null): boolean {
+    if (overlay !== this.given) return false;
+    if (overlay === null) return true;
+    const version = this.#dataVersion.get();
+    if (version === this.#checkedVersion) return true;
+    const wereInPlace = this.shown?.tables.map(({ inPlace }) => inPlace !== undefined);
+    if (this.#held.some(({ isInPlace }, i) => (isInPlace.get() === 1) !== wereInPlace?.[i]))
+      return false;
+    this.#checkedVersion = version;
+    return true;
   }
 
   /**
@@ -20,15 +55,38 @@ export class OverlayTables {
     db.exec("PRAGMA temp.journal_mode = MEMORY; PRAGMA temp.cache_size = -1000000");
     db.pragma("query_only = OFF");
     for (const table of this.#tables.splice(0)) db.exec(`DROP TABLE temp.${table}`);
-    for (const { name, keyColumns, hidden, rows } of overlay?.tables ?? []) {
-      const key = keyColumns.join(", ");
-      this.#create(`patina_hidden_${name}`, `${key} FROM main.${name}`, key, key, hidden);
-      const columns = Object.keys(rows[0] ?? {}).join(", ");
-      const values = rows.map((row) => Object.values(row));
-      this.#create(`patina_added_${name}`, `* FROM main.${name}`, key, columns, values);
-    }
+    this.#held = overlay?.tables.map((table) => this.#hold(table)) ?? [];
+    const tables = this.#held.map(({ table, columns, isInPlace }) =>
+      isInPlace.get() === 1 ? { ...table, inPlace: columns } : table,
+    );
+    this.given = overlay;
+    this.shown = overlay && { ...overlay, tables };
+    this.#checkedVersion = this.#dataVersion.get();
     then();
     db.pragma("query_only = ON");
+  }
+
+  #hold(table: OverlaidTable): Held {
+    const db = this.#db;
+    const { name, keyColumns, hidden, rows } = table;
+    const key = keyColumns.join(", ");
+    this.#create(hiddenTable(name), `${key} FROM main.${name}`, key, key, hidden);
+    const given = Object.keys(rows[0] ?? {}).join(", ");
+    const values = rows.map((row) => Object.values(row));
+    this.#create(addedTable(name), `* FROM main.${name}`, key, given, values);
+    const lists = db.prepare(indexesSql).pluck().all(name) as string[];
+    const indexes = lists.map((list) => JSON.parse(list) as string[]);
+    // One node may have thousands of rows here, so a lookup needs the same indexes as in the file.
+    for (const [i, index] of indexes.entries()) {
+      const list = index.map(quoteName).join(", ");
+      db.exec(`CREATE INDEX temp.${addedTable(name)}_${i} ON ${addedTable(name)} (${list})`);
+    }
+    const indexed = new Set([...keyColumns, ...indexes.flat()]);
+    const columns = allColumnNames(db, addedTable(name)).map((column) => {
+      return { name: column, isIndexed: indexed.has(column) };
+    });
+    const isInPlace = db.prepare(inPlaceTest(name, columns)).pluck().safeIntegers(false);
+    return { table, columns, isInPlace: isInPlace as Statement };
   }
 
   /** @param like gives the new table its columns, with their affinities */
@@ -50,14 +108,13 @@ export class OverlayTables {
   }
 }
 
-/** A query for the table's rows under the overlay. The conditions apply to the stored rows, and to the added ones. */
-export function overlaidRows(
-  { name, keyColumns }: OverlaidTable,
-  ofStored = "1",
-  ofAdded = "1",
-): string {
-  const isSame = keyColumns.map((column) => `h.${column} = t.${column}`).join(" AND ");
-  const isHidden = `EXISTS (SELECT 1 FROM temp.patina_hidden_${name} AS h WHERE ${isSame})`;
-  return `SELECT * FROM main.${name} AS t WHERE ${ofStored} AND NOT ${isHidden}
-    UNION ALL SELECT * FROM temp.patina_added_${name} WHERE ${ofAdded}`;
+/** The stored indexes must lead to each of the overlay's rows. And a column that is read in place would lose its collation. */
+function inPlaceTest(table: string, columns: readonly InPlaceColumn[]): string {
+  const isSame = columns
+    .filter(({ isIndexed }) => isIndexed)
+    .map(({ name }) => `t.${quoteName(name)} IS a.${quoteName(name)}`);
+  const lacking = `SELECT 1 FROM temp.${addedTable(table)} AS a
+    WHERE NOT EXISTS (SELECT 1 FROM main.${table} AS t WHERE ${isSame.join(" AND ")})`;
+  const collations = `SELECT 1 FROM main.sqlite_schema WHERE lower(name) = '${table}' AND sql LIKE '%collate%'`;
+  return `SELECT NOT EXISTS (${lacking}) AND NOT EXISTS (${collations})`;
 }

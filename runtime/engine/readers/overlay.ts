@@ -7,8 +7,18 @@ export interface OverlaidTable {
   readonly keyColumns: readonly string[];
   /** The keys of the stored rows to leave out. */
   readonly hidden: readonly (readonly Value[])[];
-  /** The rows to add. All have the same columns. */
+  /** The rows to add. All have the same columns, and their keys are among the hidden ones. */
   readonly rows: readonly Readonly<Record<string, Value>>[];
+  /**
+   * All columns of the table, if each of `rows` replaces a stored row that has the same indexed values. That depends on
+   * the snapshot, so each connection sets it for itself (`overlay-tables.ts`).
+   */
+  readonly inPlace?: readonly InPlaceColumn[];
+}
+
+export interface InPlaceColumn {
+  readonly name: string;
+  readonly isIndexed: boolean;
 }
 
 export interface Overlay {

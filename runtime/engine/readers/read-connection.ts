@@ -83,9 +83,8 @@ export class ReadConnection {
   #beginWith(overlay: Overlay | null, sql: string): void {
     for (this.begin(); ; this.begin()) {
       const open = this.#connect();
-      const applied = open.shadows?.applied ?? null;
-      if (applied === overlay) return;
-      if (applied === null && !this.isOverlaid(sql, overlay)) return;
+      if (open.shadows?.shows(overlay) === true) return;
+      if (open.shadows?.isInUse !== true && !this.isOverlaid(sql, overlay)) return;
       open.prepared.clear();
       open.shadows?.apply(overlay);
       this.end();

@@ -6,10 +6,10 @@ import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Db } from "../../base/sqlite/db.ts";
 import type { Overlay } from "./overlay.ts";
-import { overlaidRows, OverlayTables } from "./overlay-tables.ts";
+import { overlaidRows } from "./overlaid-rows.ts";
+import { OverlayTables } from "./overlay-tables.ts";
 
 export class Shadows {
-  applied: Overlay | null = null;
   readonly #db: Db;
   /** The stored views, by lower-case name. */
   readonly #views: ReadonlyMap<string, string>;
@@ -26,6 +26,16 @@ export class Shadows {
     this.#views = new Map(views.raw().all() as [string, string][]);
   }
 
+  /** Whether any overlay is in effect. */
+  get isInUse(): boolean {
+    return this.#tables.given !== null;
+  }
+
+  /** Whether this overlay is in effect, in a form that is right for the open snapshot. */
+  shows(overlay: Overlay | null): boolean {
+    return this.#tables.shows(overlay);
+  }
+
   /** Whether the overlay may change the statement's result. */
   concerns(overlay: Overlay, sql: string): boolean {
     const text = foldCase(sql);
@@ -39,7 +49,7 @@ export class Shadows {
       for (const view of this.#created.splice(0)) db.exec(`DROP VIEW temp.${quoteName(view)}`);
       if (overlay === null) return;
       for (const name of this.#namesOf(overlay)) {
-        const table = overlay.tables.find((one) => one.name === name);
+        const table = this.#tables.shown?.tables.find((one) => one.name === name);
         const sql =
           table === undefined
             ? (overlay.views.get(name) ?? this.#views.get(name) ?? "")
@@ -48,7 +58,6 @@ export class Shadows {
         this.#created.push(name);
       }
     });
-    this.applied = overlay;
   }
 
   /** The overlay's tables, and the views that may read them. */

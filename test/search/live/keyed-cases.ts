@@ -43,6 +43,9 @@ export const catalogCase: KeyedCase = {
     "SELECT DISTINCT service FROM catalog_health WHERE state = 'passing'",
     "SELECT name, (SELECT count(*) FROM catalog_health h WHERE h.node = n.name AND state = 'critical') FROM catalog_nodes n",
     "SELECT i.id, c.status FROM catalog_instances i JOIN catalog_checks c ON c.node = i.node AND c.instance = i.id WHERE i.service = 'web'",
+    "SELECT n.name, i.id, c.status FROM catalog_nodes n LEFT JOIN catalog_instances i ON i.node = n.name LEFT JOIN catalog_checks c ON c.node = i.node AND c.instance IN (i.id, '')",
+    "SELECT service, status, count(*) FROM catalog_instances i JOIN catalog_checks c ON c.node = i.node AND c.instance = i.id GROUP BY 1, 2",
+    "SELECT status, count(*) FROM catalog_checks GROUP BY status",
     "SELECT * FROM catalog_members WHERE state = 'silent'",
   ],
   inFull: {

@@ -4,7 +4,7 @@ import { quoteName } from "../../../../../core/sql/quoting.ts";
 import { type Edit, edited } from "../../../../../core/sql/sql-edits.ts";
 import { eachVariable } from "../../../../../core/sql/sql-text.ts";
 import type { Overlay } from "../../../readers/overlay.ts";
-import { overlaidRows } from "../../../readers/overlay-tables.ts";
+import { overlaidRows } from "../../../readers/overlaid-rows.ts";
 import type { LiveTable } from "../queries/live-schema.ts";
 
 /** The SQL function that is called for each row visited. */
@@ -22,13 +22,15 @@ export function countedRows(
   overlay: Overlay | null,
 ): string {
   // The argument is in every index, so SQLite calls the function before it reads the table's row.
-  const where = (column: string): string => [`${visitFunction}(${column})`, ...terms].join(" AND ");
-  const stored = where(hasRowid ? "_rowid_" : quoteName(keyColumns[0] ?? ""));
+  const ofKey = `${visitFunction}(${quoteName(keyColumns[0] ?? "")})`;
+  const ofAdded = `${visitFunction}(_rowid_)`;
+  const ofStored = hasRowid ? ofAdded : ofKey;
   const overlaid = overlay?.tables.find((table) => table.name === foldCase(name));
-  if (overlaid === undefined) return `SELECT * FROM main.${quoteName(name)} WHERE ${stored}`;
-  // On the right of a LEFT JOIN, SQLite stores these rows and reads them again.
-  const rows = overlaidRows(overlaid, stored, where("_rowid_"));
-  return `SELECT * FROM (${rows}) WHERE ${visitFunction}(${quoteName(keyColumns[0] ?? "")})`;
+  if (overlaid === undefined)
+    return `SELECT * FROM main.${quoteName(name)} WHERE ${[ofStored, ...terms].join(" AND ")}`;
+  const rows = overlaidRows(overlaid, { ofStored, ofAdded }, terms);
+  // On the right of a LEFT JOIN, SQLite stores the rows of a UNION ALL and reads them again.
+  return overlaid.inPlace === undefined ? `SELECT * FROM (${rows}) WHERE ${ofKey}` : rows;
 }
 
 /** The conditions that select the key `patina_0`, `patina_1`… A group's may have NULL. */

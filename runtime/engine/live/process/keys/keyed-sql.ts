@@ -7,10 +7,12 @@ import { quoteName } from "../../../../../core/sql/quoting.ts";
 import { type Edit, edited, inserting, replacing } from "../../../../../core/sql/sql-edits.ts";
 import type { Token } from "../../../../../core/sql/sql-tokens.ts";
 import { listAt, type Tokens } from "../../../../../core/sql/token-lists.ts";
+import { isUnion } from "../../../readers/overlaid-rows.ts";
 import type { Overlay } from "../../../readers/overlay.ts";
 import type { LiveTable } from "../queries/live-schema.ts";
-import { countedRows, countedValue, keyTerms, visitFunction, widthTerms } from "./counted-rows.ts";
+import { countedRows, countedValue, visitFunction, widthTerms } from "./counted-rows.ts";
 import type { Item, Query, QueryShape, Select, TableUse } from "./query-shape.ts";
+import { reachTerms } from "./reach-terms.ts";
 import { isStar } from "./result-columns.ts";
 import type { Source, Sources } from "./sources.ts";
 
@@ -38,12 +40,12 @@ export function keyedSql(
 }
 
 class SqlWriter {
-  readonly #words: ReadonlySet<string>;
+  readonly #shape: QueryShape;
   readonly #added: Sources["added"];
   readonly #counting: Counting | null;
 
-  constructor({ words }: QueryShape, added: Sources["added"], counting: Counting | null) {
-    this.#words = words;
+  constructor(shape: QueryShape, added: Sources["added"], counting: Counting | null) {
+    this.#shape = shape;
     this.#added = added;
     this.#counting = counting;
   }
@@ -74,7 +76,7 @@ class SqlWriter {
   #item(around: Query, { source, outline, isOptional }: Item): string {
     switch (source.type) {
       case "table":
-        return this.#table(source.use);
+        return this.#table(source.use, isOptional || around.selects.some(combinesRows));
       case "query":
         return this.#subquery(source.query, isOptional);
       case "function":
@@ -82,12 +84,14 @@ class SqlWriter {
     }
   }
 
-  #table(use: TableUse): string {
+  /** @param wouldCopy whether SQLite would copy a UNION ALL in this place. */
+  #table(use: TableUse, wouldCopy: boolean): string {
     const { table } = use;
     if (this.#counting === null) return quoteName(table.name);
     const { overlay, written, callsFunctions } = this.#counting;
+    const isRestricted = written?.use === use || (wouldCopy && isUnion(overlay, table.name));
     const terms = [
-      ...(written?.use === use ? keyTerms(written.columns) : []),
+      ...(written !== null && isRestricted ? reachTerms(this.#shape, written, use, overlay) : []),
       ...(callsFunctions ? widthTerms(this.#usedColumns(table)) : []),
     ];
     return `(${countedRows(table, terms, overlay)})`;
@@ -97,7 +101,7 @@ class SqlWriter {
     const stored = columns.filter(({ isStored }) => isStored).map(({ name }) => name);
     // A generated column may use any other.
     if (stored.length < columns.length) return stored;
-    return stored.filter((name) => this.#words.has(foldCase(name)));
+    return stored.filter((name) => this.#shape.words.has(foldCase(name)));
   }
 
   /** Names all columns, since SQLite would name an expression after its rewritten text. */
@@ -140,6 +144,10 @@ function distinctEdits({ outline, results }: Select): Edit[] {
   const { end } = outline.tokens.at(-1) as Token;
   const all = results.map((_, i) => i + 1).join(", ");
   return [replacing(outline.tokens.slice(1, 2), ""), inserting(end, ` GROUP BY ${all} `)];
+}
+
+function combinesRows({ isAggregate, outline }: Select): boolean {
+  return isAggregate || outline.isDistinct;
 }
 
 /** Whether SQLite may store its rows and read them again (sqlite.org/optoverview.html#flattening). */

@@ -127,8 +127,9 @@ export class QueryAnalysis {
   }
 
   get #overlaidTables(): string {
-    const names = this.#runner.shownOverlay?.tables.map(({ name }) => name) ?? [];
-    return names.filter((name) => this.#sources?.has(name) ?? true).join();
+    const tables = this.#runner.shownOverlay?.tables ?? [];
+    const read = tables.filter(({ name }) => this.#sources?.has(name) ?? true);
+    return read.map(({ name, inPlace }) => (inPlace ? `${name} in place` : name)).join();
   }
 
   /** @returns the keyed query, or the part of the SQL that prevents one. */

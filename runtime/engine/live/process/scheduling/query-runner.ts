@@ -95,10 +95,9 @@ export class QueryRunner {
     if (this.#depth++ > 0) return;
     this.#beginSnapshot();
     const { value: overlay } = this.overlay;
-    if (overlay === this.shownOverlay) return;
     try {
-      this.#overlayTables?.fill(overlay);
-      this.shownOverlay = overlay;
+      if (this.#overlayTables?.shows(overlay) === false) this.#overlayTables.fill(overlay);
+      this.shownOverlay = this.#overlayTables?.shown ?? null;
     } catch {
       // The overlay's tables may be missing from this snapshot. Readers then read only the file, too.
       this.#connection.close();

@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -7,9 +8,11 @@ import { primaryKeyOf, writeRow } from "../../../../../../runtime/engine/catalog
 import { noteOf, recordIn } from "../../../../../../runtime/engine/catalog/unstored/note.ts";
 import { overlayOf } from "../../../../../../runtime/engine/catalog/unstored/overlay.ts";
 import { Shadows } from "../../../../../../runtime/engine/readers/shadows.ts";
+import { suiteFolder } from "../../../../../support/folders.ts";
 
 type Change = { node: string; key: string; record: AnyRecord | null };
 
+const folder = suiteFolder();
 const one = fc.constantFrom;
 const common = { address: "", meta: {}, taggedAddresses: {} };
 const instanceOf = (node: string, id: string, service: string) => {
@@ -92,6 +95,36 @@ test("CA11: under an overlay, a query for one service scans neither instances no
   const details = (plan as { detail: string }[]).map(({ detail }) => detail).join("\n");
   expect(details).toContain("catalog_instances_service");
   for (const key of keys) expect(details).not.toContain(`MATERIALIZE ${primaryKeyOf("a", key)[0]}`);
+});
+
+test("CA11: a changed row is read in place only while the file has it, and keeps its columns' affinities", () => {
+  const path = join(folder, "in-place.db");
+  const writer = new Database(path);
+  const insert = "INSERT INTO catalog_instances (node, id, service) VALUES ('a', '1', 'web')";
+  writer.exec(`PRAGMA synchronous = OFF; ${catalogSchema.text}; ${insert}`);
+  const db = new Database(path, { readonly: true });
+  const shadows = new Shadows(db);
+  const overlay = overlayWith([
+    { node: "a", key: "instance:1", record: instanceOf("a", "1", "web") },
+  ]);
+  const sql = "SELECT port FROM (SELECT 1) LEFT JOIN catalog_instances ON port = '80'";
+  const expectRow = (isCopied: boolean): void => {
+    expect(shadows.shows(overlay)).toBe(false);
+    shadows.apply(overlay);
+    expect(db.prepare(sql).all()).toEqual([{ port: 80 }]);
+    const plan = JSON.stringify(db.prepare(`EXPLAIN QUERY PLAN ${sql}`).all());
+    expect(plan.includes("MATERIALIZE catalog_instances")).toBe(isCopied);
+  };
+  expectRow(false);
+  writer.exec("UPDATE catalog_instances SET port = 81");
+  expect(shadows.shows(overlay)).toBe(true);
+  writer.exec("UPDATE catalog_instances SET service = 'db'");
+  expectRow(true);
+  writer.exec(`DELETE FROM catalog_instances; ${insert}`);
+  expectRow(false);
+  writer.exec("DELETE FROM catalog_instances");
+  expectRow(true);
+  for (const one of [db, writer]) one.close();
 });
 
 test("a note is read back as it was written, and only as a valid row of its own node and key", () => {
