@@ -1,6 +1,7 @@
 /** Holds an overlay's rows in TEMP tables of one connection, and chooses how `overlaid-rows.ts` reads each table. */
 import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Db, Statement } from "../../base/sqlite/db.ts";
+import { toSqlExact } from "../../base/sqlite/sql-value.ts";
 import { allColumnNames } from "../../base/sqlite/table-info.ts";
 import { addedTable, hiddenTable } from "./overlaid-rows.ts";
 import type { InPlaceColumn, OverlaidTable, Overlay } from "./overlay.ts";
@@ -104,7 +105,7 @@ export class OverlayTables {
     if (rows[0] === undefined) return;
     const variables = rows[0].map(() => "?").join(", ");
     const insert = db.prepare(`REPLACE INTO temp.${table} (${columns}) VALUES (${variables})`);
-    for (const row of rows) insert.run(...row);
+    for (const row of rows) insert.run(...row.map(toSqlExact));
   }
 }
 
