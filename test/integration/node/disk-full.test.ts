@@ -71,7 +71,12 @@ test("a single node reports a full disk until a write succeeds again", needsSmal
   const cluster = await plannedCluster({ nodes: 1 });
   const disk = new SmallDisk(join(cluster.dir, "small"));
   onTestFinished(() => disk.remove());
-  const node = await cluster.start(0, ["--set", `db.path=${join(disk.path, "n0.db")}`]);
+  // The history would give up its space, and a small write would succeed.
+  const settings = [`db.path=${join(disk.path, "n0.db")}`, "db.history_hours=0"];
+  const node = await cluster.start(
+    0,
+    settings.flatMap((one) => ["--set", one]),
+  );
   const write = async (k: string, bytes: number): Promise<number> => {
     const answer = await node.post("/v1/transactions", [
       ["INSERT INTO kv VALUES (?, ?)", [k, "x".repeat(bytes)]],

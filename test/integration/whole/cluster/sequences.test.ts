@@ -133,7 +133,8 @@ test("SQ01, SQ03, SQ04: a restored backup, a copied file and a newcomer beside a
     await cluster.start(3);
     for (const i of [1, 2, 3]) await writes.insert(i);
     const dead = cluster.plan(0).dialled;
-    await poll(() => writes.attempt(3, "wide", 5000)).toContain(`is waiting for ${dead}`);
+    // The witnesses claim without the dead leader, once its death is noticed.
+    await poll(() => writes.attempt(3, "wide", 5000)).toBe("ok");
     // It is refused while the member is only suspect.
     const forget = () => cluster.node(3).post("/v1/members/forget", { name: dead });
     await poll(async () => (await forget()).status).toBe(200);
