@@ -1,4 +1,4 @@
-import type { WorkloadPlan } from "./plan.ts";
+import type { Plan, WorkloadPlan } from "./plan.ts";
 
 export const seatsPlan: WorkloadPlan = {
   share: 0.4,
@@ -8,5 +8,18 @@ export const seatsPlan: WorkloadPlan = {
     const when = plan.rng.below(3);
     if (when === 0) plan.task("purge", 0, 0);
     else if (when === 1) plan.task("purge");
+    if (plan.rng.below(4) === 0) loseWriter(plan);
   },
 };
+
+/** A host is lost while another is off, which must then get the lost one's last writes from a third. */
+function loseWriter(plan: Plan): void {
+  const [lost, away] = [plan.takeNode(), plan.takeNode()];
+  if (lost === undefined || away === undefined) return;
+  const atMs = plan.time();
+  plan.faults.push(
+    { kind: "leave", atMs, node: away },
+    { kind: "crash", atMs: atMs + 3000, node: lost, disk: "torn", stays: true },
+    { kind: "restart", atMs: atMs + 3500, node: away },
+  );
+}

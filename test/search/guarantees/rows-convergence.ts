@@ -23,7 +23,7 @@ export const convergenceRows: readonly Row[] = [
     guarantee: "G4",
     judge: "converge",
     kinds: ["versions"],
-    workloads: [],
+    workloads: ["seats"],
     interfaces: ["client"],
     bugs: [
       {
@@ -33,7 +33,7 @@ export const convergenceRows: readonly Row[] = [
         replace:
           "find: (actor) => (actor === engine.identity.actor ? engine.actors.find(actor) : undefined),",
         fault: "a node serves only its own versions, so those of a lost host or disk do not spread",
-        with: ["crash", "join"],
+        with: ["crash"],
       },
     ],
   },
