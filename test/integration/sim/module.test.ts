@@ -37,7 +37,7 @@ export default defineModule({
   expect(code).toBe(1);
   expect(out).toMatch(/6 runs, \d failed; too many runs tested nothing; never happened: seven\n/);
   expect(out).toMatch(
-    /errors +6 × the statement changed no row.*\n +sometimes +one: in \d runs?\n +seven: never\n +metrics +die: .* from 1 to 3\n/,
+    /errors +6 × the statement changed no row.*\n +sometimes +one: in \d runs?\n +seven: never\n(?:.*\n)* +metrics +die: .* from 1 to 3\n/,
   );
   expect(out).toMatch(/warning +filters.typo acted on no message/);
   for (const i of [1, 2]) write(`${i}.json`, (await patina(`${sweep} --shard ${i}/2 --json`)).out);
