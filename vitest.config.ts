@@ -10,12 +10,13 @@ import { type Suite, suiteOf } from "./test/suites.ts";
 const root = import.meta.dirname;
 
 const needsOwnProcess =
-  /\bvi\.(m|doM)ock\(|quic-carriers|process\.env\[.*\] = |stubEnv|CpuUsage\(|beginWork|near-cost|limitDeadBuffers|Alarm|StoreUpkeep/;
+  /\bvi\.(m|doM)ock\(|quic-carriers|process\.env\[.*\] = |stubEnv|CpuUsage\(|beginWork|near-cost|limitDeadBuffers|Alarm|StoreUpkeep|kept\.execSync/;
 
 /**
  * Tests that leave nothing behind in their process share it: a third to a half of their time would go into
- * loading the same modules. Not among them: those that replace a module or change the environment, and those that measure
- * CPU time or memory, which would include collecting the garbage of others.
+ * loading the same modules. Not among them: those that replace a module or change the environment, those that keep
+ * functions of Node.js from before any simulation, and those that measure CPU time or memory, which would include
+ * collecting the garbage of others.
  */
 const together = globSync(
   [
