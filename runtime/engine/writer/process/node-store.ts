@@ -74,6 +74,7 @@ import { nameOfStep } from "../../../../core/schema/schema-history.ts";
 import type { ApplyOptions } from "../../store/schema/apply-schema.ts";
 import { memoizeWeakly } from "../../../../core/base/memoize.ts";
 import { changeHistory } from "../../store/migration/conversion/change-history.ts";
+import { ConflictCount } from "./conflict-count.ts";
 import { checkStoredPolicies } from "./start/stored-policies.ts";
 
 /** The result of a command: the new schema, and the versions that carry the change to other nodes. */
@@ -99,6 +100,7 @@ export class NodeStore {
     readonly objects: readonly SchemaObject[];
     readonly aside: ReadonlyMap<string, number>;
   } = { objects: [], aside: new Map() };
+  readonly #conflicts = new ConflictCount(() => this.sqlite.conflictCount());
   #followed = -1;
   /** Why the schema files were not applied at the start. Null once they are, or the schema has changed otherwise. */
   #unfitFiles: string | null = null;
@@ -136,7 +138,7 @@ export class NodeStore {
       bytes: pragma("page_count") * pageSize,
       walBytes: this.sqlite.file.walBytes(),
       freeBytes: freePagesOf(this.sqlite.engine.db) * pageSize,
-      conflicts: this.sqlite.engine.constrained ? this.sqlite.conflictCount() : aside,
+      conflicts: this.sqlite.engine.constrained ? this.#conflicts.read() : aside,
       leftOut: countLeftOut(this.sqlite.engine.statements),
       tombstones,
       writes: [...plans].map(([table, { id }]) => ({ table, ...writes.of(id) })),

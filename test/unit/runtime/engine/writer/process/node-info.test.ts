@@ -1,6 +1,7 @@
 /** What the writer process tells the node of its rows, for metrics and health. */
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
+import { ConflictCount } from "../../../../../../runtime/engine/writer/process/conflict-count.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
 import { sql, sync } from "../../store/stores.ts";
 
@@ -35,4 +36,23 @@ describe("the conflicts that a node counts", () => {
     expect(b.info().conflicts).toBe(count);
     expect(b.sqlite.conflicts()).toHaveLength(count);
   });
+});
+
+test.each([
+  [1, 60],
+  [200, 6],
+])("a status every second, with counts of %i ms, counts %i times a minute", (costMs, times) => {
+  let [nowMs, counts] = [0, 0];
+  vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  vi.spyOn(process, "threadCpuUsage").mockImplementation(() => ({ user: nowMs * 1000, system: 0 }));
+  onTestFinished(() => void vi.restoreAllMocks());
+  const conflicts = new ConflictCount(() => {
+    nowMs += costMs;
+    return ++counts;
+  });
+  for (let second = 0; second < 60; second++) {
+    nowMs = second * 1000;
+    expect(conflicts.read()).toBe(counts);
+  }
+  expect(counts).toBe(times);
 });
