@@ -18,7 +18,7 @@ import {
   followWithFetch,
 } from "./live-followers.ts";
 import { type Difference, holdFile, type LiveReport } from "./live-report.ts";
-import { anyQuery, anyWrite, selection, transfer } from "./live-statements.ts";
+import { anyQuery, anyWrite, ranking, selection, transfer } from "./live-statements.ts";
 
 /** Most differences are changes on their way. */
 const lookAgainMs = 300;
@@ -28,6 +28,7 @@ const peer = pick(host.peers);
 const tills = { sql: "SELECT id, cents FROM tills", parameters: [] };
 const followers = [
   followWithClient(selection(), client),
+  followWithClient(ranking, client),
   ...[1, 2, 3].map(() => followWithClient(anyQuery(), client)),
   // This one sees its node restart.
   followWithClient(anyQuery(), clientOf(peer), peer),

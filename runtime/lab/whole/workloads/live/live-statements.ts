@@ -18,6 +18,9 @@ export function selection(): Query {
   return query("SELECT id, price, sold FROM goods WHERE shelf = ?", shelf());
 }
 
+/** Its rows move although their values stay, which few of the other forms would show. */
+export const ranking: Query = query("SELECT id FROM goods ORDER BY price DESC, id");
+
 /** Each ORDER BY leaves no ties. */
 export function anyQuery(): Query {
   return pick([
