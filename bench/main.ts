@@ -17,6 +17,7 @@ const benches: Readonly<Record<string, () => Promise<Bench>>> = {
   crowd: () => import("./crowd/main.ts"),
   erase: () => import("./store/erase.ts"),
   import: () => import("./cluster/import.ts"),
+  interfaces: () => import("./interfaces/main.ts"),
   join: () => import("./cluster/join.ts"),
   large: () => import("./cluster/large.ts"),
   live: () => import("./live/main.ts"),
