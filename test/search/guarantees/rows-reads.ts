@@ -100,7 +100,7 @@ export const readsRows: readonly Row[] = [
         name: "update-does-not-wait-for-insert",
         file: "runtime/engine/store/merge/table-view.ts",
         find: "if (slot === null) return 0;",
-        replace: "if (slot === null) return 1;",
+        replace: "if (slot === null) return Infinity;",
         fault: "an update that arrives first shows a row without the values of its insert",
         with: ["partition", "link"],
       },
