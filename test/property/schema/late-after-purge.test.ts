@@ -196,6 +196,8 @@ async function outcomeOf(parent: string, history: History, purges = true) {
     const [rows, ...others] = stores.map((store) => ask(store, "SELECT * FROM t ORDER BY k"));
     expect(others).toEqual([rows, rows]);
     expect(stores.flatMap((store) => store.check())).toEqual([]);
+    // A broken invariant stops only the late rows, and is reported afterwards.
+    expect(stores.flatMap(({ engine }) => engine.lateError ?? [])).toEqual([]);
     // CR36: only the rows of an earlier release have no name, and they stay in their table.
     const unnamed = stores
       .flatMap((store) => [...allRows(store)])

@@ -191,7 +191,10 @@ export class FormerTable {
         after: valuesIn(row),
         isReborn,
         wasCopied: isMerged || lives.some(isOld),
-        keep: () => this.#write(row, isNews ? rivals : []),
+        keep: () => {
+          // A row whose tombstone was purged before the change has no state to keep.
+          if (slotsOf(row).length > 0) this.#write(row, isNews ? rivals : []);
+        },
       };
     });
   }
