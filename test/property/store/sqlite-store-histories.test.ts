@@ -120,8 +120,15 @@ describe("random histories of SQLite stores", () => {
   });
 
   test("CR12: every call answers what a store in memory answers, chunk for chunk and byte for byte", () => {
+    // CR39 says which contents must be kept. A file also keeps those that it logged before them.
+    const comparable = anyHistory(3, 40).chain((steps) =>
+      fc.constantFrom<HistoryStep[]>(
+        [...[0, 1, 2].map((node) => ({ type: "name", node }) as const), ...steps],
+        steps.filter(({ type }) => type !== "checkpoint"),
+      ),
+    );
     fc.assert(
-      fc.property(anyHistory(3, 40), anyThresholds, (steps, thresholds) =>
+      fc.property(comparable, anyThresholds, (steps, thresholds) =>
         withStores(thresholds, (make) => {
           const inMemory: MakeStore = (actor, schema) =>
             new MemoryStore({ actor, schema, chunkBytes: 1 });
