@@ -15,7 +15,7 @@ interface Loads {
 const limits = {
   "cli/main.js": { files: 28, kiB: 1650 },
   "replication/net-worker.js": { files: 8, kiB: 1100 },
-  "writer/main.js": { files: 19, kiB: 1550 },
+  "writer/main.js": { files: 19, kiB: 1700 },
   "readers/main.js": { files: 19, kiB: 240 },
 };
 

@@ -5,7 +5,7 @@ import { ports, type WholeHost } from "../hosts/host.ts";
 export const apiAddress = `127.0.0.1:${ports.api}`;
 
 /** A program's working folder, on the disk of its host. */
-export function programFolder(name: string): string {
+export function folderOfProgram(name: string): string {
   return `/srv/${encodeURIComponent(name)}`;
 }
 

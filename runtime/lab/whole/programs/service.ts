@@ -4,7 +4,7 @@ import type { ExitStatus, Process, ProcessOptions } from "../../os/kernel/proces
 import type { Bridge } from "../nodes/bridge.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";
 import { crashText } from "./crashes.ts";
-import { environmentOf, programFolder } from "./environment.ts";
+import { environmentOf, folderOfProgram } from "./environment.ts";
 
 /** As in `packaging/patina.service`. */
 const restartUs = 1_000_000;
@@ -121,11 +121,11 @@ export class Service {
     };
     this.thrown = undefined;
     this.startedMs = bridge.nowMs;
-    node.host.machine.disk.makeFolder(programFolder(spec.name));
+    node.host.machine.disk.makeFolder(folderOfProgram(spec.name));
     const process = this.#supervisor.spawn(this, {
       args: spec.args ?? [],
       env: { ...environmentOf(node.host, node.cluster), ...spec.env },
-      cwd: programFolder(spec.name),
+      cwd: folderOfProgram(spec.name),
       print,
       program: { name: spec.name, isBuiltIn: spec.heard !== undefined },
     });
