@@ -1,6 +1,7 @@
 import { pick } from "../../kernel/rng.ts";
 import { sicknesses } from "../../scenario/host-faults.ts";
-import type { Kind, WorkloadPlan } from "./plan.ts";
+import { range } from "../parts.ts";
+import type { Kind, Plan, WorkloadPlan } from "./plan.ts";
 
 /** Some are listed twice or more, because they have many variants. */
 const events = [
@@ -26,3 +27,20 @@ export const servicePlan: WorkloadPlan = {
     for (let left = 2 + rng.below(3) - story.length; left > 0; left--) plan.add(pick(rng, events));
   },
 };
+
+/**
+ * Among other faults, a migration seldom runs at all. Here two convert rows while all hosts write, and both sides of a
+ * partition try a third.
+ */
+export function drawOnlyReleases(plan: Plan): void {
+  const { rng, nodes, faults } = plan;
+  const release = (variant: "backfill" | "type-change" | "seed-row", atMs: number): void =>
+    void faults.push({ kind: "release", atMs, node: rng.below(nodes), variant });
+  const away = rng.below(nodes);
+  const groups = [[away], range(0, nodes).filter((n) => n !== away)];
+  plan.durationMs = 25_000;
+  release("backfill", 1000);
+  release("type-change", 5000);
+  faults.push({ kind: "partition", atMs: 10_000, groups, untilMs: null });
+  release("seed-row", 10_500);
+}

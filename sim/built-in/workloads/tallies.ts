@@ -22,5 +22,7 @@ export const talliesPlan: WorkloadPlan = {
     plan.task("purge-apart", cutMs + 6000, purger);
     if ((change === "none" || change === "before") && rng.below(2) === 0)
       plan.task("purge-apart", cutMs + 6001, away);
+    // The new key then finds no tombstone of the rows that were deleted meanwhile.
+    else if (change === "none") plan.task("change-key", cutMs + 14_000, changer);
   },
 };

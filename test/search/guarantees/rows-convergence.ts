@@ -54,8 +54,8 @@ export const convergenceRows: readonly Row[] = [
         name: "copies-have-no-name",
         file: "runtime/engine/store/migration/copy-writer.ts",
         find: "const born = lifeBornIn({ actor, version });",
-        replace: "const born = {};",
-        fault: "the rows that a new key copies have no named life",
+        replace: "const born = {};\nthis.#engine.baseline.add = () => {};",
+        fault: "the rows that a new key copies have no named life, and are not in the baseline",
         with: ["change-key"],
       },
       {
@@ -68,9 +68,9 @@ export const convergenceRows: readonly Row[] = [
       },
       {
         name: "late-write-revives-a-purged-row",
-        file: "runtime/engine/store/migration/late-lives.ts",
-        find: "if (life.inserter !== undefined) return includesInsert(held, life);",
-        replace: "if (life.inserter !== undefined) return false;",
+        file: "runtime/engine/store/migration/former-table.ts",
+        find: "? hadUnnamed : includesInsert(held, life);",
+        replace: "? hadUnnamed : false;",
         fault:
           "after a new key, a late write is taken for that of a row which the cluster never had",
         with: ["change-key"],

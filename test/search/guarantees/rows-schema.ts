@@ -60,7 +60,7 @@ export const schemaRows: readonly Row[] = [
         find: "if (obstacle !== null) throw refusalFor(obstacle, tables, this.#held);",
         replace: "",
         fault: "both sides of a partition run a migration that writes rows",
-        with: ["partition"],
+        with: ["seed-row"],
       },
       {
         name: "migration-fences-no-table",

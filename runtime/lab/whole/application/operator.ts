@@ -89,7 +89,17 @@ export class Operator {
 
   async startVoters(node: HostedNode): Promise<void> {
     const names = this.#now.members.slice(0, 3).map(({ name }) => name);
-    await this.run(node, `agreement init ${names.join(" ")} --prefix locks/`);
+    const init = `agreement init ${names.join(" ")} --prefix locks/`;
+    await this.run(node, init).catch(async (error: unknown) => {
+      // If a crash has interrupted the command, the voters list this remedy.
+      const isUnfinished = async (): Promise<boolean> =>
+        (await node.host.problems().catch(() => [])).some(({ message }) =>
+          message.includes("init is unfinished"),
+        );
+      if (!(error instanceof Refusal) || node.host.isRunning) throw error;
+      if (!(await within(20_000, isUnfinished))) throw error;
+      await this.run(node, init);
+    });
     this.voters = names;
   }
 

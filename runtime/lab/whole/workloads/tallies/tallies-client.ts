@@ -10,23 +10,28 @@ export interface Report {
   readonly hasChanged?: boolean;
 }
 
-const statements: Record<Action, string> = {
-  insert: "INSERT INTO tallies (id) VALUES (?)",
-  count: "UPDATE tallies SET n = n + 1 WHERE id = ?",
-  rewrite: "UPDATE tallies SET note = random() WHERE id = ?",
-  delete: "DELETE FROM tallies WHERE id = ?",
+/** Each tally has a label, of whose insert a rewrite leaves no cell. */
+const statements: Record<Action, readonly string[]> = {
+  insert: ["INSERT INTO tallies (id) VALUES (?)", "INSERT INTO labels (id) VALUES (?)"],
+  count: ["UPDATE tallies SET n = n + 1 WHERE id = ?"],
+  rewrite: [
+    "UPDATE tallies SET note = random() WHERE id = ?",
+    "UPDATE labels SET zone = 'z', note = random() WHERE id = ?",
+  ],
+  delete: ["DELETE FROM tallies WHERE id = ?", "DELETE FROM labels WHERE id = ?"],
 };
-const mix = ["count", "count", "count", "count", "rewrite", "rewrite", "insert", "delete"] as const;
+const mix = ["count", "count", "rewrite", "rewrite", "rewrite", "insert", "delete"] as const;
 
 const client = connect();
 
-await repeat(700, async () => {
+await repeat(400, async () => {
   const ids = (await client.query("SELECT id FROM tallies").all()).flat() as string[];
   const action = ids.length === 0 ? "insert" : pick(mix);
   const id = action === "insert" ? `${host.name}-${below(2 ** 32).toString(36)}` : pick(ids);
   report<Report>({ id, action });
-  const hasChanged = await client.execute(statements[action], [id]).then(
-    ({ rows_affected }) => rows_affected > 0,
+  const bound = statements[action].map((sql) => [sql, [id]] as const);
+  const hasChanged = await client.transaction(bound).then(
+    ({ results }) => (results[0]?.rows_affected ?? 0) > 0,
     (error: { mayHaveRun?: boolean }) => (error.mayHaveRun === false ? false : undefined),
   );
   if (hasChanged !== undefined) report<Report>({ id, action, hasChanged });

@@ -16,8 +16,12 @@ const catchUpMs = 60_000;
 /** A member can be forgotten once it counts as down. */
 const forgetWithinMs = 20_000;
 
-function tableWith(key: string): string {
-  return `CREATE TABLE tallies (id TEXT NOT NULL, zone TEXT NOT NULL DEFAULT 'z', note TEXT, n INTEGER COUNTER NOT NULL DEFAULT 0, PRIMARY KEY (${key}))`;
+const tables = ["tallies", "labels"] as const;
+type Table = (typeof tables)[number];
+
+function tableWith(table: Table, key: string): string {
+  const counter = table === "tallies" ? "n INTEGER COUNTER NOT NULL DEFAULT 0, " : "";
+  return `CREATE TABLE ${table} (id TEXT NOT NULL, zone TEXT NOT NULL DEFAULT 'z', note TEXT, ${counter}PRIMARY KEY (${key}))`;
 }
 
 /** How many writes have changed a row for certain, and how many may have. */
@@ -53,8 +57,10 @@ class TalliesJudge implements Judge<Report> {
     for (const node of this.#stage.now.sides.flat()) {
       let wrong: string | undefined;
       const isRight = async (): Promise<boolean> => {
-        const rows = await node.host.rows("SELECT id, n FROM tallies").catch(() => null);
-        wrong = rows === null ? "the node answers no query" : this.#whatIsWrong(rows);
+        const ask = (sql: string) => node.host.rows(sql).catch(() => null);
+        wrong =
+          this.#whatIsWrong("tally", await ask("SELECT id, n FROM tallies")) ??
+          this.#whatIsWrong("label", await ask("SELECT id, NULL FROM labels"));
         return wrong === undefined;
       };
       if (await within(catchUpMs, isRight)) continue;
@@ -62,16 +68,18 @@ class TalliesJudge implements Judge<Report> {
     }
   }
 
-  #whatIsWrong(rows: readonly (readonly unknown[])[]): string | undefined {
-    const counts = new Map(rows as [string, number][]);
+  /** @param rows each with its id, and its count if it has one */
+  #whatIsWrong(what: string, rows: readonly (readonly unknown[])[] | null): string | undefined {
+    if (rows === null) return "the node answers no query";
+    const counts = new Map(rows as [string, number | null][]);
     for (const [id, { insert, count, delete: deletes }] of this.#writes) {
       const n = counts.get(id);
       if (n === undefined) {
         if (insert.least > 0 && deletes.most === 0)
-          return `tally ${id} is gone, and nobody deleted it`;
-      } else if (deletes.least > 0) return `tally ${id} was deleted, and is there`;
-      else if (n < count.least || n > count.most)
-        return `tally ${id} is ${n}, after ${count.least} acknowledged increments of ${count.most}`;
+          return `${what} ${id} is gone, and nobody deleted it`;
+      } else if (deletes.least > 0) return `${what} ${id} was deleted, and is there`;
+      else if (n !== null && (n < count.least || n > count.most))
+        return `${what} ${id} is ${n}, after ${count.least} acknowledged increments of ${count.most}`;
     }
     return undefined;
   }
@@ -101,15 +109,19 @@ class TalliesJudge implements Judge<Report> {
   async #changeKey(node: HostedNode): Promise<void> {
     const { operator } = this.#stage;
     const current = await operator.run(node, "schema show");
-    const next = current.replace(/CREATE TABLE "?tallies\b[^;]*/, tableWith("zone, id"));
+    const next = current.replaceAll(/CREATE TABLE "?(tallies|labels)\b[^;]*/g, (_, table: Table) =>
+      tableWith(table, "zone, id"),
+    );
     node.host.machine.disk.write("/tmp/tallies.sql", next);
     await operator.run(node, "schema apply /tmp/tallies.sql --allow-destructive --allow-absent");
   }
 }
 
 export const tallies: Workload<Report> = {
-  tables: [tableWith("id")],
-  founding: [`INSERT INTO tallies (id) VALUES ${firstIds.map((id) => `('${id}')`).join()}`],
+  tables: tables.map((table) => tableWith(table, "id")),
+  founding: tables.map(
+    (table) => `INSERT INTO ${table} (id) VALUES ${firstIds.map((id) => `('${id}')`).join()}`,
+  ),
   programs: { client: new URL("./tallies-client.ts", import.meta.url) },
   judge: (stage) => new TalliesJudge(stage),
 };
