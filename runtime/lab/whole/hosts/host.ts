@@ -106,9 +106,11 @@ export class WholeHost {
 
   /** A running child of the agent. */
   child(part: "writer" | "readers" | "live"): Process | undefined {
+    // An application's program may have such a folder too.
+    const script = new RegExp(`/${part}/(process/)?main\\.[jt]s$`);
     return this.machine.processes
       .values()
-      .find(({ options }) => options.args[0]?.slice(programFolder.length).includes(`/${part}/`));
+      .find(({ options }) => script.test(options.args[0] ?? ""));
   }
 
   /** Switches the machine on if it is off, and starts the agent. */

@@ -49,12 +49,7 @@ const ofRow = { columns: true, clock: false };
 const places: Readonly<Record<string, (draw: Draw, name: string) => Trial>> = {
   "generated column"(draw, name) {
     const family = draw.one(families);
-    const [sql, type] = [randomExpression(draw, family, ofRow), draw.one(types[family])];
-    const column = `result ${type} GENERATED ALWAYS AS (${sql}) STORED`;
-    return {
-      query: `SELECT (${sql})::${type} FROM samples ORDER BY id`,
-      schema: `${table(name, column)}; ${copy(name)}; SELECT result FROM ${name} ORDER BY id`,
-    };
+    return generated(name, randomExpression(draw, family, ofRow), draw.one(types[family]));
   },
   default(draw, name) {
     const [family, reach] = [
@@ -106,6 +101,20 @@ const places: Readonly<Record<string, (draw: Draw, name: string) => Trial>> = {
   },
 };
 
+function generated(name: string, sql: string, type: string): Trial {
+  const column = `result ${type} GENERATED ALWAYS AS (${sql}) STORED`;
+  return {
+    query: `SELECT (${sql})::${type} FROM samples ORDER BY id`,
+    schema: `${table(name, column)}; ${copy(name)}; SELECT result FROM ${name} ORDER BY id`,
+  };
+}
+
+/** Random expressions seldom overflow on the way to a result that fits. */
+const overflow = [
+  "generated column",
+  (_: Draw, name: string) => generated(name, "(whole * whole)", "int8"),
+] as const;
+
 function table(name: string, more?: string): string {
   return `CREATE TABLE ${name} (id int PRIMARY KEY, ${definitions}${more ? `, ${more}` : ""})`;
 }
@@ -128,8 +137,8 @@ export async function* compareExpressions(
   try {
     // Nothing commits, so no other member is needed.
     await run(`BEGIN; SET LOCAL patina.allow_absent = on; ${setup}`);
-    for (let i = 1; i <= count; i++) {
-      const [place, drawTrial] = draw.one(Object.entries(places));
+    for (let i = 0; i <= count; i++) {
+      const [place, drawTrial] = i === 0 ? overflow : draw.one(Object.entries(places));
       const { query, schema, violation } = drawTrial(draw, `trial_${i}`);
       const inQuery = await outcomeOf(run, query);
       const inSchema = inQuery === null ? null : await outcomeOf(run, schema, violation);
