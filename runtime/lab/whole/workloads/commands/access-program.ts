@@ -60,9 +60,18 @@ async function trySession(who: string, password: string): Promise<void> {
 
 await fetch(key, { method: "PUT", headers: authorization, body: "secret" }).catch(() => {});
 await tryRequests("no token", null);
+const { limited } = argument as AccessArgument;
+const allowed = await fetch(`${apiUrl()}/v1/queries`, {
+  method: "POST",
+  headers: { "content-type": "application/json", authorization: `Bearer ${limited}` },
+  body: JSON.stringify("SELECT id FROM items"),
+}).catch(() => null);
+// Its refusals would prove nothing.
+if (allowed?.status === 401) report("a new token of the cluster is unknown");
+await allowed?.body?.cancel();
 const tokens = {
   "an unknown token": "unknown",
-  "a token without the right": (argument as AccessArgument).limited,
+  "a token without the right": limited,
 };
 for (const [who, token] of Object.entries(tokens)) {
   await tryRequests(who, token);

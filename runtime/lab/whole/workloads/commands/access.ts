@@ -26,9 +26,9 @@ export class Access {
   }
 
   async tryTokens(node: HostedNode): Promise<void> {
-    const { operator } = this.#stage;
-    const limited = await operator.run(node, "token create limited --read items");
-    await operator.run(node, "reload");
+    const { operator, now } = this.#stage;
+    const issuer = now.nodes[0] as HostedNode;
+    const limited = await operator.run(issuer, "token create limited --cluster --read items");
     const program = new URL("./access-program.ts", import.meta.url);
     await this.#stage.start(node, program, { limited } satisfies AccessArgument).ended;
   }
