@@ -12,7 +12,6 @@ import { usualWorkloads, type WorkloadName, workloadNames } from "../scenario/wo
 import { range } from "./parts.ts";
 import { faultKinds, Plan } from "./workloads/plan.ts";
 import { workloadPlans } from "./workloads/plans.ts";
-import { drawOnlyReleases } from "./workloads/service.ts";
 
 export const sickHosts = {
   name: "sick-hosts",
@@ -70,10 +69,8 @@ function drawWorkloads(rng: Rng): readonly WorkloadName[] {
 
 function drawPlan(rng: Rng, nodes: number, workloads: readonly WorkloadName[]): Plan {
   const plan = new Plan(rng, nodes);
-  if (workloads.join() === "service" && rng.fork("releases").below(4) === 0) {
-    drawOnlyReleases(plan);
-    return plan;
-  }
+  const [only] = workloads.length === 1 ? workloads : [];
+  if (only !== undefined && workloadPlans[only].drawUndisturbed?.(plan) === true) return plan;
   for (const name of workloads) {
     plan.rng = rng.fork(name);
     workloadPlans[name].draw(plan);

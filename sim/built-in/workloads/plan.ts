@@ -20,6 +20,11 @@ export interface WorkloadPlan {
   /** Whether such a seed has no other workload, and only the faults that this one draws. */
   readonly alone?: boolean;
   draw(plan: Plan): void;
+  /**
+   * For a seed that happens to have no other workload: a course of events that other faults would spoil.
+   * @returns false if the seed is to be drawn as usual
+   */
+  drawUndisturbed?(plan: Plan): boolean;
 }
 
 /** The faults that any workload may meet. */

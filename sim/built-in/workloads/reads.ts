@@ -1,5 +1,5 @@
 import { range } from "../parts.ts";
-import type { WorkloadPlan } from "./plan.ts";
+import type { Plan, WorkloadPlan } from "./plan.ts";
 
 /** By then a node has declared the members down that it does not reach. */
 const downAfterMs = 11_000;
@@ -16,10 +16,8 @@ export const readsPlan: WorkloadPlan = {
     // A node that returns gets new writes before those that it has missed.
     if (lag < 2)
       faults.push({ kind: "partition", atMs, groups, untilMs: atMs + 4000 + rng.below(6000) });
-    else if (lag === 2) {
-      faults.push({ kind: "partition", atMs, groups, untilMs: null });
-      plan.task("forget-in-minority", atMs + downAfterMs, node);
-    } else if (lag === 3) {
+    else if (lag === 2) forgetInMinority(plan, atMs, node);
+    else if (lag === 3) {
       // An update then overtakes the insert of its row.
       faults.push({
         kind: "link",
@@ -34,4 +32,14 @@ export const readsPlan: WorkloadPlan = {
     const lost = { kind: "call", on: "answer", action: "drop", forMs: 0 } as const;
     if (rng.below(2) === 0) faults.push({ ...lost, atMs, match: "INTO receipts", times: 8 });
   },
+  drawUndisturbed(plan) {
+    forgetInMinority(plan, 1000, plan.rng.below(plan.nodes));
+    return true;
+  },
 };
+
+function forgetInMinority(plan: Plan, atMs: number, node: number): void {
+  const groups = [[node], range(0, plan.nodes).filter((other) => other !== node)];
+  plan.faults.push({ kind: "partition", atMs, groups, untilMs: null });
+  plan.task("forget-in-minority", atMs + downAfterMs, node);
+}

@@ -26,13 +26,18 @@ export const servicePlan: WorkloadPlan = {
     for (const kinds of story) plan.add(pick(rng, kinds));
     for (let left = 2 + rng.below(3) - story.length; left > 0; left--) plan.add(pick(rng, events));
   },
+  drawUndisturbed(plan) {
+    const story = [drawReleases, drawIdleMigration][plan.rng.fork("releases").below(4)];
+    story?.(plan);
+    return story !== undefined;
+  },
 };
 
 /**
  * Among other faults, a migration seldom runs at all. Here two convert rows while all hosts write, and both sides of a
  * partition try a third.
  */
-export function drawOnlyReleases(plan: Plan): void {
+function drawReleases(plan: Plan): void {
   const { rng, nodes, faults } = plan;
   const release = (variant: "backfill" | "type-change" | "seed-row", atMs: number): void =>
     void faults.push({ kind: "release", atMs, node: rng.below(nodes), variant });
@@ -43,4 +48,10 @@ export function drawOnlyReleases(plan: Plan): void {
   release("type-change", 5000);
   faults.push({ kind: "partition", atMs: 10_000, groups, untilMs: null });
   release("seed-row", 10_500);
+}
+
+/** No other fault excuses the writes that wait for the session. */
+function drawIdleMigration({ rng, nodes, faults }: Plan): void {
+  const node = rng.below(nodes);
+  faults.push({ kind: "idle-migration", atMs: 1000, node, variant: "table", stays: true });
 }
