@@ -28,6 +28,11 @@ export const locksPlan: WorkloadPlan = {
     if (plan.rng.below(4) > 0) plan.add(pick(plan.rng, lagging));
     if (plan.rng.below(2) === 0) plan.add(pick(plan.rng, ["partition", "pause", "clock"]));
   },
+  // One node cannot store for longer than any judge's patience, and nothing else excuses its answers.
+  drawUndisturbed({ rng, nodes, faults }) {
+    faults.push({ kind: "file-lock", atMs: 2000, node: rng.below(nodes), stays: true });
+    return true;
+  },
 };
 
 export const sessionLocksPlan: WorkloadPlan = {

@@ -33,6 +33,7 @@ export const readsPlan: WorkloadPlan = {
     if (rng.below(2) === 0) faults.push({ ...lost, atMs, match: "INTO receipts", times: 8 });
   },
   drawUndisturbed(plan) {
+    plan.durationMs = 30_000;
     forgetInMinority(plan, 1000, plan.rng.below(plan.nodes));
     return true;
   },

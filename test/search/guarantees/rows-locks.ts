@@ -139,7 +139,7 @@ export const locksRows: readonly Row[] = [
         name: "voters-need-the-database",
         file: "runtime/engine/agreement/node-agreement.ts",
         find: "if (this.missedReseed !== null && !isForNode(command))",
-        replace: "if ((this.missedReseed ?? this.catalog?.unready) && !isForNode(command))",
+        replace: "if ((this.missedReseed ?? this.catalog?.node.unready) && !isForNode(command))",
         fault: "a node that cannot store refuses requests for agreed keys",
         with: ["full-disk", "file-lock"],
       },

@@ -70,8 +70,8 @@ export const sickHostsRows: readonly Row[] = [
       {
         name: "idle-session-keeps-the-turn",
         file: "runtime/engine/service/turn/node-turn.ts",
-        find: "claim.lose(idled);",
-        replace: "",
+        find: "if (!claim.hasIdledTooLong) continue;",
+        replace: "continue;",
         fault: "a session that idles in a migration blocks the table for ever",
         with: ["idle-migration"],
       },

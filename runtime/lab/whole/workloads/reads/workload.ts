@@ -1,6 +1,7 @@
 /** What a client may conclude from an answer: the order of writes, waits for other nodes, and idempotency keys. */
 import type { Stage } from "../../application/stage.ts";
 import type { Judge, Workload } from "../../application/workload.ts";
+import { within } from "../../hosts/cluster.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
 import { ConfirmationJudge } from "./confirmation-judge.ts";
 import { KeyJudge } from "./key-judge.ts";
@@ -56,6 +57,11 @@ function judgeReads(stage: Stage): Judge<ReadsReport> {
     const { now } = stage;
     const other = now.members.find((one) => !now.reaches(node, one));
     if (other === undefined || !confirmations.isInMinority(node)) return;
+    // A node that reaches nobody doubts itself, and so takes longer to declare others down.
+    const client = await node.host.client();
+    const isDown = async () =>
+      (await client.absentMembers()).some(({ name }) => name === other.name);
+    await within(20_000, () => isDown().catch(() => false));
     await stage.operator.run(node, `members forget ${other.name}`);
     if (confirmations.isInMinority(node))
       stage.report("waits", "majority", node, `a node in a minority has forgotten ${other.name}`);
