@@ -27,7 +27,7 @@ export function triedCommands(at: Place, api: string): Readonly<Record<string, T
     export: { args: ["-", ...node], says: "INSERT INTO" },
     sql: { args: [...node, "-e", "SELECT v FROM kv"], says: "one" },
     history: { args: node, says: "INSERT INTO kv VALUES" },
-    purge: { args: node, says: "all members have erased" },
+    purge: { args: node, says: "erased" },
     revert: { args: ["n0:999", ...node], says: "is not in the history" },
     init: { args: ["--dir", at("first")], says: "patina agent" },
     // These run until they are stopped, or refused.

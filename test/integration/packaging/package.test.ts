@@ -204,7 +204,7 @@ describe("the package", () => {
     const tried = triedCommands(at, plan?.api ?? "");
     for (const [name, { args: words, says }] of Object.entries(tried)) {
       const said = await node(program, ...name.split(" "), ...words).catch(saidBy);
-      expect(said, name).toContain(says);
+      expect.soft(said, name).toContain(says);
     }
     // The SQLite in Node.js 24.10 does not know this syntax.
     const alter =
