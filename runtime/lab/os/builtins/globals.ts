@@ -1,6 +1,7 @@
 /** The globals through which a program could reach the real machine. Each file of a program gets these in their place. */
 import { notSimulated } from "../kernel/errors.ts";
 import { acting, running } from "../kernel/thread.ts";
+import { anySignal } from "./any-signal.ts";
 import { performance, SimulatedDate } from "./clocks.ts";
 import { webcrypto } from "./crypto.ts";
 import { timeoutSignal, timers } from "./timers.ts";
@@ -42,7 +43,10 @@ export const globals: Readonly<Record<string, unknown>> = {
     },
   }),
   AbortSignal: new Proxy(AbortSignal, {
-    get: (target, key) => (key === "timeout" ? timeoutSignal : Reflect.get(target, key)),
+    get(target, key) {
+      if (key === "timeout") return timeoutSignal;
+      return key === "any" ? anySignal : Reflect.get(target, key);
+    },
   }),
   WeakRef: StrongRef,
   FinalizationRegistry: class {
