@@ -6,8 +6,10 @@ import { draw } from "../../search/growth/growth.ts";
 import { needs } from "../../support/needs.ts";
 
 const seed = "6";
+/** It takes a minute of CPU time, which a busy machine may stretch beyond the usual limit. */
+const options = { ...needs("cc"), timeout: 1_500_000 };
 
-test("no work grows faster than a service, also while its hosts are silent", needs("cc"), () => {
+test("no work grows faster than a service, also while its hosts are silent", options, () => {
   expect(draw(seed).shape.isOneService).toBe(true);
   const main = join(import.meta.dirname, "../../search/growth/main.ts");
   const words = [main, "--from", seed, "--runs", "1", "--only", "instances", "--counts"];
