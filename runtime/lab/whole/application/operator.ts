@@ -91,11 +91,11 @@ export class Operator {
     const names = this.#now.members.slice(0, 3).map(({ name }) => name);
     const init = `agreement init ${names.join(" ")} --prefix locks/`;
     await this.run(node, init).catch(async (error: unknown) => {
-      // If a crash has interrupted the command, the voters list this remedy.
-      const isUnfinished = async (): Promise<boolean> =>
-        (await node.host.problems().catch(() => [])).some(({ message }) =>
-          message.includes("init is unfinished"),
-        );
+      // If a crash has interrupted the command, the group has no id yet, and the status says to repeat it.
+      const isUnfinished = async (): Promise<boolean> => {
+        const reply = await node.host.get("/v1/agreement", { signal: timeoutSignal(10_000) });
+        return reply.status === 200 && reply.json.group?.id === 0;
+      };
       if (!(error instanceof Refusal) || node.host.isRunning) throw error;
       if (!(await within(20_000, isUnfinished))) throw error;
       await this.run(node, init);
