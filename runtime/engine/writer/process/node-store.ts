@@ -46,7 +46,7 @@ import type {
   StoreInfo,
   ListedIncrements,
 } from "../messages.ts";
-import { LeftOutWrites } from "./left-out-writes.ts";
+import { LeftOutWrites } from "./left-out/left-out-writes.ts";
 import { OutcomeTable } from "./outcome-table.ts";
 import {
   backfillsOf,

@@ -1,12 +1,12 @@
 /** An entry of `patina_left_out` against today's tables: where it belongs, and the SQL that writes it again (CT30). */
-import { formatHlc } from "../../../../core/clock/hlc.ts";
-import { encodeKeyText } from "../../../../core/crdt/key.ts";
-import type { Origin } from "../../../../core/crdt/origin.ts";
-import { countOf } from "../../../../core/crdt/policies.ts";
-import type { Row } from "../../../../core/crdt/row.ts";
-import { idOf } from "../../../../core/crdt/schema.ts";
-import { slotsOf } from "../../../../core/crdt/slots.ts";
-import { integerValue, type Value, valuesEqual } from "../../../../core/crdt/value.ts";
+import { formatHlc } from "../../../../../core/clock/hlc.ts";
+import { encodeKeyText } from "../../../../../core/crdt/key.ts";
+import type { Origin } from "../../../../../core/crdt/origin.ts";
+import { countOf } from "../../../../../core/crdt/policies.ts";
+import type { Row } from "../../../../../core/crdt/row.ts";
+import { idOf } from "../../../../../core/crdt/schema.ts";
+import { slotsOf } from "../../../../../core/crdt/slots.ts";
+import { integerValue, type Value, valuesEqual } from "../../../../../core/crdt/value.ts";
 import {
   idIn,
   type Increments,
@@ -14,27 +14,27 @@ import {
   type NamedValues,
   notConverted,
   schemaChanged,
-} from "../../../../core/node/left-out.ts";
+} from "../../../../../core/node/left-out.ts";
 import {
   type AppliedWrites,
   type Counted,
   type Listed,
   type Remaining,
   stampOf,
-} from "../../../../core/rejoin/applied-writes.ts";
-import { stepsIn } from "../../../../core/schema/schema-history.ts";
-import { foldCase } from "../../../../core/schema/parse-schema.ts";
-import { quoteName } from "../../../../core/sql/quoting.ts";
-import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
-import { allColumnNames } from "../../../base/sqlite/table-info.ts";
-import { skipUnchangedComment } from "../../../../core/schema/parse-table.ts";
-import { resetFunction } from "../../../base/sqlite/text/counter-reset.ts";
-import type { LeftOutOptions } from "../../service/operator-command.ts";
-import { type StoredEntry, valuesIn } from "../../store/database/left-out-table.ts";
-import { keyOf, readRows } from "../../store/migration/copy-writer.ts";
-import { restoredCell } from "../../store/migration/restored-writes.ts";
-import type { SqliteStore } from "../../store/sqlite-store.ts";
-import type { TablePlan } from "../../store/tables/table-plan.ts";
+} from "../../../../../core/rejoin/applied-writes.ts";
+import { stepsIn } from "../../../../../core/schema/schema-history.ts";
+import { foldCase } from "../../../../../core/schema/parse-schema.ts";
+import { quoteName } from "../../../../../core/sql/quoting.ts";
+import { fromSqlExact, toSqlExact } from "../../../../base/sqlite/sql-value.ts";
+import { allColumnNames } from "../../../../base/sqlite/table-info.ts";
+import { skipUnchangedComment } from "../../../../../core/schema/parse-table.ts";
+import { resetFunction } from "../../../../base/sqlite/text/counter-reset.ts";
+import type { LeftOutOptions } from "../../../service/operator-command.ts";
+import { type StoredEntry, valuesIn } from "../../../store/database/left-out-table.ts";
+import { keyOf, readRows } from "../../../store/migration/copy-writer.ts";
+import { restoredCell } from "../../../store/migration/restored-writes.ts";
+import type { SqliteStore } from "../../../store/sqlite-store.ts";
+import type { TablePlan } from "../../../store/tables/table-plan.ts";
 
 /** The entry cannot be applied, or not without an option. */
 export class EntryRefusedError extends Error {

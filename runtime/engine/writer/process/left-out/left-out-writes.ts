@@ -2,27 +2,27 @@
  * Applies entries of `patina_left_out`, each at most once in the cluster (CT29). An entry is written, removed from the
  * list and noted in one transaction. The notes of a command are then replicated together, also after a crash.
  */
-import { formatHlc } from "../../../../core/clock/hlc.ts";
-import type { CommitOutcome } from "../../../../core/node/store.ts";
+import { formatHlc } from "../../../../../core/clock/hlc.ts";
+import type { CommitOutcome } from "../../../../../core/node/store.ts";
 import {
   type Applied,
   appliedIn,
   appliedKind,
   AppliedWrites,
-} from "../../../../core/rejoin/applied-writes.ts";
-import { schemaTable } from "../../../../core/schema/schema-rows.ts";
-import { failureLine, type LeftOutOptions } from "../../service/operator-command.ts";
+} from "../../../../../core/rejoin/applied-writes.ts";
+import { schemaTable } from "../../../../../core/schema/schema-rows.ts";
+import { failureLine, type LeftOutOptions } from "../../../service/operator-command.ts";
 import {
   allLeftOut,
   countLeftOut,
   findLeftOut,
   leftOutIncrements,
   removeLeftOut,
-} from "../../store/database/left-out-table.ts";
-import { typedSchemaTable } from "../../store/schema/cluster-sources.ts";
-import type { SqliteStore } from "../../store/sqlite-store.ts";
-import type { CommittedVersion, ListedIncrements } from "../messages.ts";
-import { versionsOf } from "./group-runner.ts";
+} from "../../../store/database/left-out-table.ts";
+import { typedSchemaTable } from "../../../store/schema/cluster-sources.ts";
+import type { SqliteStore } from "../../../store/sqlite-store.ts";
+import type { CommittedVersion, ListedIncrements } from "../../messages.ts";
+import { versionsOf } from "../group-runner.ts";
 import { EntryRefusedError, LeftOutEntry } from "./left-out-entry.ts";
 import { addIncrements, areReceiptsStable } from "./listed-increments.ts";
 

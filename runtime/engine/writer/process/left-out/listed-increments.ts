@@ -2,19 +2,19 @@
  * Adds the increments that a rebuild has listed because it wrote their versions again (CT40). They go to the life that
  * they were made in and fire no trigger, as if those versions had arrived.
  */
-import { formatHlc } from "../../../../core/clock/hlc.ts";
-import { nameOfLife } from "../../../../core/crdt/life.ts";
-import { type Row, tallyOf } from "../../../../core/crdt/row.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
-import { integerValue } from "../../../../core/crdt/value.ts";
-import { lifeOf } from "../../../../core/node/left-out.ts";
-import type { Chunk } from "../../../../core/node/store.ts";
-import type { Applied, AppliedWrites } from "../../../../core/rejoin/applied-writes.ts";
-import { mayBeReceipt } from "../../../../core/sync/receipts.ts";
-import type { RowChange } from "../../../../core/wire/changes.ts";
-import type { Engine } from "../../store/database/engine.ts";
-import { CopyWriter } from "../../store/migration/copy-writer.ts";
-import type { TablePlan } from "../../store/tables/table-plan.ts";
+import { formatHlc } from "../../../../../core/clock/hlc.ts";
+import { nameOfLife } from "../../../../../core/crdt/life.ts";
+import { type Row, tallyOf } from "../../../../../core/crdt/row.ts";
+import { livesOf } from "../../../../../core/crdt/slots.ts";
+import { integerValue } from "../../../../../core/crdt/value.ts";
+import { lifeOf } from "../../../../../core/node/left-out.ts";
+import type { Chunk } from "../../../../../core/node/store.ts";
+import type { Applied, AppliedWrites } from "../../../../../core/rejoin/applied-writes.ts";
+import { mayBeReceipt } from "../../../../../core/sync/receipts.ts";
+import type { RowChange } from "../../../../../core/wire/changes.ts";
+import type { Engine } from "../../../store/database/engine.ts";
+import { CopyWriter } from "../../../store/migration/copy-writer.ts";
+import type { TablePlan } from "../../../store/tables/table-plan.ts";
 import type { LeftOutEntry } from "./left-out-entry.ts";
 
 /** Until all members hold the receipts, a node that returns at the same time may bring the increments unchanged. */
