@@ -11,6 +11,7 @@ import { padded, widthsOf } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
 
 export type RowFormat = "table" | TextFormat;
+type Rows = readonly (readonly Value[])[];
 
 /** @param header whether to print the column names first. */
 export function rowWriter(
@@ -20,8 +21,34 @@ export function rowWriter(
   terminal: Terminal,
 ): RowWriter {
   if (format === "table") return tableWriter(columns, header, terminal);
-  const print = format.endsWith("json") ? "print" : "printExact";
-  return textWriter(format, columns, (line) => terminal[print](line), { header });
+  return textWriter(format, columns, (line) => terminal[printerOf(format)](line), { header });
+}
+
+/** Prints a whole result, with one write for each batch of rows. */
+export async function printRows(
+  format: RowFormat,
+  columns: readonly string[],
+  header: boolean,
+  terminal: Terminal,
+  batches: AsyncIterable<Rows> | Iterable<Rows>,
+): Promise<void> {
+  const lines: string[] = [];
+  const print = (line: string): void => void lines.push(line);
+  const writer = rowWriter(format, columns, header, { ...terminal, print, printExact: print });
+  const flush = (): void => {
+    if (lines.length > 0) terminal[printerOf(format)](lines.splice(0).join("\n"));
+  };
+  flush();
+  for await (const rows of batches) {
+    for (const row of rows) writer.row(row);
+    flush();
+  }
+  writer.end();
+  flush();
+}
+
+function printerOf(format: RowFormat): "print" | "printExact" {
+  return format === "table" || format.endsWith("json") ? "print" : "printExact";
 }
 
 /** Column widths are measured over this many initial rows. A later, wider cell shifts only its own line. */

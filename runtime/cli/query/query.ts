@@ -3,7 +3,7 @@ import { rowText } from "../../client/wire/value-text.ts";
 import type { Transacted } from "../../client/client.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
-import { type RowFormat, rowWriter } from "../common/row-format.ts";
+import { printRows, type RowFormat } from "../common/row-format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { typedStatement } from "./typed-statement.ts";
 
@@ -46,15 +46,13 @@ export async function queryCommand(
     const { columns } = answer;
     if (json === true) {
       const rows: string[] = [];
-      for await (const row of answer) rows.push(rowText(row));
+      for await (const batch of answer.batches()) for (const row of batch) rows.push(rowText(row));
       terminal.print(
         `{"columns":${JSON.stringify(columns)},"rows":[${rows.join(",")}],"time":${answer.seconds}}`,
       );
       return exitCodes.ok;
     }
-    const writer = rowWriter(format, columns, header === true, terminal);
-    for await (const row of answer) writer.row(row);
-    writer.end();
+    await printRows(format, columns, header === true, terminal, answer.batches());
     return exitCodes.ok;
   });
 }
@@ -81,9 +79,7 @@ export async function execCommand(
     else {
       for (const { columns, rows: found } of results) {
         if (columns === undefined || found === undefined) continue;
-        const writer = rowWriter(format, columns, header === true, terminal);
-        for (const row of found) writer.row(row);
-        writer.end();
+        await printRows(format, columns, header === true, terminal, [found]);
       }
       const rows = results.reduce((sum, result) => sum + result.rows_affected, 0);
       const of = version === null ? "nothing to replicate" : `version ${version}`;

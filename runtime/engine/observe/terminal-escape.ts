@@ -17,6 +17,7 @@ export function escapeForTerminal(text: string): string {
 
 /** For a value or a name: also escapes line breaks and tabs, so that it stays in its line and column. */
 export function shownLine(text: string): string {
+  if (/^[ -~]*$/.test(text)) return text;
   return text
     .replace(/[\r\n\t]/g, (character) => named[character] as string)
     .replace(unseen, escaped);

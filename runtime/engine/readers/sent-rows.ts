@@ -4,6 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { serialize } from "node:v8";
+import { isReal } from "../../../core/crdt/value.ts";
 import { isJsonValue } from "../../client/wire/value-text.ts";
 import type { Row } from "./messages.ts";
 
@@ -26,7 +27,8 @@ export function packed(rows: readonly Row[]): PackedRows {
 
 /** A long text gains nothing, and its escapes could take six times its memory. */
 function suitsJson(value: Row[0]): boolean {
-  return typeof value === "string" ? value.length < 65_536 : isJsonValue(value);
+  if (typeof value === "string") return value.length < 65_536;
+  return isJsonValue(value) || (isReal(value) && Number.isFinite(value.real));
 }
 
 export function unpacked(rows: PackedRows): readonly Row[] {
