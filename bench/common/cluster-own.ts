@@ -3,7 +3,11 @@ import { mkdirSync, mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Status } from "../../runtime/client/wire/node-status.ts";
-import { type ClusterOptions, LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
+import {
+  type ClusterOptions,
+  type Launch,
+  LocalCluster,
+} from "../../runtime/lab/cluster/local-cluster.ts";
 import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
 import type { TransportTls } from "../../runtime/engine/transport/transport.ts";
 import { removeDatabase } from "../../runtime/engine/writer/rebuild/database-files.ts";
@@ -22,6 +26,8 @@ export interface OwnOptions extends Partial<Pick<ClusterOptions, "schema" | "set
 }
 
 export class OwnCluster extends LocalCluster {
+  #built: string | null = null;
+
   static async make(nodes: number, options: OwnOptions = {}): Promise<OwnCluster> {
     const { parent = tmpdir(), schema = benchSchema } = options;
     mkdirSync(parent, { recursive: true });
@@ -45,9 +51,13 @@ export class OwnCluster extends LocalCluster {
 
   /** Builds the program, and starts nodes from it instead of the sources. @returns its path */
   async build(): Promise<string> {
-    const program = await buildProgram(join(this.dir, "program"));
-    this.launch = { program };
-    return program;
+    this.#built = await buildProgram(join(this.dir, "program"));
+    this.launch = { program: this.#built };
+    return this.#built;
+  }
+
+  protected override isOfThisRelease(launch: Launch): boolean {
+    return launch.program === this.#built || super.isOfThisRelease(launch);
   }
 
   /** Starts the first `count` nodes, and waits until they know each other. */

@@ -83,8 +83,12 @@ export class LocalCluster {
   /** @throws NodeStartError */
   start(i: number, args: readonly string[] = [], launch = this.launch): Promise<NodeProcess> {
     // The caller may never start the others. Another program may not know the setting.
-    const mayFound = !this.#processes.has(i) && launch.program === undefined;
+    const mayFound = !this.#processes.has(i) && this.isOfThisRelease(launch);
     return this.#start(i, mayFound ? [...newCluster, ...args] : args, launch);
+  }
+
+  protected isOfThisRelease({ program }: Launch): boolean {
+    return program === undefined;
   }
 
   async #start(i: number, args: readonly string[], launch: Launch): Promise<NodeProcess> {
