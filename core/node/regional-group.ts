@@ -276,6 +276,12 @@ export class RegionalGroup {
     return this.#group.sync.peerHoldings;
   }
 
+  unblocked(now: Now, peer: Address, out: Effect[]): void {
+    const before = out.length;
+    this.#group.sync.unblocked(now, peer, out);
+    this.#tellOutside(before, out);
+  }
+
   askHoldings(peer: Address, out: Effect[]): void {
     const before = out.length;
     this.peerHoldings.ask(peer, out);

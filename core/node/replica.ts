@@ -406,9 +406,12 @@ export class Replica {
         else this.#collector.collect(now, out);
         break;
       case "askHoldings":
-        this.peerHoldings.ask(event.peer, out);
-        if (this.membership.regionOf(event.peer) === this.membership.identity.region)
-          this.#region?.askHoldings(event.peer, out);
+        this.#askHoldings(event.peer, out);
+        break;
+      case "unblocked":
+        this.#askHoldings(event.peer, out);
+        this.#all.sync.unblocked(now, event.peer, out);
+        this.#region?.unblocked(now, event.peer, out);
         break;
       case "retire":
         this.retired.retire(now, event.address, out);
@@ -489,6 +492,12 @@ export class Replica {
     }
     this.membership.message(now, from, bytes, out);
     this.#passOnMembers(now, before, out);
+  }
+
+  #askHoldings(peer: Address, out: Effect[]): void {
+    this.peerHoldings.ask(peer, out);
+    if (this.membership.regionOf(peer) === this.membership.identity.region)
+      this.#region?.askHoldings(peer, out);
   }
 
   #hurry(now: Now, out: Effect[]): void {

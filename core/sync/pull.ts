@@ -37,6 +37,8 @@ export class Pull {
   nextPage = 0;
   /** Whether the current listing was asked for more than once. */
   isRepeated = false;
+  /** When it is asked for again, unless its first page has come. */
+  repeatAtMs = Infinity;
   /** Whether part of the listing may be missing, so that the offer need not be all that the peer holds. */
   incomplete = false;
   /** The number of versions to ask for in one request. */
@@ -67,6 +69,10 @@ export class Pull {
 
   get awaitsAnswer(): boolean {
     return this.stage === "telling" || this.requests.length > 0;
+  }
+
+  get awaitsFirstPage(): boolean {
+    return this.stage === "telling" && this.nextPage === 0;
   }
 
   /** Versions on offer that were not asked for yet. */

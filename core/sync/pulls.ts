@@ -137,10 +137,20 @@ export class Pulls {
   repeatAsks(now: Now, out: Effect[]): void {
     for (const pull of this.#pulls) {
       const isOverdue = now.monoMs >= pull.touchedMs + this.#config.gapDelayMs;
-      if (pull.stage !== "telling" || pull.nextPage > 0 || !isOverdue) continue;
-      pull.isRepeated = true;
-      this.#sendAsk(pull, out);
+      if (pull.awaitsFirstPage && isOverdue) this.#askAgain(pull, out);
     }
+  }
+
+  /** Asks again unless the listing comes soon. The peer admits this node a moment after this node has admitted it (SY31). */
+  repeatAskSoon({ monoMs }: Now, peer: Address): void {
+    const pull = this.#find(peer);
+    if (pull?.awaitsFirstPage === true) pull.repeatAtMs = monoMs + this.#config.gapDelayMs;
+  }
+
+  #askAgain(pull: Pull, out: Effect[]): void {
+    pull.isRepeated = true;
+    pull.repeatAtMs = Infinity;
+    this.#sendAsk(pull, out);
   }
 
   /** Handles a page of the peer's holdings. Returns what is wrong with it, or null. */
@@ -153,6 +163,7 @@ export class Pulls {
     // After a loss, the pages might belong to different answers.
     if (pull.isRepeated && message.page > 0) pull.incomplete = true;
     pull.nextPage++;
+    pull.repeatAtMs = Infinity;
     pull.touchedMs = now.monoMs;
     for (const entry of message.entries) pull.offer(this.#ledger, entry);
     this.catchUp.page(message.entries, from);
@@ -278,11 +289,12 @@ export class Pulls {
     }
   }
 
-  /** Ends the pulls from peers that timed out. */
-  expire(now: Now): void {
+  /** Ends the pulls from peers that timed out, and repeats the questions that are due. */
+  expire(now: Now, out: Effect[]): void {
     for (const pull of this.#pulls) {
       const silent = now.monoMs >= pull.touchedMs + this.#config.answerTimeoutMs;
       if (pull.awaitsAnswer && silent) this.#end(pull, true);
+      else if (now.monoMs >= pull.repeatAtMs) this.#askAgain(pull, out);
     }
   }
 
@@ -301,6 +313,7 @@ export class Pulls {
   nextDueMs(): number {
     let due = Infinity;
     for (const pull of this.#pulls) {
+      due = Math.min(due, pull.repeatAtMs);
       if (pull.awaitsAnswer) due = Math.min(due, pull.touchedMs + this.#config.answerTimeoutMs);
       else if (!this.#blocked) due = Math.min(due, pull.askFromMs);
     }

@@ -219,6 +219,12 @@ export class Sync {
     this.#armWork(now, out);
   }
 
+  /** The messages between this node and `peer` were dropped until now. */
+  unblocked(now: Now, peer: Address, out: Effect[]): void {
+    this.#pulls.repeatAskSoon(now, peer);
+    this.#armWork(now, out);
+  }
+
   forgotten(about: Address): void {
     this.#contacts.forget(about);
     this.peerHoldings.forget(about);
@@ -334,7 +340,7 @@ export class Sync {
   /** Does whatever is due. Called at the end of every event. */
   #work(now: Now, out: Effect[]): void {
     this.#resumeStore(now);
-    this.#pulls.expire(now);
+    this.#pulls.expire(now, out);
     this.#pulls.pump(now, out);
     this.#releaseMarkers(now);
     this.#endStalls(now, out);

@@ -332,6 +332,22 @@ describe("fetching", () => {
     expect(new Set(cluster.states()).size).toBe(1);
   });
 
+  test("SY31: a question that the peer's guard has dropped is repeated", () => {
+    const cluster = silent({ nodes: 2 });
+    cluster.run(3000);
+    let admits = false;
+    cluster.nodes[0].replica.guard({ admits: () => admits, voided: null });
+    const since = cluster.sent.length;
+    cluster.put(0, "a");
+    while (messages(cluster, "ask", since).length === 0 && cluster.nowMs < 20_000) cluster.run(10);
+    cluster.handle(1, { type: "unblocked", peer: identityOf(0).address });
+    cluster.run(100);
+    expect(cluster.agrees).toBe(false);
+    admits = true;
+    cluster.run(1000);
+    expect(cluster.agrees).toBe(true);
+  });
+
   test("SY27: a request is not repeated while bytes of its answer arrive", () => {
     const cluster = new Cluster({ nodes: 2 });
     cluster.run(3000);
