@@ -336,7 +336,7 @@ describe("fetching", () => {
     const cluster = silent({ nodes: 2 });
     cluster.run(3000);
     let admits = false;
-    cluster.nodes[0].replica.guard({ admits: () => admits, voided: null });
+    cluster.nodes[0]?.replica.guard({ admits: () => admits, voided: undefined });
     const since = cluster.sent.length;
     cluster.put(0, "a");
     while (messages(cluster, "ask", since).length === 0 && cluster.nowMs < 20_000) cluster.run(10);

@@ -6,7 +6,11 @@ import { anyValue } from "../../../../property/arbitraries.ts";
 
 test("a batch keeps the storage class and the value of every cell", () => {
   const batches = fc.array(fc.array(anyValue, { maxLength: 3 }), { maxLength: 2 });
-  fc.assert(fc.property(batches, (rows) => void expect(unpacked(packed(rows))).toEqual(rows)));
+  fc.assert(
+    fc.property(batches, (rows) => {
+      expect(unpacked(packed(rows))).toEqual(rows);
+    }),
+  );
 });
 
 test("a REAL without a fraction does not keep its batch from travelling as JSON", () => {
