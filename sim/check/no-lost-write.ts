@@ -74,10 +74,10 @@ export class NoLostWrite implements Check {
 
   /** A rebuild has counted as the loss of the disk. That is no excuse, since it must copy all versions (CT24). */
   rebuilding(node: SimNode, former: Store, rebuilt: Store): () => void {
-    const kept = VersionSet.heldIn(rebuilt.holdings());
-    const unseen = VersionSet.heldIn(former.holdings()).without(kept);
+    const held = (): VersionSet => VersionSet.heldIn(rebuilt.holdings());
+    const unseen = VersionSet.heldIn(former.holdings()).without(held());
     return () => {
-      this.#unsafeOf(node).push(...unseen.common(kept).ranges());
+      this.#unsafeOf(node).push(...unseen.common(held()).ranges());
       for (const { actor, from, to } of unseen.ranges())
         for (let version = from; version <= to; version++)
           this.#wentWithDisk.delete(key(actor, version));

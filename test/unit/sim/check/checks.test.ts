@@ -8,7 +8,7 @@ import { NoLostWrite } from "../../../../sim/check/no-lost-write.ts";
 import { VersionReuse } from "../../../../sim/check/version-reuse.ts";
 import { WholeVersions } from "../../../../sim/check/whole-versions.ts";
 import type { StoreRequest, StoreResponse } from "../../../../core/node/event.ts";
-import type { Chunk } from "../../../../core/node/store.ts";
+import type { Chunk, Store } from "../../../../core/node/store.ts";
 import { Ledger } from "../../../../core/sync/ledger.ts";
 import type { SimNode } from "../../../../sim/host/node.ts";
 import {
@@ -130,6 +130,16 @@ test("SI18: writes on the disk of a node that left do not count as lost", () => 
 test("SI18: a restart is not a checkpoint: a later power failure may still lose unsynced writes", () => {
   const losses = new Losses([]).dies("kept", [holds(actorA, 3)]).dies("torn", [holds(actorA, 2)]);
   expect(losses.end()).toEqual([0, 1, ""]);
+});
+
+test("SI18: what a rebuild has carried over is unsynced until the next checkpoint", () => {
+  const losses = new Losses([]).dies("lost", []);
+  const { check, zero } = losses;
+  const former = { holdings: () => [holds(actorA, 3)] } as unknown as Store;
+  const carriedOver = check.rebuilding(zero.node, former, zero.node.store as Store);
+  zero.holdings = [holds(actorA, 3)];
+  carriedOver();
+  expect(losses.dies("torn", []).end()).toEqual([0, 3, ""]);
 });
 
 test("SI18: a torn disk also loses versions received since the checkpoint", () => {
