@@ -73,11 +73,10 @@ export class NoLostWrite implements Check {
   }
 
   /** A rebuild has counted as the loss of the disk. That is no excuse, since it must copy all versions (CT24). */
-  rebuilding(node: SimNode, former: Store, rebuilt: Store): () => void {
-    const held = (): VersionSet => VersionSet.heldIn(rebuilt.holdings());
-    const unseen = VersionSet.heldIn(former.holdings()).without(held());
+  rebuilding(_node: SimNode, former: Store, snapshot: Store): () => void {
+    const inSnapshot = VersionSet.heldIn(snapshot.holdings());
+    const unseen = VersionSet.heldIn(former.holdings()).without(inSnapshot);
     return () => {
-      this.#unsafeOf(node).push(...unseen.common(held()).ranges());
       for (const { actor, from, to } of unseen.ranges())
         for (let version = from; version <= to; version++)
           this.#wentWithDisk.delete(key(actor, version));

@@ -162,6 +162,9 @@ export class SimNode extends Host {
     this.nodeId = opened.nodeId;
     if (aside !== null) {
       this.#world.carryOver(this, aside, store, wallMs);
+      // A real node syncs the rebuilt file before it gives up the former one.
+      store.checkpoint();
+      this.#world.checkpointed(this);
       aside.close();
     }
     this.epoch = Math.max(opened.lastEpoch + 1, Math.floor(wallMs));

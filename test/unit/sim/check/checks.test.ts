@@ -132,14 +132,14 @@ test("SI18: a restart is not a checkpoint: a later power failure may still lose 
   expect(losses.end()).toEqual([0, 1, ""]);
 });
 
-test("SI18: what a rebuild has carried over is unsynced until the next checkpoint", () => {
+test("SI18: a torn disk does not excuse the loss of what a rebuild has carried over", () => {
   const losses = new Losses([]).dies("lost", []);
   const { check, zero } = losses;
   const former = { holdings: () => [holds(actorA, 3)] } as unknown as Store;
   const carriedOver = check.rebuilding(zero.node, former, zero.node.store as Store);
   zero.holdings = [holds(actorA, 3)];
   carriedOver();
-  expect(losses.dies("torn", []).end()).toEqual([0, 3, ""]);
+  expect(losses.dies("torn", []).end()).toEqual([3, 0, violation]);
 });
 
 test("SI18: a torn disk also loses versions received since the checkpoint", () => {
