@@ -56,7 +56,7 @@ const apart = [
  * file than to run it, and most of their code is unused. All others stay where npm installs them.
  */
 const copied =
-  /^(@peculiar\/x509|commander|pino|prom-client|reflect-metadata|smol-toml|valibot)(\/|$)/;
+  /^(@peculiar\/x509|chardet|commander|pino|prom-client|reflect-metadata|smol-toml|valibot)(\/|$)/;
 
 /** The licence of each copied package goes into `licenses/`. */
 const licences = {

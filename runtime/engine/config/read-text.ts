@@ -1,9 +1,9 @@
 /**
  * Turns the bytes of users' files into text, however an editor saved them: UTF-8 or UTF-16, with or without a byte-order
- * mark. Invalid bytes are an error, never replaced. Libraries that detect encodings would not do: they take UTF-8 with
- * one damaged byte for a code page.
+ * mark. Invalid bytes are an error, never replaced.
  */
 import { readFileSync } from "node:fs";
+import { analyse } from "chardet";
 
 /** The file can be read, but not as text. */
 export class NotTextError extends Error {
@@ -26,24 +26,13 @@ export function withLineFeeds(text: string): string {
   return text.includes("\n") ? text : text.replaceAll("\r", "\n");
 }
 
-export function markedEncoding(head: Buffer): string | undefined {
-  const mark = head.toString("hex", 0, 3);
-  if (mark === "efbbbf") return "utf-8";
-  if (mark.startsWith("fffe")) return "utf-16le";
-  return mark.startsWith("feff") ? "utf-16be" : undefined;
-}
-
-/** Without a byte-order mark, UTF-16 shows by its zeros: one in each digit, delimiter and Latin letter. */
+/**
+ * Only the forms of Unicode count, since chardet takes UTF-8 with one damaged byte for a code page. A single zero byte
+ * in UTF-8 already gives UTF-16 a confidence of 20.
+ */
 export function encodingOf(head: Buffer): string {
-  const wide = (bytes: Buffer): string | undefined => {
-    const zeros = (side: number): number => bytes.filter((b, i) => !b && i % 2 === side).length;
-    const [even, odd] = [zeros(0), zeros(1)];
-    if (Math.max(even, odd) < Math.max(2, bytes.length / 8, 8 * Math.min(even, odd))) return;
-    return odd > even ? "utf-16le" : "utf-16be";
-  };
-  return (
-    markedEncoding(head) ?? wide(head.subarray(0, 1024)) ?? wide(head.subarray(0, 4)) ?? "utf-8"
-  );
+  const matches = analyse(head.subarray(0, 32)).filter(({ confidence }) => confidence > 20);
+  return matches.find(({ name }) => name.startsWith("UTF-16"))?.name ?? "utf-8";
 }
 
 /** Decodes a text piece by piece, without its byte-order mark, and counts its lines. */

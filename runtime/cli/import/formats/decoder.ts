@@ -1,11 +1,11 @@
-/** What an import reads beyond Unicode: the encoding that the user or a dump states, or else Windows-1252. */
+/**
+ * Decodes an import in the encoding that the file or the user states, or else guesses one. The guess is not left to a
+ * library, because a table has too little prose for one: chardet and jschardet take some Western tables for another
+ * script, and a third or more of those in another script for Western.
+ */
 import { isAscii } from "node:buffer";
-import {
-  encodingOf,
-  lineBreaks,
-  markedEncoding,
-  StrictDecoder,
-} from "../../../engine/config/read-text.ts";
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
+import { lineBreaks, StrictDecoder } from "../../../engine/config/read-text.ts";
 import { CliError, exitCodes, usageError } from "../../common/exit-codes.ts";
 import { shownText } from "./records.ts";
 
@@ -34,11 +34,12 @@ export class Decoder {
   constructor(name: string, head: Buffer, given: string | undefined) {
     this.#name = name;
     const stated =
-      markedEncoding(head) ??
+      getBOMEncoding(head) ??
       aliases.get(given?.toLowerCase() ?? "") ??
       given ??
       dumpEncoding(head);
-    const known = stated ?? encodingOf(head);
+    const known =
+      stated ?? utf16Of(head.subarray(0, 1024)) ?? utf16Of(head.subarray(0, 4)) ?? "utf-8";
     this.#isOpen = stated === undefined && known === "utf-8";
     if (known !== stated && !this.#isOpen)
       this.guess = `read as ${known}; --encoding names another encoding`;
@@ -95,6 +96,14 @@ export class Decoder {
     this.#decoder = new StrictDecoder("windows-1252", this.#decoder.line);
     this.guess = `read as windows-1252, which gives ${readAs("windows-1252")} on line ${line}; --encoding names another encoding`;
   }
+}
+
+/** Without a byte-order mark, UTF-16 shows by its zeros: one in each digit, delimiter and Latin letter. */
+function utf16Of(bytes: Buffer): string | undefined {
+  const zeros = (side: number): number => bytes.filter((b, i) => !b && i % 2 === side).length;
+  const [even, odd] = [zeros(0), zeros(1)];
+  if (Math.max(even, odd) < Math.max(2, bytes.length / 8, 8 * Math.min(even, odd))) return;
+  return odd > even ? "utf-16le" : "utf-16be";
 }
 
 /** The encoding that the output of pg_dump states. SQL_ASCII stands for any. */

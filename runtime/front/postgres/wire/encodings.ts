@@ -1,57 +1,49 @@
 /** The client encodings with one byte for each character. Text is converted as it enters and leaves a session. */
 import { isAscii } from "node:buffer";
+import { createSinglebyteDecoder, createSinglebyteEncoder } from "@exodus/bytes/single-byte.js";
 import { notSupported, PgError } from "../errors.ts";
 
 export class Encoding {
   readonly name: string;
-  /** The name that TextDecoder knows. */
+  /** The name that the library knows. */
   readonly label: string;
-  #cached: { codes: Uint16Array; bytes: Uint8Array } | undefined;
+  #codec: ReturnType<typeof codecOf> | undefined;
 
   constructor(name: string, label: string) {
     this.name = name;
     this.label = label;
   }
 
-  /** From bytes to code points, and back. Zero stands for a missing character. */
-  get #tables() {
-    if (this.#cached !== undefined) return this.#cached;
-    const decoder = new TextDecoder(this.label);
-    const [codes, bytes] = [new Uint16Array(256), new Uint8Array(65_536)];
-    for (let byte = 1; byte < 256; byte++) {
-      // TextDecoder reads some of ISO's encodings as those of Windows, and fills the gaps in those with control characters.
-      const isSame = byte < (this.label.startsWith("iso") ? 160 : 128);
-      const code = isSame ? byte : decoder.decode(Uint8Array.of(byte)).charCodeAt(0);
-      if (isSame || (code >= 160 && code < 0xe000)) [codes[byte], bytes[code]] = [code, byte];
-    }
-    return (this.#cached = { codes, bytes });
-  }
-
   /** @throws PgError */
   toUtf8(bytes: Buffer): Buffer {
     if (isAscii(bytes)) return bytes;
-    const { codes } = this.#tables;
-    const text = new Uint16Array(bytes.length);
-    for (let i = 0; i < bytes.length; i++) {
-      const byte = bytes[i] as number;
-      if ((text[i] = codes[byte] as number) === 0 && byte > 0)
-        throw untranslatable(byte, this.name, "UTF8");
-    }
-    return Buffer.from(Buffer.from(text.buffer).toString("utf16le"));
+    const { decode, missing } = (this.#codec ??= codecOf(this.label));
+    const text = decode(bytes);
+    const at = text.search(missing);
+    if (at >= 0) throw untranslatable(bytes[at] as number, this.name, "UTF8");
+    return Buffer.from(text);
   }
 
-  /** @param substitute the byte for a character that the encoding lacks @throws PgError if there is none */
-  encode(given: string | Uint8Array, substitute = 0): Buffer {
+  /** @param substitute for a character that the encoding lacks @throws PgError if there is none */
+  encode(given: string | Uint8Array, substitute?: string): Buffer {
+    const { encode, missing } = (this.#codec ??= codecOf(this.label));
     const text = typeof given === "string" ? given : Buffer.from(given).toString();
-    const { bytes } = this.#tables;
-    const encoded = Buffer.allocUnsafe(text.length);
-    for (let i = 0; i < text.length; i++) {
-      const code = text.charCodeAt(i);
-      if ((encoded[i] = bytes[code] || substitute) === 0 && code > 0)
-        throw untranslatable(text.codePointAt(i) as number, "UTF8", this.name);
-    }
-    return encoded;
+    const replace = (character: string): string => {
+      if (substitute !== undefined) return substitute;
+      throw untranslatable(character.codePointAt(0) as number, "UTF8", this.name);
+    };
+    return Buffer.from(encode(text.replace(missing, replace)));
   }
+}
+
+/** `missing` matches the characters that PostgreSQL's encoding lacks. */
+function codecOf(label: string) {
+  const decode = createSinglebyteDecoder(label, true);
+  // The library fills the gaps in Windows's encodings with control characters.
+  const gaps = label.startsWith("windows") ? /[\x80-\x9f\ufffd]/g : /\ufffd/g;
+  const upperHalf = decode(Uint8Array.from({ length: 128 }, (_, i) => 128 + i)).replace(gaps, "");
+  const missing = new RegExp(`[^\\0-\\x7f${upperHalf}]`, "gu");
+  return { decode, encode: createSinglebyteEncoder(label), missing };
 }
 
 function untranslatable(code: number, from: string, to: string): PgError {
@@ -59,7 +51,7 @@ function untranslatable(code: number, from: string, to: string): PgError {
   return new PgError("22P05", why, { hint: "Set client_encoding to UTF8." });
 }
 
-/** TextDecoder's tables for WIN1255 and KOI8U differ from PostgreSQL's. */
+/** The library's tables for WIN1255 and KOI8U differ from PostgreSQL's. */
 const all = [
   ...[1, 2, 3, 4, 9, 10, 13, 14, 15].map(
     (part, i) => new Encoding(`LATIN${i + 1}`, `iso-8859-${part}`),

@@ -207,6 +207,6 @@ export class Outbox {
   /** A zero byte in the text, as a message may quote from a row, would end the field early. */
   #string(text: string): this {
     const safe = text.includes("\0") ? text.replaceAll("\0", "\\0") : text;
-    return this.raw(this.encoding()?.encode(safe, "?".charCodeAt(0)) ?? safe).raw("\0");
+    return this.raw(this.encoding()?.encode(safe, "?") ?? safe).raw("\0");
   }
 }

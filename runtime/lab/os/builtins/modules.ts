@@ -115,8 +115,8 @@ export const replacedModules: Readonly<Record<string, object | undefined>> = {
 export const sharedModules: ReadonlySet<string> = new Set(
   [
     "assert buffer diagnostics_channel events querystring readline stream string_decoder url util",
-    "@peculiar/x509 aws4fetch cors csv-parse dns-packet libpg-query prom-client re2js",
-    "reflect-metadata smol-toml sodium-native string-width valibot @valibot/to-json-schema",
+    "@exodus/bytes @peculiar/x509 aws4fetch chardet cors csv-parse dns-packet libpg-query",
+    "prom-client re2js reflect-metadata smol-toml sodium-native string-width valibot @valibot/to-json-schema",
   ].flatMap((line) => line.split(" ")),
 );
 

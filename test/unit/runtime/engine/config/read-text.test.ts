@@ -41,5 +41,9 @@ describe("a text file", () => {
     expect(textOf(Buffer.from("-- a\rCREATE TABLE t (a);\r"))).toBe("-- a\nCREATE TABLE t (a);\n");
   });
 
+  test.each(["a,b\n1,x\0\n", "a,b\n1,xy\0\n"])("is UTF-8 despite a zero byte: %j", (other) =>
+    expect(textOf(Buffer.from(other))).toBe(other),
+  );
+
   test("may be empty", () => expect(textOf(Buffer.of())).toBe(""));
 });
