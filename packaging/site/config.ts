@@ -2,6 +2,7 @@
 import type { DefaultTheme, UserConfig } from "vitepress";
 import type { Contents } from "./contents.ts";
 import { markdownOptions, renderForSearch } from "./markdown.ts";
+import { searchOptions } from "./search.ts";
 import { sidebarOf } from "./sidebar.ts";
 
 export const icon = "visualizer/icon.svg";
@@ -38,17 +39,9 @@ export function siteConfig(contents: Contents, version: string): UserConfig<Defa
         options: {
           detailedView: true,
           _render: renderForSearch,
-          miniSearch: { searchOptions: { combineWith: "AND", boostDocument } },
+          miniSearch: searchOptions(contents),
         },
       },
     },
   };
-}
-
-/**
- * Ranks the pages for users above declarations, design pages and sources.
- * VitePress sends this function to the browser as text, so it can use nothing outside itself.
- */
-function boostDocument(address: string): number {
-  return /^\/(promises|start|develop|discovery|operate|simulate|reference)\b/.test(address) ? 3 : 1;
 }

@@ -71,6 +71,45 @@ describe("the site", skipFor(hasBrowser ? null : noBrowser), () => {
     await expect.poll(async () => (await heading.boundingBox())?.y).toBeLessThan(300);
   });
 
+  test("a search for a task puts the section on that task first", async () => {
+    const sections = {
+      "join a host": "/operate/joining.html#joining",
+      "how do I restore a backup": "/operate/backup.html#restore-a-backup",
+      "add a node": "/operate/joining.html#joining",
+      "how do I remove a host": "/operate/membership.html#removing-a-node",
+      "how can I export a table": "/develop/import.html#export",
+      "revoke a stolen host": "/operate/security.html#a-stolen-host",
+      "why is my row missing": "/operate/troubleshooting.html#a-row-is-missing-or-differs",
+      "which ports to open": "/operate/network.html#the-network-between-nodes",
+      "elect a leader": "/discovery/locks.html#locks",
+      "import a cs": "/develop/import.html#import-and-export",
+      "run migratons": "/develop/migrations.html#migrations-in-a-cluster",
+    };
+    const page = await open("/");
+    await page.getByRole("button", { name: "Search" }).click();
+    const first = page.locator("a.result").first();
+    for (const [phrase, section] of Object.entries(sections)) {
+      await page.locator("#localsearch-input").fill(phrase);
+      await expect.poll(() => first.getAttribute("href"), { message: phrase }).toBe(section);
+    }
+  });
+
+  test("no line ends inside an option, whatever the width of a phone", async () => {
+    const page = await open("/operate/joining.html");
+    const options = page.locator("main :not(pre) > code", { hasText: /^--\w+$/ });
+    expect(await options.and(page.locator("a > code")).count()).toBeGreaterThan(0);
+    const brokenAtSomeWidth = await options.evaluateAll((codes) => {
+      const broken = new Set<string>();
+      for (let width = 240; width <= 430; width += 2) {
+        document.querySelector("main")?.style.setProperty("width", `${width}px`);
+        for (const code of codes)
+          if (code.getClientRects().length > 1) broken.add(code.textContent);
+      }
+      return [...broken];
+    });
+    expect(brokenAtSomeWidth).toEqual([]);
+  });
+
   test("in windows of common widths, the sidebar shows its titles in full beside the text", async () => {
     const page = await open("/reference/figures.html");
     for (const width of [1024, 1280, 1366, 1440, 1536, 1600, 1680, 1920, 2560]) {

@@ -169,7 +169,7 @@ test("a member is restored, and fetches the newer writes", async () => {
   await sure(a, "agreement", "init", "a", "--prefix", "locks/");
   await sure(a, "backup", values["s3://backups/payments"]);
   await a.write("mistake");
-  await new Procedure("operate/backup.md", "Restore", values).on(member);
+  await new Procedure("operate/backup.md", "Restore a backup", values).on(member);
   await member.awaitRow("mistake");
 });
 
