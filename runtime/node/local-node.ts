@@ -806,7 +806,7 @@ export class LocalNode implements NodeService {
         this.#gate.follow(report.state);
         if (report.why === null) {
           this.#joined();
-          this.#schemas.differences.compareAll(performance.now());
+          this.#schemas.differences.compareNeighbours(performance.now());
         }
         break;
       case "makeSnapshot":

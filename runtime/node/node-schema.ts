@@ -56,6 +56,7 @@ export class NodeSchema {
       own: () => sharedStatements(known.now.statements),
       ask: (peer) => net.call("askSchema", peer),
       hint: (peer) => void net.call("hintSchema", peer),
+      self: () => options.address(),
       peers: () => members.here(options.address()),
       nameOf: (peer) => members.node(address(peer))?.name ?? peer,
       isHere: (peer) => members.isHere(peer),

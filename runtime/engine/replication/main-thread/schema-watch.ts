@@ -19,6 +19,8 @@ export interface SchemaWatchOptions {
   ask(peer: string): Promise<readonly string[] | null>;
   /** Prompts a peer to compare schemas too. */
   hint(peer: string): void;
+  /** This node's address. */
+  self(): string;
   /** All alive or suspect members except this node. */
   peers(): readonly string[];
   nameOf(peer: string): string;
@@ -37,7 +39,7 @@ const stuckAfterMs = 600_000;
 /** Digests also reveal that a peer's schema changed again, but in a large cluster only after minutes. */
 const askAgainMs = 30_000;
 const asksAtOnce = 16;
-/** Peers to compare even if their hash matches: enough to find one with different UNIQUE indexes. */
+/** Peers to compare even if their hash matches, once UNIQUE indexes are in doubt. */
 const maxCompared = 64;
 /** The maximum number of items in one line of the log or the status. */
 const maxListed = 12;
@@ -62,6 +64,8 @@ export class SchemaWatch {
   readonly #logged = new Map<string, "info" | "warn">();
   /** When a node was last seen to change its schema. */
   #lastChangeMs = -Infinity;
+  /** Whether all peers have been compared since UNIQUE indexes came into doubt. */
+  #hasComparedAll = false;
   #timer: NodeJS.Timeout | null = null;
 
   constructor(options: SchemaWatchOptions) {
@@ -118,9 +122,24 @@ export class SchemaWatch {
     this.#schedulePoll();
   }
 
-  /** Compares with all peers, or with a random sample in a large cluster. */
-  compareAll(nowMs: number): void {
-    const peers = [...this.#options.peers()];
+  /**
+   * Compares with the two peers whose addresses are next to this node's, in a ring. If any two nodes differ, then so do
+   * two neighbours. So a cluster whose nodes agree sends two schemas for each member.
+   */
+  compareNeighbours(nowMs: number): void {
+    this.#hasComparedAll = false;
+    const self = this.#options.self();
+    const ring = [self, ...this.#options.peers()].sort();
+    const at = ring.indexOf(self);
+    for (const peer of [ring.at(at - 1), ring[(at + 1) % ring.length]])
+      if (peer !== undefined && peer !== self) this.compare(peer, nowMs);
+  }
+
+  /** Compares with the remaining peers, or with a random sample of them in a large cluster. */
+  #compareAll(nowMs: number): void {
+    if (this.#hasComparedAll) return;
+    this.#hasComparedAll = true;
+    const peers = this.#options.peers().filter((peer) => !this.#others.has(peer));
     for (let left = Math.min(maxCompared, peers.length); left > 0; left--) {
       const [peer] = peers.splice(Math.floor(Math.random() * peers.length), 1);
       if (peer !== undefined) this.compare(peer, nowMs);
@@ -134,14 +153,14 @@ export class SchemaWatch {
     this.#logIfResolved();
   }
 
-  /** Call when this node's schema has changed: all peers are compared again. */
+  /** Call when this node's schema has changed. */
   ownChanged(nowMs: number): void {
     this.#lastChangeMs = nowMs;
     for (const other of this.#others.values()) {
       other.askedMs = -Infinity;
       other.differences = undefined;
     }
-    this.compareAll(nowMs);
+    this.compareNeighbours(nowMs);
     this.#schedulePoll();
   }
 
@@ -161,6 +180,7 @@ export class SchemaWatch {
       .sort(([, a], [, b]) => a.askedMs - b.askedMs)
       .slice(0, asksAtOnce);
     await Promise.all(due.map(([peer, other]) => this.#ask(nowMs, peer, other)));
+    if (this.#others.size === 0) this.#hasComparedAll = false;
     // A log line names all nodes with the same difference, so wait until each has been asked.
     const isAsked = ([peer, { differences }]: [string, Other]): boolean =>
       differences !== undefined || !this.#options.isHere(peer);
@@ -177,13 +197,17 @@ export class SchemaWatch {
     // A schema changed meanwhile, so this answer may be stale. The next poll asks again.
     if (other.askedMs !== nowMs) return;
     if (theirs === null) {
+      if (other.alike) this.#compareAll(nowMs);
       if (!other.alike) other.differences ??= null;
       else if (other.differences === undefined) this.#others.delete(peer);
       return;
     }
     const own = this.#options.own();
     const uniques = uniqueDifferences(own, theirs);
-    if (uniques.length > 0 && !other.differences?.length) this.#options.hint(peer);
+    if (uniques.length > 0 && !other.differences?.length) {
+      this.#options.hint(peer);
+      this.#compareAll(nowMs);
+    }
     if (other.alike) {
       this.#heardUniques(nowMs, peer, other, uniques);
       return;

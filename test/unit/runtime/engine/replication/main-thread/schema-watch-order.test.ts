@@ -11,6 +11,7 @@ function watching(ask: () => Promise<readonly string[]>) {
     own: () => [table],
     ask,
     hint: () => undefined,
+    self: () => "n1",
     peers: () => ["n0"],
     nameOf: (peer) => peer,
     isHere: () => true,

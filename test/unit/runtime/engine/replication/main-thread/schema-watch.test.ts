@@ -23,6 +23,7 @@ class Cluster {
       return Promise.resolve(sql === null ? null : sql.split("; "));
     },
     hint: (peer) => this.hinted.push(peer),
+    self: () => "n1",
     peers: () => [...this.peers.keys()].filter((peer) => !this.down.has(peer)),
     nameOf: (peer) => peer.toUpperCase(),
     isHere: (peer) => !this.down.has(peer),
