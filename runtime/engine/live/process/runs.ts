@@ -4,8 +4,7 @@ import { ServiceError } from "../../service/node-service.ts";
 import { plainError } from "../../service/result.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import type { SubscribedQuery } from "./queries/live-query.ts";
-import { describesSchema } from "./queries/live-schema.ts";
+import type { LiveSchema } from "./queries/live-schema.ts";
 import type { ActorVersions } from "../messages.ts";
 import type { Replacing } from "./results/query-rows.ts";
 import type { Meter } from "./scheduling/background.ts";
@@ -21,8 +20,8 @@ export class Runs {
   readonly #lifecycle: Lifecycle;
   /** How often the schema has changed. */
   #schemaChanges = 0;
-  /** The `LiveSchema.text` of the last change. */
-  #schemaText = "";
+  /** The schema after the last change. */
+  #schema: LiveSchema | null = null;
   /** The subscription whose potentially slow query was started last. */
   #lastStartedId = "";
   #stopped = false;
@@ -84,7 +83,7 @@ export class Runs {
     const sinceMs = live.staleMs;
     live.staleMs = null;
     try {
-      if (live.query.schemaText === null) live.query.adopt(this.#parts.runner.schema);
+      if (live.query.schema === null) live.query.adopt(this.#parts.runner.schema);
       if (live.query.mayRunInline()) this.#runNow(live, sinceMs);
       else void this.#runLater(live, sinceMs);
     } catch (error) {
@@ -134,8 +133,9 @@ export class Runs {
       publisher.flush();
     } catch (error) {
       this.#end(live);
-      // A schema change schedules another run.
-      if (!this.#stopped && !this.#isOfFormerSchema(error, schemaChanges))
+      if (this.#stopped) return;
+      // A schema change that concerns the query has scheduled another run.
+      if (!this.#isOfFormerSchema(error, schemaChanges) || live.query.schema !== null)
         this.#failed(live, error, sinceMs);
     }
   }
@@ -188,19 +188,18 @@ export class Runs {
     this.#lifecycle.end(live, error);
   }
 
-  /** Each query adopts the new schema before its next run: thousands at once would block the process for seconds. */
+  /** Each query that it concerns adopts the new schema before its next run: thousands at once would block the process for seconds. */
   schemaChanged(): void {
     const { runner, subscriptions } = this.#parts;
     this.#schemaChanges++;
-    this.#schemaText = runner.schema.text;
+    this.#schema = runner.schema;
     for (const live of subscriptions) if (live.opening === null) this.#outdateIfChanged(live);
   }
 
-  /** SQLite changes the schema version for new statistics too, and they follow every large write. */
   #outdateIfChanged(live: Subscription): void {
     const { query } = live;
-    if (query.schemaText !== this.#schemaText || readsSchema(query))
-      this.#parts.scheduler.outdate(live);
+    if (this.#schema !== null && query.holdsUnder(this.#schema)) query.schema = this.#schema;
+    else this.#parts.scheduler.outdate(live);
   }
 
   /**
@@ -223,8 +222,4 @@ function meterOfRows({ cost, query }: Subscription): Meter {
       query.costs.comparedRows(ms);
     },
   };
-}
-
-function readsSchema({ request: { reads } }: SubscribedQuery): boolean {
-  return reads?.some(describesSchema) ?? true;
 }

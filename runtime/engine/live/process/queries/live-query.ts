@@ -14,7 +14,7 @@ import { QueryAnalysis } from "./query-analysis.ts";
 import type { RunPlan } from "./run-plan.ts";
 import type { FreshRow, KeyedRows } from "../results/keyed-rows.ts";
 import { countKeys, KeyedRun, type WrittenRows } from "../results/keyed-run.ts";
-import type { LiveSchema } from "./live-schema.ts";
+import { describesSchema, type LiveSchema } from "./live-schema.ts";
 import { keyValues, type QueryRunner, tooMuch } from "../scheduling/query-runner.ts";
 import { RunCosts } from "../scheduling/run-costs.ts";
 import { areSortable, freshRow, CurrentRows, type Replacing } from "../results/query-rows.ts";
@@ -57,8 +57,8 @@ export class SubscribedQuery implements QueryDependencies {
   analyzed = (): void => {};
   /** Whether its last re-run by key was given up for what one key costs. */
   #wasKeyTooLarge = false;
-  /** The schema that the query was analyzed for; null until it has adopted the current one. */
-  schemaText: string | null = null;
+  /** The latest schema for which its analysis is known to hold; null until it has adopted the current one. */
+  schema: LiveSchema | null = null;
   columns: readonly string[] = [];
   /** The connection for which `columns` were last checked. Each change of the schema brings a new one. */
   #checkedConnection = -1;
@@ -77,7 +77,7 @@ export class SubscribedQuery implements QueryDependencies {
   place: LiveInfo["runs"] = "shared";
   /** When a reader started its current run; null if no reader is running it. */
   readingSinceMs: number | null = null;
-  /** The number of schema changes so far. Rows from a run under an earlier schema are discarded. */
+  /** The number of schema changes that have concerned it. Rows from a run under an earlier schema are discarded. */
   #schemas = 0;
   #isRecursive = false;
   /** Whether any client is waiting for its runs. */
@@ -136,7 +136,7 @@ export class SubscribedQuery implements QueryDependencies {
 
   /** Works out how the query can be re-run. @param program null if it may not be prepared in this process. */
   #analyze(program: Program | null, schema: LiveSchema): void {
-    this.schemaText = schema.text;
+    this.schema = schema;
     this.#isRecursive = this.#runner.isRecursive(this.request.statement, this.request.prompt);
     this.#analysis.analyze(program, this.sources);
     this.analyzed();
@@ -163,10 +163,19 @@ export class SubscribedQuery implements QueryDependencies {
     this.analyzed();
   }
 
-  /** Call when the schema has changed. It must `adopt` the new one before its next run. */
+  /** Whether its analysis and its rows hold under this schema too. */
+  holdsUnder(schema: LiveSchema): boolean {
+    const { reads, statement } = this.request;
+    if (this.schema === null || reads === null || reads.some(describesSchema)) return false;
+    // SQLite changes the schema version for new statistics too, and they follow every large write.
+    if (this.schema.text === schema.text) return true;
+    return this.sources !== null && !schema.mayDifferFor(statement.sql, this.schema);
+  }
+
+  /** Call when it does not hold under a new schema. It must `adopt` that before its next run. */
   outdate(): void {
     this.#schemas++;
-    this.schemaText = null;
+    this.schema = null;
     this.#written = null;
   }
 
@@ -382,8 +391,9 @@ export class SubscribedQuery implements QueryDependencies {
   async runLater(timeoutMs = this.#timeoutMs, untilMs = Infinity): Promise<Replacing | null> {
     const { readers, memory } = this.#runner;
     assert(readers !== null, "without readers every query runs inline");
-    const { keyed, plan, request, schemaText } = this;
+    const { keyed, plan, request } = this;
     const schemas = this.#schemas;
+    const schemaText = this.schema?.text ?? null;
     this.#written = new Map();
     this.#keyedRun = null;
     this.costs.nextResult();

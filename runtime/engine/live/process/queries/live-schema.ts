@@ -1,9 +1,11 @@
 /** The schema of a snapshot, as far as live queries need it. */
+import { isDeepStrictEqual } from "node:util";
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { affinityOf } from "../../../../../core/crdt/affinity.ts";
 import type { Affinity } from "../../../../../core/crdt/schema.ts";
 import { outlineTable } from "../../../../../core/sql/outline-table.ts";
+import { tokenize } from "../../../../../core/sql/sql-tokens.ts";
 import { nameOf, wordsOf } from "../../../../../core/sql/token-lists.ts";
 import { SqlInspector } from "../../../rights/sql-inspector.ts";
 import { schemaDigest } from "../../../service/schema-digest.ts";
@@ -56,6 +58,8 @@ export class LiveSchema {
   readonly #statements: readonly string[];
   readonly #objects: ReadonlyMap<string, SchemaObject>;
   readonly #tables = new Map<string, LiveTable | null>();
+  /** By the earlier schema. */
+  readonly #changedNames = new WeakMap<LiveSchema, readonly string[]>();
   #aggregates: ReadonlySet<string> | null = null;
   #inspector: SqlInspector | null = null;
 
@@ -124,7 +128,7 @@ export class LiveSchema {
     if (reads === null) return null;
     const sources = new Set<string>();
     for (const name of reads) {
-      // These change only with the schema, and a schema change re-runs all queries.
+      // These change only with the schema, and each schema change re-runs the queries that read them.
       if (describesSchema(name) && !this.has(name)) continue;
       const tables = this.table(name) === null ? this.#fedBy(name) : [name];
       if (tables === null) return null;
@@ -167,6 +171,31 @@ export class LiveSchema {
     return [...texts];
   }
 
+  /** Whether a query of the user's tables and views may mean something else than under an earlier schema. */
+  mayDifferFor(sql: string, former: LiveSchema): boolean {
+    const names = this.#changedNames.get(former) ?? this.#namesChangedSince(former);
+    this.#changedNames.set(former, names);
+    const folded = foldCase(sql);
+    return names.some((name) => mayName(folded, name));
+  }
+
+  /** The tables and views that have changed, or whose indexes have, and the views that may use them. In lower case. */
+  #namesChangedSince(former: LiveSchema): readonly string[] {
+    const objects = [...this.#objects.values(), ...former.#objects.values()];
+    const isChanged = ({ name }: SchemaObject): boolean =>
+      !isSame(this.#objects.get(foldCase(name)), former.#objects.get(foldCase(name)));
+    // Any trigger may feed a virtual table.
+    const changed = objects.filter((object) => object.kind === "virtual" || isChanged(object));
+    const names = new Set(changed.map(({ table }) => foldCase(table)));
+    const views = objects.flatMap(({ kind, name, sql }) =>
+      kind === "view" ? { view: foldCase(name), text: foldCase(sql) } : [],
+    );
+    // The loop also visits the names that it adds.
+    for (const name of names)
+      for (const { view, text } of views) if (mayName(text, name)) names.add(view);
+    return [...names];
+  }
+
   /** The tables that a query reads under this schema; null if SQLite does not report them. */
   readsOf(sql: string): readonly string[] | null {
     const found = (this.#inspector ??= new SqlInspector(() => this.#statements)).inspect(sql);
@@ -177,6 +206,15 @@ export class LiveSchema {
   close(): void {
     this.#inspector?.close();
   }
+}
+
+/** A cluster's first schema change lays all tables out anew. The layout of a view may be in the names of its columns. */
+function isSame(one: SchemaObject | undefined, other: SchemaObject | undefined): boolean {
+  if (one === undefined || other === undefined) return false;
+  if (one.sql === other.sql) return true;
+  const spelling = (sql: string): string[] =>
+    tokenize(sql).map(({ at, end }) => sql.slice(at, end));
+  return one.kind !== "view" && isDeepStrictEqual(spelling(one.sql), spelling(other.sql));
 }
 
 /** The collations other than BINARY in a CREATE TABLE, by column. All names are in lower case. */

@@ -198,3 +198,28 @@ test("the texts of a query include the views within its views, in any order", ()
   const { store } = started(`${table()} ${inner}; CREATE VIEW shown AS SELECT k FROM "in""ner";`);
   expect(new LiveSchema(store.engine.db).textsOf("SELECT k FROM shown")).toContain(inner);
 });
+
+test("LQ06: a change of the schema runs only the queries again that may use what has changed", async () => {
+  const schema = (columns: string, least: number): string => `
+    ${table("w TEXT", "k", "goods")} ${table(columns, "k", "tills")}
+    CREATE VIEW large AS SELECT k FROM goods WHERE i >= ${least};
+    CREATE VIEW shown AS SELECT k FROM large;`;
+  const { write, apply, subscribe } = started(schema("w TEXT", 2));
+  write("INSERT INTO goods VALUES (1, 1, 'x'), (2, 2, 'y')");
+  const queries = ["SELECT k FROM goods", "SELECT k FROM tills", "SELECT k FROM shown"];
+  const [goods, tills, shown] = await Promise.all(queries.map(subscribe));
+  const adopt = vi.spyOn(SubscribedQuery.prototype, "adopt");
+  onTestFinished(() => adopt.mockRestore());
+  const adopted = () =>
+    (adopt.mock.contexts as SubscribedQuery[]).map(({ request }) => request.statement.sql);
+
+  apply(schema("w TEXT, note TEXT", 2));
+  write("INSERT INTO tills (k, i) VALUES (1, 1)");
+  write("INSERT INTO goods VALUES (3, 3, 'z')");
+  await expect.poll(() => [goods, tills, shown].map((one) => one?.rows.length)).toEqual([3, 1, 2]);
+  expect(adopted()).toEqual([queries[1]]);
+
+  apply(schema("w TEXT, note TEXT", 1));
+  await expect.poll(() => shown?.rows.length).toBe(3);
+  expect(adopted()).toEqual(queries.slice(1));
+});
