@@ -31,7 +31,10 @@ const tables = ["catalog_nodes", "catalog_instances", "catalog_checks", "catalog
 const upTo = (count: number): string =>
   `WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`;
 
-/** The service `web` has half of the instances, and `s0`, `s1`… have ten each. Each service is spread evenly over the hosts. */
+/**
+ * The service `web` has half of the instances, and `s0`, `s1`… have ten each. These services are spread evenly over the hosts.
+ * The host `h3` also has all hundred instances of `batch`.
+ */
 function fleet(instances: number): string[] {
   const [hosts, half] = [instances / 40, instances / 2];
   const insert = "INSERT INTO catalog_instances (node, id, service)";
@@ -40,6 +43,7 @@ function fleet(instances: number): string[] {
     "INSERT INTO catalog_members SELECT member, name, 'alive' FROM catalog_nodes",
     `${upTo(half)} ${insert} SELECT 'h' || (i * ${hosts} / ${half}), 'web' || i, 'web' FROM n`,
     `${upTo(half)} ${insert} SELECT 'h' || (i % 10 * ${hosts / 10} + i / 10 % ${hosts / 10}), 'i' || i, 's' || (i / 10) FROM n`,
+    `${upTo(100)} ${insert} SELECT 'h3', 'batch' || i, 'batch' FROM n`,
     "INSERT INTO catalog_checks (node, id, instance, status) SELECT node, 'c' || id, id, 'passing' FROM catalog_instances",
     "INSERT INTO catalog_distances (node, region, region_rank) SELECT name, '', member % 3 FROM catalog_nodes",
   ];

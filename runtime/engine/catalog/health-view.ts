@@ -63,18 +63,22 @@ const substitutesAmong = (candidates: string, by: Lookups): string => `
 
 /** So many instances from each end of a service nearly always include a substitute, if half of the hosts are silent. */
 const fewInstances = 4;
-/** Searching a service of this size for each of its instances costs as much as searching a catalog of 4,000 once. */
+/** Searching a service of this size for each of its instances costs as much as reading 4,000 instances of silent hosts once. */
 const smallService = 64;
 
 /** With `=`, SQLite would drop the order as needless. With `IN`, it can read the index backwards. */
 const fewOfService = (order: "ASC" | "DESC"): string =>
   `(SELECT service, node, id FROM catalog_instances WHERE service IN (i.service) ORDER BY service ${order} LIMIT ${fewInstances})`;
 
+const servicesOnSilentHosts = `(SELECT DISTINCT service FROM catalog_instances
+      WHERE node IN (SELECT name FROM catalog_members WHERE state = 'silent'))`;
+
 /**
  * Whether the service of `i` has another instance that can take its requests. Only then is `i` critical on a silent node (CA10).
  *
  * SQLite repeats a subquery that depends on the row, so each of those reads a bounded number of instances: the service's
  * newest, its oldest, or all of a small one. The last subquery does not depend on the row, so it runs once, if it is reached.
+ * It searches only the services that the failure has touched.
  */
 const hasSubstitute = (by: Lookups): string => `CASE
     WHEN EXISTS (SELECT 1${substitutesAmong(fewOfService("DESC"), by)}) THEN 1
@@ -82,7 +86,9 @@ const hasSubstitute = (by: Lookups): string => `CASE
     WHEN NOT EXISTS (SELECT 1 FROM catalog_instances WHERE service = i.service LIMIT 1 OFFSET ${smallService})
     THEN EXISTS (SELECT 1${substitutesAmong("catalog_instances", by)}
       AND oi.service = i.service)
-    ELSE EXISTS (SELECT 1 WHERE i.service IN (SELECT oi.service${substitutesAmong("catalog_instances", by)}))
+    ELSE EXISTS (SELECT 1 WHERE i.service IN (SELECT s.service FROM ${servicesOnSilentHosts} AS s
+      WHERE EXISTS (SELECT 1${substitutesAmong("catalog_instances", by)}
+      AND oi.service = s.service)))
   END`;
 
 const silentCase = (by: Lookups, problem: string): string => `

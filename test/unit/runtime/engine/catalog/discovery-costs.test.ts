@@ -121,3 +121,20 @@ test.each(failures)(
   "%s, and discovery does no more work than its job takes",
   (_, failure, linear) => expectGrowth(failure, linear),
 );
+
+test.each([
+  ["a healthy", {}],
+  ["a stalled", { catalog_checks: failed }],
+])(
+  "CA10: on %s node, a service that is wholly silent costs the same in any catalog",
+  (_, unstored) => {
+    for (const catalog of catalogs) catalog.suffer({ silent: "addr = '3'", unstored });
+    for (const cost of [
+      whole(`${offered} AND service = 'batch'`),
+      byKey(offered, "h3", "batch0"),
+    ]) {
+      const [before = 0, after = 0] = catalogs.map(cost);
+      expect.soft(after / before, `${before} rows, then ${after}`).toBeLessThan(1.5);
+    }
+  },
+);
