@@ -40,11 +40,13 @@ export class Inquiry {
   /** Peers that may have a complete database. */
   forArrival({ holdings, members }: Group, seeds: readonly Address[]): Address[] {
     const alive = addressesOf(members.filter(isUp));
-    // A new report from a peer that the node is catching up with would only move the goal.
-    const others = alive.filter((peer) => {
+    const isCatchingUpWith = (peer: Address): boolean => {
       const report = holdings.reports.get(peer);
-      return report?.isIncomplete !== false || holdings.lacking(report.held) === 0;
-    });
+      if (report === undefined || report.isIncomplete) return false;
+      return holdings.lacking(report.held) > 0;
+    };
+    // A new report from such a peer would only move the goal.
+    const others = alive.filter((peer) => !isCatchingUpWith(peer));
     if (alive.length - others.length >= askedAtOnce) return [];
     const listed = others.filter((peer) => seeds.includes(peer));
     const unheard = others.filter((peer) => !holdings.reports.has(peer));

@@ -31,7 +31,10 @@ export function catalogNames(): ReadonlySet<string> {
   ));
 }
 
-/** The catalog's part of a schema. Unless all its objects are there, such names are the user's. */
+/**
+ * The objects of a schema that belong to the catalog. A schema that lacks any of `catalogNames` has no catalog: if it has a
+ * table called `catalog_nodes`, for example, the user has created that.
+ */
 export function catalogIn<T extends Defined>(objects: readonly T[]): readonly T[] {
   const names = catalogNames();
   if (!names.isSubsetOf(new Set(objects.map(({ name }) => name)))) return [];

@@ -13,11 +13,12 @@ export interface ApiWorkerOptions {
   readonly options: WorkerOptions;
   readonly tokens: NodeConfig["api"]["tokens"];
   readonly node: NodeService;
-  readonly metrics: () => Promise<string>;
+  /** The metrics of the whole node, for a scrape that reaches the worker. */
+  readonly scrape: () => Promise<string>;
   /** Called when the worker is ready for connections. */
   readonly up: () => void;
   /** Called when its counts of requests and connections have changed. */
-  readonly counted: () => void;
+  readonly countsChanged: () => void;
   /** Called when it has exited. @param left connections that had not been handed over yet. */
   readonly ended: (left: readonly Socket[]) => void;
 }
@@ -32,10 +33,11 @@ export class ApiWorker {
     kills: 0,
     queries: 0,
     counts: noCounts,
-    counted: null,
+    metrics: null,
   };
   /** The worker's metrics, as last reported. */
-  counted: CountedMetrics = [];
+  metrics: CountedMetrics = [];
+  /** Its requests and connections, which count against the node's limits. */
   counts: Counts = noCounts;
   /** The number of connections given to the worker since it last reported its count. */
   #given = 0;
@@ -49,7 +51,7 @@ export class ApiWorker {
   /** Since when a poll has been unanswered. */
   #askedMs: number | null = null;
 
-  constructor({ options, tokens, node, metrics, up, counted, ended }: ApiWorkerOptions) {
+  constructor({ options, tokens, node, scrape, up, countsChanged, ended }: ApiWorkerOptions) {
     this.#child = new Child<ToWorker, ToMain>({
       script: new URL("./main.ts", import.meta.url),
       takesSockets: true,
@@ -60,13 +62,13 @@ export class ApiWorker {
           this.isUp = true;
           up();
         } else if (message.type === "counts") {
-          this.#count(message.counts);
-          counted();
+          this.#takeCounts(message.counts);
+          countsChanged();
         } else if (message.type === "tokenUses") {
           this.tokenUses = message.uses;
         } else if (message.type === "use") {
           this.#onUsage(message.use);
-          counted();
+          countsChanged();
         }
       },
       ended: () => {
@@ -79,7 +81,7 @@ export class ApiWorker {
     const send = (message: ToWorker): void => this.#child.send(message);
     send({ type: "open", options });
     if (tokens !== options.config.tokens) send({ type: "tokens", tokens });
-    this.#endpoint = new NodeEndpoint({ node, metrics, send });
+    this.#endpoint = new NodeEndpoint({ node, metrics: scrape, send });
   }
 
   get pid(): number {
@@ -115,11 +117,11 @@ export class ApiWorker {
   }
 
   /** Polls the worker. Resolves when it answers, by which time all earlier messages are in effect, or exits. */
-  poll(counted: boolean, isScraped: boolean): Promise<void> {
+  poll(wantsMetrics: boolean, isScraped: boolean): Promise<void> {
     this.#askedMs ??= performance.now();
     return new Promise((done) => {
       this.#pendingPolls.push(done);
-      this.#child.send({ type: "poll", counted, isScraped });
+      this.#child.send({ type: "poll", wantsMetrics, isScraped });
     });
   }
 
@@ -135,15 +137,15 @@ export class ApiWorker {
     this.#child.kill();
   }
 
-  #count(counts: Counts): void {
+  #takeCounts(counts: Counts): void {
     this.counts = counts;
     this.#given = 0;
   }
 
   #onUsage(use: WorkerUse): void {
     this.#use = use;
-    if (use.counted !== null) this.counted = use.counted;
-    this.#count(use.counts);
+    if (use.metrics !== null) this.metrics = use.metrics;
+    this.#takeCounts(use.counts);
     this.#pendingPolls.shift()?.();
     this.#askedMs = this.#pendingPolls.length === 0 ? null : performance.now();
   }

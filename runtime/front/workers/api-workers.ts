@@ -214,10 +214,10 @@ export class ApiWorkers {
     const used = this.#use.part();
     // Workers can take over only the load that clients cause.
     const main = this.#options.api.limits.own.connections === 0 ? 0 : used;
-    const counted = ++this.#polls % pollsPerMetricsFetch === 0;
+    const wantsMetrics = ++this.#polls % pollsPerMetricsFetch === 0;
     for (const worker of this.#workers) {
       if (worker.silentMs(performance.now()) > silentMs) worker.kill();
-      else if (worker.isUp) void worker.poll(counted, false);
+      else if (worker.isUp) void worker.poll(wantsMetrics, false);
       if (worker.isLeaving && worker.connections === 0 && worker.use.counts.connections === 0) {
         worker.close(0);
       }
@@ -255,9 +255,9 @@ export class ApiWorkers {
       options: { ...options, tls: api.tls, log: { ...options.log, level: this.#level } },
       tokens: this.#tokens,
       node,
-      metrics: async () => await metrics.text(await node.status()),
+      scrape: async () => await metrics.text(await node.status()),
       up: () => this.#onUp(worker),
-      counted: () => this.#shareCounts(),
+      countsChanged: () => this.#shareCounts(),
       ended: (left) => this.#onExit(worker, left),
     });
     this.#workers.add(worker);
@@ -290,7 +290,7 @@ export class ApiWorkers {
     this.#workers.delete(worker);
     this.#lastSent.delete(worker);
     this.#endedKills += worker.use.kills;
-    this.#ended.add(worker.counted);
+    this.#ended.add(worker.metrics);
     this.#endedUses = latestUses([this.#endedUses, worker.tokenUses]);
     if (this.#lastSent.size === 0) {
       api.limits.share(null);
@@ -352,8 +352,8 @@ export class ApiWorkers {
 
   async #collectMetrics(): Promise<readonly CountedMetrics[]> {
     await endsWithin(Promise.all(this.#up.map((worker) => worker.poll(true, true))), scrapeMs);
-    const counted = [...this.#workers].map((worker) => worker.counted);
-    const all = [...counted, ...this.#ended.all].filter(({ length }) => length > 0);
+    const running = [...this.#workers].map((worker) => worker.metrics);
+    const all = [...running, ...this.#ended.all].filter(({ length }) => length > 0);
     return all;
   }
 }

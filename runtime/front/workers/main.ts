@@ -115,15 +115,15 @@ function take(message: ToWorker, all: Parts): void {
 
 async function poll(
   { node, service, metrics, api }: Parts,
-  { counted: isCounted, isScraped }: Omit<Extract<ToWorker, { type: "poll" }>, "type">,
+  { wantsMetrics, isScraped }: Omit<Extract<ToWorker, { type: "poll" }>, "type">,
 ): Promise<void> {
   const busy = use.part();
   const { size: readers, kills, queued: queries } = node.readers;
-  const counted = isCounted ? await metrics.counted(isScraped) : null;
-  if (isCounted) send({ type: "tokenUses", uses: service.tokens.uses });
+  const reported = wantsMetrics ? await metrics.counted(isScraped) : null;
+  if (wantsMetrics) send({ type: "tokenUses", uses: service.tokens.uses });
   send({
     type: "use",
-    use: { busy, readers, kills, queries, counts: api.limits.own, counted },
+    use: { busy, readers, kills, queries, counts: api.limits.own, metrics: reported },
   });
 }
 
@@ -131,7 +131,7 @@ async function close(all: Parts, graceMs: number): Promise<void> {
   const { node, service, spans, api } = all;
   await api.close(graceMs);
   service.close();
-  await poll(all, { counted: true, isScraped: false });
+  await poll(all, { wantsMetrics: true, isScraped: false });
   node.close();
   await Promise.race([spans.close().catch(() => {}), new Promise((done) => setTimeout(done, 500))]);
   pipe.flush(() => process.exit(0));

@@ -108,7 +108,7 @@ export interface WorkerUse {
   readonly queries: number;
   readonly counts: Counts;
   /** The worker's metrics; null unless they were requested. */
-  readonly counted: CountedMetrics | null;
+  readonly metrics: CountedMetrics | null;
 }
 
 export type ToMain =
@@ -161,8 +161,8 @@ export type ToWorker =
     }
   | { readonly type: "lines"; readonly sink: SinkNumber; readonly lines: readonly string[] }
   | { readonly type: "end"; readonly sink: SinkNumber; readonly error: PlainError }
-  /** Polls the worker's load. @param counted include its metrics. @param isScraped the poll is for a metrics scrape. */
-  | { readonly type: "poll"; readonly counted: boolean; readonly isScraped: boolean }
+  /** Polls the worker's load. @param isScraped the poll is for a metrics scrape. */
+  | { readonly type: "poll"; readonly wantsMetrics: boolean; readonly isScraped: boolean }
   | { readonly type: "readerTooLarge"; readonly pid: number }
   | { readonly type: "closeAfterAnswer"; readonly connections: number }
   | { readonly type: "close"; readonly graceMs: number };
