@@ -43,14 +43,19 @@ export async function measure(meter: Meter, seed: string, shape: Shape, sizes: S
   const measured: Measured = new Map();
   const script = async (): Promise<void> => {
     const fleet = await foundFleet(cluster, shape, sizes);
+    let bytesOfCondition = 0;
     const count = async (operation: Operation, name = operation.name, n = 0): Promise<void> => {
       meter.take();
       await operation.run(fleet, n);
       await sleep(aftermathMs);
-      measured.set(name, { operation, work: lesser(meter.take(), measured.get(name)?.work) });
+      const work = meter.take();
+      bytesOfCondition += work.bytes.amount;
+      const bytes = operation.fetchesAgain ? { amount: bytesOfCondition, dearest: "" } : work.bytes;
+      measured.set(name, { operation, work: lesser({ ...work, bytes }, measured.get(name)?.work) });
     };
     let round = 0;
     for (const { name, begin, end } of conditions) {
+      bytesOfCondition = 0;
       if (begin !== undefined) await count(begin);
       for (let i = 0; i < repeats; i++) {
         round++;
@@ -75,7 +80,6 @@ export function findings(small: Measured, large: Measured, dimension: Dimension)
     const mayGrow = dimension === "members" || operation.growsWith?.includes(dimension) === true;
     const mostRatio = tolerance * (mayGrow ? factors[dimension] : 1);
     return units.flatMap((unit) => {
-      if (unit === operation.unjudged) return [];
       const before = small.get(name)?.work[unit].amount ?? 0;
       const { amount, dearest } = work[unit];
       if (amount <= mostRatio * before + negligible[unit]) return [];

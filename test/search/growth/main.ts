@@ -6,7 +6,8 @@ import { Meter, units } from "./meter.ts";
 
 const { values } = parseArgs({
   options: {
-    runs: { type: "string", default: "10" },
+    runs: { type: "string" },
+    minutes: { type: "string" },
     from: { type: "string", default: "1" },
     only: { type: "string", default: dimensions.join() },
     counts: { type: "boolean", default: false },
@@ -28,9 +29,13 @@ function printCounts(small: Measured, large: Measured): void {
   }
 }
 
+const runs = Number(values.runs ?? (values.minutes === undefined ? 10 : Infinity));
+const untilMs = Number(values.minutes ?? Infinity) * 60_000;
+if (!(runs > 0 && untilMs > 0)) throw new RangeError("--runs and --minutes take positive numbers");
+
 const meter = new Meter();
 let found = 0;
-for (let run = 0; run < Number(values.runs); run++) {
+for (let run = 0; run < runs && performance.now() < untilMs; run++) {
   const seed = String(Number(values.from) + run);
   const { shape, sizes } = draw(seed);
   console.log(`seed ${seed}: ${JSON.stringify({ ...shape, ...sizes })}`);

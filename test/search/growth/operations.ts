@@ -3,14 +3,13 @@ import { until } from "../../../runtime/lab/whole/hosts/cluster.ts";
 import type { WholeHost } from "../../../runtime/lab/whole/hosts/host.ts";
 import { sleep } from "../../support/whole-cluster.ts";
 import { type Dimension, type Fleet, routesOf } from "./fleet.ts";
-import type { Unit } from "./meter.ts";
 
 export interface Operation {
   readonly name: string;
   /** The work may be proportional to these sizes, and to the number of members, since it is that of all nodes. */
   readonly growsWith?: readonly Dimension[];
-  /** A count that jumps at some size. */
-  readonly unjudged?: Unit;
+  /** Whether it may fetch again what was sent since its condition began. Its bytes are then counted from there. */
+  readonly fetchesAgain?: boolean;
   /** @param n another number at each call, from 1 to 99 */
   run(fleet: Fleet, n: number): Promise<unknown>;
 }
@@ -114,9 +113,12 @@ export const frequent: readonly Operation[] = [
 export const rare: readonly Operation[] = [
   {
     name: "add a column",
-    // All live queries run again after a change of the schema.
-    growsWith: everything,
-    run: ({ writer }) => throughPostgres(writer, "ALTER TABLE other0 ADD COLUMN w TEXT"),
+    growsWith: ["tables"],
+    async run({ writer }) {
+      await throughPostgres(writer, "ALTER TABLE other0 ADD COLUMN w TEXT");
+      // The nodes then compare their schemas.
+      await sleep(3000);
+    },
   },
   {
     name: "delete all rows, and revert that",
@@ -194,7 +196,7 @@ export const conditions: readonly Condition[] = [
       name: "a stall ends",
       growsWith: everything,
       // The node has kept a small backlog in memory, and fetches a large one again.
-      unjudged: "bytes",
+      fetchesAgain: true,
       run({ reader }) {
         reader.machine.disk.foreignLock?.release();
         return sleep(10_000);
