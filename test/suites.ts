@@ -24,6 +24,7 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "property/schema/left-out-after-undo": "long",
   "property/schema/late-rows": "long",
   "property/schema/random-schemas": "long",
+  "property/schema/rewrites": "long",
   "property/schema/schema-plans": "long",
   "property/store/erased-values": "long",
   "property/store/thresholds": "long",

@@ -151,6 +151,12 @@ export class StateSum {
     assert(this.rows >= 0, "the row count of a sum is not negative");
   }
 
+  removeSum(other: StateSum): void {
+    this.a = (this.a - other.a) | 0;
+    this.b = (this.b - other.b) | 0;
+    this.rows -= other.rows;
+  }
+
   /** The sum as 16 hex digits; all zeros if there are no rows. */
   hex(): string {
     return hexOfLanes(this.a, this.b);

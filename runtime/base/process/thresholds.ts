@@ -71,6 +71,8 @@ const values = {
   scanRows: [512, 1, 2, 5],
   /** Rows that get their default written in one transaction. At least 2: each slice begins with the last one's last row. */
   backfillRows: [2048, 2, 5],
+  /** A rewritten table with at least this many rows is copied by SQLite, and not merged row by row. */
+  transferRows: [0, 5, 1000],
   /** Changes gathered before rows are read and written. More would outlive V8's young generation. */
   mergeChanges: [1000, 1, 3, 8],
   /** The same for the bytes of those changes, and for the bytes of the rows that they change. */

@@ -90,6 +90,11 @@ export class LateRows {
     this.#mayCarry = true;
   }
 
+  /** Whether `take` has a use for the rows of this table. */
+  takes(steps: readonly SchemaStep[], { rules }: TablePlan): boolean {
+    return steps.some((step) => lateRowsFor(step, rules, [], []) !== null);
+  }
+
   /** Receives the rows of an old table, in the transaction that removes it. @param steps all changes so far */
   take(steps: readonly SchemaStep[], plan: TablePlan, rows: readonly Row[]): void {
     const { db, identity } = this.#engine;

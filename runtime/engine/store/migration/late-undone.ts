@@ -93,7 +93,10 @@ function rowsBy(
   const saved = [...plan.rules.dataColumns.map(idOf).entries()].filter(
     ([, id]) => columns?.includes(id) ?? true,
   );
-  return rows.flatMap((row) => {
+  // Of a large table, few rows are late.
+  const isCandidate = ({ sentinel, slots, counters, origins }: Row): boolean =>
+    (sentinel ?? slots ?? counters) !== null || saved.some(([at]) => lateIn(origins[at]) > 0);
+  return rows.filter(isCandidate).flatMap((row) => {
     const { key, alive, origins, values } = row;
     const sentinels = alive ? [row.sentinel] : slotsOf(row).map(({ sentinel }) => sentinel);
     const life = columns === null ? Math.max(...sentinels.map(lateIn)) : 0;

@@ -19,7 +19,7 @@ import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { mergeFromLog } from "../merge/from-log.ts";
-import { KeyRange } from "../merge/key-range.ts";
+import { allRows } from "../merge/key-range.ts";
 import { RowBatch } from "../merge/row-batch.ts";
 import { SentValues } from "../merge/sent-values.ts";
 import type { ApplyOptions, Emptied } from "../schema/apply-schema.ts";
@@ -37,6 +37,7 @@ import {
 } from "../../../../core/schema/schema-source.ts";
 import { rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { asideNameOf, birthsAfter, clockNameOf, type TablePlan } from "../tables/table-plan.ts";
+import { mayTransfer, transferTable } from "./table-transfer.ts";
 
 interface SetAside {
   /** The old table's temporary name. */
@@ -54,25 +55,32 @@ interface RemadeOptions extends Pick<ApplyOptions, "leaving"> {
   /** Tables to rebuild even if SQLite could change them in place. */
   readonly forced: ReadonlySet<string>;
   readonly emptied: Emptied | null;
+  readonly transferable: Transferable;
 }
 
-const everything = new Uint8Array(0);
+/**
+ * The tables that `table-transfer.ts` may fill, by id. Each has the dropped columns that its digest was computed with.
+ * The others are refilled row by row.
+ */
+export type Transferable = ReadonlyMap<string, ReadonlySet<string>>;
 
 export class RemadeTables {
   readonly #engine: Engine;
   readonly #tables: readonly SetAside[];
   readonly #emptied: Emptied | null;
   readonly #leaving: ApplyOptions["leaving"];
+  readonly #transferable: Transferable;
 
   /** Call inside a transaction, with everything folded, before the schema is applied. */
   constructor(
     engine: Engine,
     sources: readonly SchemaSource[],
-    { mayDrop, forced, emptied, leaving }: RemadeOptions,
+    { mayDrop, forced, emptied, leaving, transferable }: RemadeOptions,
   ) {
     this.#engine = engine;
     this.#emptied = emptied;
     this.#leaving = leaving;
+    this.#transferable = transferable;
     const { db } = engine;
     const split = splitSchema(sources);
     // The error is reported when the schema is applied.
@@ -110,28 +118,24 @@ export class RemadeTables {
       if (next !== null) keepBirths(engine, name, next);
     }
     adopt();
-    const refilled = this.#tables.flatMap(({ next }) => next ?? []);
-    for (const table of refilled) makeAside(engine, table);
-    if (refilled.length > 0) adopt();
+    const transferred = this.#tables.filter((table) => this.#isTransferred(table));
+    const withAside = this.#tables.flatMap((table) => {
+      const { asideCount } = engine.rows(this.#plansOf(table).from);
+      return transferred.includes(table) && asideCount === 0 ? [] : (table.next ?? []);
+    });
+    for (const table of withAside) makeAside(engine, table);
+    if (withAside.length > 0) adopt();
     engine.beginBulk();
-    for (const { name, next } of this.#tables) {
-      const from = engine.plans.get(name) as TablePlan;
-      const to = next === null ? null : (engine.plans.get(next) as TablePlan);
-      const isOtherKey = to !== null && !haveSameKey(from.schema, to.schema);
-      const sent = new SentValues(engine, from.rules);
+    for (const table of this.#tables) {
+      const { from, to } = this.#plansOf(table);
       const indexes = to === null ? [] : dropPlainIndexes(db, to.schema.name);
       // Reports the table even if it is empty.
       this.#leaving?.(from, []);
-      for (const rows of new KeyRange(engine, from, everything, everything).batches(true)) {
-        if (to !== null && this.#emptied === null && !isOtherKey)
-          fill(engine, from.rules, to, rows, sent);
-        this.#leaving?.(from, rows);
-        for (const row of rows) releaseRow(row);
-      }
+      if (to !== null && transferred.includes(table)) {
+        from.rules.gone = this.#transferable.get(from.id) as ReadonlySet<string>;
+        transferTable(engine, from, to, this.#leaving);
+      } else this.#refill(from, this.#emptied === null ? to : null);
       for (const sql of indexes) db.exec(sql);
-      if (to === null || this.#emptied !== null) continue;
-      const columns = isOtherKey ? null : columnsWithNewPolicy(from.rules, to.rules);
-      if (columns === null || columns.size > 0) mergeFromLog(engine, from, to, columns);
     }
     engine.settle();
     engine.fold();
@@ -145,6 +149,35 @@ export class RemadeTables {
       db.prepare('DELETE FROM patina_reason WHERE "table" = ?').run(name);
     }
     this.#emptied?.done();
+  }
+
+  #plansOf({ name, next }: SetAside): { readonly from: TablePlan; readonly to: TablePlan | null } {
+    const { plans } = this.#engine;
+    return {
+      from: plans.get(name) as TablePlan,
+      to: next === null ? null : (plans.get(next) as TablePlan),
+    };
+  }
+
+  #isTransferred(table: SetAside): boolean {
+    const { from, to } = this.#plansOf(table);
+    if (to === null || this.#emptied !== null) return false;
+    return this.#transferable.has(from.id) && mayTransfer(from, to);
+  }
+
+  /** Merges each row into the new table, where it may have to stand aside. @param to null to discard the rows */
+  #refill(from: TablePlan, to: TablePlan | null): void {
+    const engine = this.#engine;
+    const isSameKey = to !== null && haveSameKey(from.schema, to.schema);
+    const sent = new SentValues(engine, from.rules);
+    for (const rows of allRows(engine, from, true)) {
+      if (isSameKey) fill(engine, from.rules, to, rows, sent);
+      this.#leaving?.(from, rows);
+      for (const row of rows) releaseRow(row);
+    }
+    if (to === null) return;
+    const columns = isSameKey ? columnsWithNewPolicy(from.rules, to.rules) : null;
+    if (columns === null || columns.size > 0) mergeFromLog(engine, from, to, columns);
   }
 }
 

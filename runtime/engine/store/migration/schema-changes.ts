@@ -35,6 +35,7 @@ import type { ApplyOptions } from "../schema/apply-schema.ts";
 import { SchemaRefusedError } from "../schema/schema-refusal.ts";
 import type { ClusterSchema, SchemaWrites } from "../schema/cluster-schema.ts";
 import { MissingAsideTableError } from "../tables/row-store.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
 import { type Backfill, backfill, backfillFor } from "./backfill.ts";
 import { copyRows } from "./copy-rows.ts";
 import { CopyWriter } from "./copy-writer.ts";
@@ -503,15 +504,16 @@ export class SchemaChanges {
         keepRows(plan, rows);
       };
       const how = { ...given, leaving, localUndo: this.#undo.localUndo(steps) };
+      const needsRows = (plan: TablePlan): boolean => this.late.takes(steps, plan);
       this.#filled = [];
       try {
         const hasCopies = steps.some(({ copies }) => copies);
-        return this.#tables.change(all, { ...how, fill: hasCopies ? fill : undefined });
+        return this.#tables.change(all, { ...how, fill: hasCopies ? fill : undefined }, needsRows);
       } catch (error) {
         if (!(error instanceof MissingAsideTableError)) throw error;
         // SQLite rejected a copied row. Retry without the copies: their later release from quarantine creates an aside
         // table for it.
-        return this.#tables.change(all, how);
+        return this.#tables.change(all, how, needsRows);
       }
     });
   }

@@ -1,5 +1,7 @@
 /** Changes the tables of an open store atomically, together with the in-memory state that describes them. */
 import { goneIn, schemaTable } from "../../../../core/schema/schema-rows.ts";
+import { idOf } from "../../../../core/crdt/schema.ts";
+import { replicatedIn } from "../schema/rebuilt.ts";
 import { type ApplyOptions, applySchema } from "../schema/apply-schema.ts";
 import { SchemaRefusedError } from "../schema/schema-refusal.ts";
 import type { ClusterSchema } from "../schema/cluster-schema.ts";
@@ -10,7 +12,7 @@ import type { Engine } from "../database/engine.ts";
 import { makeConflictsView, upgradeInternalObjects } from "../schema/aside-tables.ts";
 import { settleAll } from "../merge/row-places.ts";
 import { changeLocalTables } from "./local-tables.ts";
-import { RemadeTables } from "./remade-tables.ts";
+import { RemadeTables, type Transferable } from "./remade-tables.ts";
 import { dropYielding } from "../schema/yielding-tables.ts";
 import { renameStored } from "../schema/rename-stored.ts";
 import { renewTriggers } from "../schema/renew-triggers.ts";
@@ -20,6 +22,7 @@ import {
   type SchemaSource,
   splitSchema,
 } from "../../../../core/schema/schema-source.ts";
+import { MissingAsideTableError } from "../tables/row-store.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface ChangedStore {
@@ -47,7 +50,11 @@ export class TableChanges {
   }
 
   /** @returns whether anything changed. @throws SchemaRefusedError */
-  apply(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
+  apply(
+    sources: readonly SchemaSource[] | null,
+    options: ApplyOptions,
+    transferable: Transferable = new Map(),
+  ): boolean {
     const engine = this.#engine;
     const before = engine.plans;
     // Only then does SQLite parse them all again. After other changes, creating them again would be the greater cost.
@@ -62,7 +69,13 @@ export class TableChanges {
       const remade =
         sources === null || mayDrop === undefined
           ? null
-          : new RemadeTables(engine, sources, { mayDrop, forced: remake, emptied, leaving });
+          : new RemadeTables(engine, sources, {
+              mayDrop,
+              forced: remake,
+              emptied,
+              leaving,
+              transferable,
+            });
       if (remade?.any === true) this.reload();
       const isLocalChange =
         sources !== null &&
@@ -149,24 +162,53 @@ export class TableChanges {
     this.reload();
   }
 
-  /** Like `apply`, but rebuilds a table that SQLite cannot change in place, if that is allowed. */
-  change(sources: readonly SchemaSource[] | null, options: ApplyOptions): boolean {
+  /**
+   * Like `apply`, but rebuilds a table that SQLite cannot change in place, if that is allowed.
+   * @param needsRows whether `options.leaving` needs all values of the table's rows
+   */
+  change(
+    sources: readonly SchemaSource[] | null,
+    options: ApplyOptions,
+    needsRows: (plan: TablePlan) => boolean = () => false,
+  ): boolean {
     const gone = goneIn(this.#cluster.rows()).columns;
     // A table's rows are hashed differently once any column has been dropped, even one that this node never had.
     const rehashed = [...this.#engine.plans.values()].filter(
       ({ id, rules }) => rules.hashesSentinels && gone.has(id),
     );
     const remake = new Set(rehashed.map(({ schema }) => schema.name));
+    const transferable = this.#transferable(needsRows);
     for (;;) {
       try {
-        return this.apply(sources, { ...options, remake });
+        return this.apply(sources, { ...options, remake }, transferable);
       } catch (error) {
+        // SQLite has rejected a row. Only a table that is refilled row by row can put it aside.
+        if (
+          error instanceof MissingAsideTableError &&
+          transferable.delete(idIn(sources, error.table))
+        ) {
+          continue;
+        }
         const name = error instanceof SchemaRefusedError ? error.refusal.name : undefined;
         const isTable = name !== undefined && this.#engine.plans.has(name);
         if (!isTable || options.mayDrop === undefined || remake.has(name)) throw error;
         remake.add(name);
       }
     }
+  }
+
+  /** Call before the plans are reloaded for a change. */
+  #transferable(needsRows: (plan: TablePlan) => boolean): Map<string, ReadonlySet<string>> {
+    const { plans, normalised, thresholds } = this.#engine;
+    const large = [...plans.values()].filter(
+      (plan) =>
+        normalised &&
+        plan.known >= thresholds.transferRows &&
+        // After a failed attempt or a restart the rules are ahead of the digest, which must then be computed again.
+        !plan.columns.some((id) => plan.rules.gone.has(id)) &&
+        !needsRows(plan),
+    );
+    return new Map(large.map(({ id, rules }) => [id, rules.gone]));
   }
 
   /**
@@ -202,6 +244,13 @@ export class TableChanges {
     if (engine.changes.isOn) engine.changes.watchLocalTables();
     this.#owner.adopted(traits.triggers ? [] : [...engine.plans.values()], traits.fails);
   }
+}
+
+/** The id of the table that has this name in the sources. */
+function idIn(sources: readonly SchemaSource[] | null, table: string): string {
+  const split = splitSchema(sources ?? []);
+  const found = replicatedIn(split.ok ? split.objects : []).find(({ name }) => name === table);
+  return found === undefined ? table : idOf(found);
 }
 
 /** Whether the sources redefine or omit a replicated table. */
