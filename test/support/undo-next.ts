@@ -5,7 +5,7 @@ import type { NodeStore } from "../../runtime/engine/writer/process/node-store.t
 
 /** The name that a refused undo asks for; null if it asks for none. */
 export function changeToName({ schemaChanges }: SqliteStore, wallMs: number): string | null {
-  const found = schemaChanges.undoable(wallMs);
+  const found = schemaChanges.undoing.undoable(wallMs);
   return "why" in found && found.why === "another" ? found.next.name : null;
 }
 

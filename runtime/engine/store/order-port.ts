@@ -45,7 +45,7 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
       return this.#work.guard(work);
     } catch (error) {
       // Earlier batches may be committed, so the node must hear of the schema and the quarantine again.
-      this.#schemaChanges.followed++;
+      this.#schemaChanges.follower.followed++;
       throw error;
     }
   }
@@ -67,7 +67,7 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
   }
 
   atomically(work: () => void): void {
-    const end = this.#schemaChanges.enclose();
+    const end = this.#schemaChanges.own.enclose();
     try {
       asLongMerge(this.#engine, work);
       end(true);

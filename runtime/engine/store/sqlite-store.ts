@@ -253,7 +253,8 @@ export class SqliteStore implements Store {
     if (options.retriesFailed === true) retryFailed(engine, exitReason);
     this.#work.merge(() => releaseQuarantined(engine, null));
     this.#work.merge(() => applyCensuses(engine));
-    if (this.#cluster.isAwaitedByAny || this.#cluster.isBehind) this.schemaChanges.follow(null);
+    if (this.#cluster.isAwaitedByAny || this.#cluster.isBehind)
+      this.schemaChanges.follower.follow(null);
     const { region = this.region } = options;
     if (region !== this.region && holdsNoRegion(engine)) this.enterRegion(region);
     return opening;
@@ -270,14 +271,14 @@ export class SqliteStore implements Store {
     const files = schema?.map(asSource) ?? null;
     const keepsRows = (): boolean => options.unfitFiles !== undefined;
     try {
-      const changed = this.schemaChanges.apply(files, { ...options, keepsRows });
+      const changed = this.schemaChanges.follower.apply(files, { ...options, keepsRows });
       if (isRestored) setRestoredMark(db, false);
       return changed;
     } catch (error) {
       if (error instanceof RowsAsideError) {
         // The node starts all the same: the rows may be corrected by versions that it has yet to receive.
         options.unfitFiles?.(error);
-        return this.schemaChanges.apply(
+        return this.schemaChanges.follower.apply(
           files?.filter(({ builtIn }) => builtIn === true) ?? null,
           options,
         );
@@ -292,7 +293,7 @@ export class SqliteStore implements Store {
         throw new SchemaRefusedError({ ...error.refusal, why });
       }
       postponed(error);
-      return this.schemaChanges.apply(null, options);
+      return this.schemaChanges.follower.apply(null, options);
     }
   }
 
@@ -332,7 +333,7 @@ export class SqliteStore implements Store {
 
   enterRegion(region: string): void {
     this.#work.guard(() => this.#gate.leaveRegion(this.region));
-    this.schemaChanges.forgetRegion();
+    this.schemaChanges.undoing.forgetRegion();
     this.#work.guard(() => enterRegion(this.#engine, this.#tables, region));
   }
 
@@ -403,7 +404,7 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => this.#writer.rehearse(() => body(() => this.#session.open())));
   }
 
-  /** Turns a rehearsal within `SchemaChanges.enclose` into a version. */
+  /** Turns a rehearsal within `OwnVersions.enclose` into a version. */
   keepRehearsal(wallMs: number): CommitOutcome {
     return this.#work.guard(() => this.#writer.keepRehearsal(wallMs));
   }
@@ -423,19 +424,19 @@ export class SqliteStore implements Store {
     chunks: readonly Chunk[],
     overwritten: readonly VersionRange[],
   ): ReceiveOutcome {
-    if (overwritten.length > 0) this.schemaChanges.beforeMarkers(wallMs, overwritten);
+    if (overwritten.length > 0) this.schemaChanges.undoing.beforeMarkers(wallMs, overwritten);
     const outcome = this.#work.merge(() =>
       receiveIsolated(
         this.#engine,
         wallMs,
         chunks,
         overwritten,
-        () => this.schemaChanges.followed++,
+        () => this.schemaChanges.follower.followed++,
       ),
     );
     const hasCensus = this.#engine.censuses.all.length > 0;
     const hasEnded = hasCensus && this.#work.merge(() => applyCensuses(this.#engine));
-    return this.schemaChanges.followAfter(
+    return this.schemaChanges.follower.followAfter(
       wallMs,
       hasEnded ? { ...outcome, summary: this.summary() } : outcome,
     );
@@ -495,7 +496,7 @@ export class SqliteStore implements Store {
     rows: readonly RowState[],
   ): { readonly changed: number; readonly summary: StoreSummary } {
     const changed = this.#work.merge(() => mergeRowStates(this.#engine, wallMs, rows));
-    if (this.#cluster.isBehind) this.schemaChanges.follow(wallMs);
+    if (this.#cluster.isBehind) this.schemaChanges.follower.follow(wallMs);
     return { changed, summary: this.summary() };
   }
 
@@ -532,7 +533,7 @@ export class SqliteStore implements Store {
     this.#work.guard(() => {
       engine.inTransaction(() => {
         if (differInEra(collection, engine.collected.collection))
-          this.schemaChanges.beforeCollecting();
+          this.schemaChanges.undoing.beforeCollecting();
         engine.collected.keep(collection);
       });
       engine.checkpoint();
@@ -572,7 +573,7 @@ export class SqliteStore implements Store {
     if (any === undefined) return [];
     // The schema's rows are not applied before the next merge, since the versions that complete them are yet to come.
     const needsTable = group === "schema" && source.#engine.plans.has(schemaTable);
-    if (needsTable || this.#cluster.isBehind) this.schemaChanges.follow(wallMs);
+    if (needsTable || this.#cluster.isBehind) this.schemaChanges.follower.follow(wallMs);
     return this.#work.merge(() => {
       const lacking = copyStripped(source.#engine, this.#engine, wallMs, group, takes);
       applyCensuses(this.#engine);
@@ -600,7 +601,7 @@ export class SqliteStore implements Store {
     schema: readonly (string | SchemaSource)[],
     options: ApplyOptions = {},
   ): ReceiveOutcome {
-    return this.schemaChanges.migrate(wallMs, schema.map(asSource), options);
+    return this.schemaChanges.follower.migrate(wallMs, schema.map(asSource), options);
   }
 
   /**
@@ -614,7 +615,7 @@ export class SqliteStore implements Store {
     schema: readonly (string | SchemaSource)[],
     options: ApplyOptions = {},
   ): CommitOutcome {
-    return this.schemaChanges.change(wallMs, schema.map(asSource), options);
+    return this.schemaChanges.author.change(wallMs, schema.map(asSource), options);
   }
 
   /** Tries a change on an empty copy of the schema. @throws SchemaRefusedError if the change is not possible */
@@ -636,7 +637,7 @@ export class SqliteStore implements Store {
 
   /** Counts changes of the schema that came from the cluster. */
   get followed(): number {
-    return this.schemaChanges.followed;
+    return this.schemaChanges.follower.followed;
   }
 
   /**

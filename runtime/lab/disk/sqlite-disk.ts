@@ -210,7 +210,7 @@ class DiskStore extends SqliteStore {
 
   releaseDue(wallMs: number): ReceiveOutcome | null {
     this.#functions.wallMs = wallMs;
-    return this.schemaChanges.releaseDue(wallMs);
+    return this.schemaChanges.follower.releaseDue(wallMs);
   }
 
   orderCanary(wallMs: number, first: string, seconds: number): CommitOutcome {
@@ -221,7 +221,7 @@ class DiskStore extends SqliteStore {
     this.engine.followWallClock(wallMs);
     const { last } = this.engine.clock;
     const op = orderFor(idOf(table), order, this.schemaChanges.canaries(), last);
-    return this.schemaChanges.orderCanaries(wallMs, [op]);
+    return this.schemaChanges.own.orderCanaries(wallMs, [op]);
   }
 
   override checkpoint(): void {

@@ -225,10 +225,10 @@ function change(
 }
 
 function undo(store: SqliteStore, wallMs: number, log: Chunk[]): void {
-  const found = store.schemaChanges.undoable(wallMs, changeToName(store, wallMs));
+  const found = store.schemaChanges.undoing.undoable(wallMs, changeToName(store, wallMs));
   if ("why" in found) return;
   try {
-    take(store.schemaChanges.undo(wallMs, found), log);
+    take(store.schemaChanges.undoing.undo(wallMs, found), log);
   } catch (error) {
     if (!(error instanceof SchemaRefusedError)) throw error;
   }

@@ -102,8 +102,12 @@ class Pair implements Disposable {
       if ("first" in one)
         return store.transact(wallMs, (it) => void it.run(statementOf(one), [])).type;
       if (one.kind === "undo") {
-        const found = store.schemaChanges.undoable(wallMs, changeToName(store, wallMs), true);
-        return "why" in found ? found.why : store.schemaChanges.undo(wallMs, found).type;
+        const found = store.schemaChanges.undoing.undoable(
+          wallMs,
+          changeToName(store, wallMs),
+          true,
+        );
+        return "why" in found ? found.why : store.schemaChanges.undoing.undo(wallMs, found).type;
       }
     } catch (error) {
       if (!(error instanceof SchemaRefusedError)) throw error;

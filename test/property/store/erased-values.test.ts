@@ -298,7 +298,7 @@ test("CT45: the rows saved by a change of key follow later deletes and updates, 
   const rows = () => world.a.engine.db.prepare("SELECT * FROM t ORDER BY id").raw().all();
   const before = rows();
   const { schemaChanges } = world.a;
-  schemaChanges.undo(t0, schemaChanges.undoable(t0, null, false) as Undoable);
+  schemaChanges.undoing.undo(t0, schemaChanges.undoing.undoable(t0, null, false) as Undoable);
   expect(world.a.tables.find(({ name }) => name === "t")?.keyColumns).toEqual([0]);
   expect(rows()).toEqual(before);
 });

@@ -172,7 +172,7 @@ class World {
       peer.commitGroup(wallMs, [(open) => runBody(open, next.body)]);
       sync(peer, node, wallMs);
     } else if (next.kind === "index") {
-      const [former, end] = [this.#design, node.schemaChanges.enclose()];
+      const [former, end] = [this.#design, node.schemaChanges.own.enclose()];
       this.#change({ ...former, indexed: next.table }, this.#addedColumns);
       end(next.commits);
       if (!next.commits) this.#design = former;
@@ -198,7 +198,7 @@ class World {
         keys.finish();
       }) === null && node.keepRehearsal(this.#wallMs++).type === "committed";
     const addedColumns = this.#addedColumns;
-    const end = node.schemaChanges.enclose();
+    const end = node.schemaChanges.own.enclose();
     let isDone = run(before);
     if (isDone) this.#change(this.#design, addedColumns + 1);
     isDone &&= run(after) && commits;
@@ -248,7 +248,7 @@ describe("capture on demand", () => {
       store.migrate(t0, [...many(), "CREATE INDEX by_v ON t0 (v)", "CREATE VIEW one AS SELECT 1"]);
       expect(triggersIn(store)).toEqual(names);
 
-      const end = store.schemaChanges.enclose();
+      const end = store.schemaChanges.own.enclose();
       store.migrate(t0, many(", w"));
       expect(triggersIn(store)).toEqual([]);
       end(false);

@@ -251,10 +251,13 @@ export class LiveWorld {
 
   #undo(store: SqliteStore): void {
     this.#wallMs += 7;
-    const found = store.schemaChanges.undoable(this.#wallMs, changeToName(store, this.#wallMs));
+    const found = store.schemaChanges.undoing.undoable(
+      this.#wallMs,
+      changeToName(store, this.#wallMs),
+    );
     if ("why" in found) return;
     this.#tell(store === this.#store ? "undo" : "undo elsewhere");
-    const outcome = store.schemaChanges.undo(this.#wallMs, found);
+    const outcome = store.schemaChanges.undoing.undo(this.#wallMs, found);
     if (outcome.type === "failed") throw new Error(outcome.error);
     this.#edited.pop();
     this.schemaChanges++;

@@ -224,6 +224,19 @@ export class UndoRecords {
     });
   }
 
+  /** Skips the undo copy on a full disk: otherwise no table could be dropped to free space. Opens its own transaction. */
+  keepUnlessDiskFull(keep: () => void, ids: readonly string[]): void {
+    const engine = this.#engine;
+    try {
+      engine.inTransaction(keep);
+    } catch (error) {
+      if ((error as { readonly code?: unknown }).code !== "SQLITE_FULL") throw error;
+      engine.inTransaction(() => {
+        for (const id of ids) this.note(id);
+      });
+    }
+  }
+
   /** Lists local tables as saved by a change, unless it has saved tables already. The caller fills their copies. */
   adoptLocal(id: string, tables: readonly Declared[]): void {
     const found = this.find(id);

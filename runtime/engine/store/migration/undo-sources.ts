@@ -48,6 +48,12 @@ export class UndoSources {
     this.#engine = engine;
   }
 
+  /** Call when the node starts to take part in the cluster. */
+  start(wallMs: number): void {
+    this.upSinceMs = wallMs;
+    this.beganEmpty = !Iterator.from(this.#engine.actors.logs).some(({ head }) => head > 0);
+  }
+
   /** Call before markers are received. @returns those that are new */
   noteMarkers(wallMs: number, ranges: readonly VersionRange[]): readonly VersionRange[] {
     const { actors } = this.#engine;

@@ -52,7 +52,7 @@ export function runRevert(
     return job.applies ? revert.encode() : null;
   });
   const outcome =
-    chunks === null ? null : schemaChanges.receiveOwnWith(wallMs, chunks, () => revert.note());
+    chunks === null ? null : schemaChanges.own.receiveWith(wallMs, chunks, () => revert.note());
   return { report: revert.report(), outcome };
 }
 

@@ -97,7 +97,7 @@ export class FileErasure {
     if (isTable(db, "patina_erased") && db.prepare(isErased).get(store.actor, era)) return;
     this.askedEra = era;
     yield* this.#outcomes.eraseRows((answer) => areCurrentRows(engine, answer));
-    store.schemaChanges.forgetOldUndo(0);
+    store.schemaChanges.undoing.forgetOldUndo(0);
     yield* eraseSavedRows(engine, this.#changes());
     yield* followRecreatedRows(engine, this.#changes());
     if (store.schemaChanges.late.waiting().length === 0)

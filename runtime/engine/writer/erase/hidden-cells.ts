@@ -131,7 +131,7 @@ export class HiddenCells {
       const [{ rules, stamp }] = version as [Overwrite];
       writer.writeAt(rules.schema, version.flatMap(changesOf), stamp as Hlc);
     }
-    const outcome = schemaChanges.receiveOwnWith(wallMs, writer.chunks, () => {});
+    const outcome = schemaChanges.own.receiveWith(wallMs, writer.chunks, () => {});
     if (outcome.type === "committed") this.#due = null;
     return outcome;
   }

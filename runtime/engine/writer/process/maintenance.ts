@@ -175,11 +175,11 @@ export class Maintenance {
     }
     if (this.#store.engine.held.size > 0 && nowMs - this.#releasedMs >= releaseEveryMs) {
       this.#releasedMs = nowMs;
-      if (this.#store.schemaChanges.releaseDue(wallMs) !== null) return "now";
+      if (this.#store.schemaChanges.follower.releaseDue(wallMs) !== null) return "now";
     }
     const { schemaChanges } = this.#store;
-    if (schemaChanges.isUnfinished && nowMs - this.#finishedMs >= finishEveryMs) {
-      schemaChanges.finish(wallMs);
+    if (schemaChanges.own.isUnfinished && nowMs - this.#finishedMs >= finishEveryMs) {
+      schemaChanges.own.finish(wallMs);
       this.#finishedMs = machineMs();
     }
     if (nowMs - this.#forgotMs >= forgetEveryMs) {
@@ -194,7 +194,7 @@ export class Maintenance {
     if (this.#scrubIfDue(wallMs, nowMs)) return "later";
     // Idempotency keys expire in the round that even an idle node gets every minute.
     const waits = this.#store.engine.held.size > 0 || this.#erasure.isDue;
-    return this.#unsaved || waits || schemaChanges.isUnfinished ? "later" : "no";
+    return this.#unsaved || waits || schemaChanges.own.isUnfinished ? "later" : "no";
   }
 
   /**
@@ -202,7 +202,7 @@ export class Maintenance {
    * @param wallMs by the time 0 nothing is old, so only what is of no more use is freed
    */
   review(wallMs = 0): void {
-    this.#store.schemaChanges.forgetOldUndo(wallMs);
+    this.#store.schemaChanges.undoing.forgetOldUndo(wallMs);
     if (this.files.review(wallMs)) this.#erasure.repeat();
   }
 

@@ -119,7 +119,7 @@ export class NodeStore {
     const unfitFiles = ({ message }: Error): void => void (this.#unfitFiles = message);
     this.sqlite = new SqliteStore({ ...options, checksPolicies: true, unfitFiles });
     this.numbers = new ClusterNumbers(this.sqlite.engine.numbers, this.sqlite.engine.sequences);
-    this.sqlite.schemaChanges.recordsConversions = true;
+    this.sqlite.schemaChanges.author.recordsConversions = true;
     this.sqlite.schemaChanges.start(Date.now());
     this.#outcomes = new OutcomeTable(this.sqlite.engine.db, keptMs);
     this.#leftOut = new LeftOutWrites(this.sqlite);
@@ -172,7 +172,7 @@ export class NodeStore {
   }
 
   #unfinished(): readonly string[] {
-    return this.sqlite.schemaChanges.isUnfinished
+    return this.sqlite.schemaChanges.own.isUnfinished
       ? [
           "the other nodes apply the change, but this node lacks the disk space for it; free some space, and it will retry",
         ]
@@ -245,7 +245,7 @@ export class NodeStore {
       return { ...none, fenced: this.#leftOut.tablesOf(command.ids) };
     if (command.type !== "undoSchema") return none;
     const { change, incomplete } = command.options;
-    const found = schemaChanges.undoable(Date.now(), change, incomplete);
+    const found = schemaChanges.undoing.undoable(Date.now(), change, incomplete);
     if ("why" in found) return none;
     // An undo of regional rows goes on to those of earlier changes.
     if (found.schema === null) return { ...none, copied: found.lost.map(({ table }) => table) };
@@ -323,7 +323,7 @@ export class NodeStore {
 
   /** Writes the next slice of a backfill. */
   backfill(work: Backfill): Extract<StoreAnswer, { type: "backfilled" }> {
-    const [outcome, rest] = this.sqlite.schemaChanges.backfill(Date.now(), work);
+    const [outcome, rest] = this.sqlite.schemaChanges.author.backfill(Date.now(), work);
     return { type: "backfilled", versions: versionsOf(outcome), rest };
   }
 
@@ -335,7 +335,7 @@ export class NodeStore {
   }: Partial<SchemaUndoOptions> = {}): Operated {
     const wallMs = Date.now();
     const { schemaChanges } = this.sqlite;
-    const found = schemaChanges.undoable(wallMs, change, incomplete);
+    const found = schemaChanges.undoing.undoable(wallMs, change, incomplete);
     if ("why" in found) throw nothingToUndo(found);
     const lossesBy = (one: Undoable): string[] =>
       schemaChanges.trial(() => lossesByUndo(this.sqlite, one, destructive));
@@ -344,12 +344,12 @@ export class NodeStore {
     const versions: CommittedVersion[] = [];
     const lines: string[] = [];
     const news = this.#runAndReport(() => {
-      versions.push(...versionsOf(schemaChanges.undo(wallMs, found)));
+      versions.push(...versionsOf(schemaChanges.undoing.undo(wallMs, found)));
       lines.push(...(found.schema === null ? [] : [`undid change ${nameOfStep(found.change)}`]));
       lines.push(...regionalNews(found));
       // Other regions may have undone several changes.
       while (found.schema === null) {
-        const next = schemaChanges.undoable(wallMs, null, incomplete);
+        const next = schemaChanges.undoing.undoable(wallMs, null, incomplete);
         if ("why" in next && next.why === "incomplete")
           lines.push(`stopped: ${nothingToUndo(next).message}`);
         if ("why" in next || next.schema !== null) break;
@@ -358,7 +358,7 @@ export class NodeStore {
           lines.push(`stopped: ${destructiveUndo(more, nameOfStep(next.change)).message}`);
           break;
         }
-        const outcome = schemaChanges.undo(wallMs, next);
+        const outcome = schemaChanges.undoing.undo(wallMs, next);
         // Do not throw: the versions written so far are stored, and must still be sent.
         if (outcome.type === "failed") {
           lines.push(
@@ -404,7 +404,7 @@ export class NodeStore {
   retryVersions(): Operated {
     const { engine, schemaChanges } = this.sqlite;
     const tried = retryFailed(engine);
-    const { news, ...rest } = this.#runAndReport(() => schemaChanges.follow(Date.now()));
+    const { news, ...rest } = this.#runAndReport(() => schemaChanges.follower.follow(Date.now()));
     const report = `versions retried: ${tried}, failed again: ${countFailed(engine.db)}`;
     return { ...rest, news: [report, ...news], versions: [] };
   }
@@ -416,7 +416,7 @@ export class NodeStore {
     const versions: CommittedVersion[] = [];
     const { news, ...rest } = this.#runAndReport(() => {
       if (ops.length === 0) return;
-      versions.push(...versionsOf(this.sqlite.schemaChanges.orderCanaries(Date.now(), ops)));
+      versions.push(...versionsOf(this.sqlite.schemaChanges.own.orderCanaries(Date.now(), ops)));
     });
     return { ...rest, news: [...report, ...news], versions };
   }

@@ -52,7 +52,7 @@ export class OpenMigration implements KeptRehearsal {
   /** @param shown the tables that the client has read before */
   constructor(store: SqliteStore, shown: readonly string[]) {
     this.#store = store;
-    this.end = store.schemaChanges.enclose();
+    this.end = store.schemaChanges.own.enclose();
     this.#recent = new RecentCells(store.engine);
     this.#uses = new MigrationUses(store.engine, shown);
   }
@@ -114,7 +114,7 @@ export class OpenMigration implements KeptRehearsal {
   }
 
   #writeBracket(): void {
-    this.#take(this.#store.schemaChanges.writeBracket(Date.now()));
+    this.#take(this.#store.schemaChanges.own.writeBracket(Date.now()));
   }
 
   /** Turns the statements since the last schema change into a version. */
@@ -135,7 +135,7 @@ export class OpenMigration implements KeptRehearsal {
     const result = this.chunks[first];
     const isNeeded = this.hasAbsentees && result !== undefined;
     const recent = isNeeded ? this.#recent.of(tablesOf(steps)) : {};
-    this.#take(schemaChanges.writeConversion(Date.now(), steps, result, recent));
+    this.#take(schemaChanges.own.writeConversion(Date.now(), steps, result, recent));
   }
 
   #changeSchema(statements: readonly string[]): void {
@@ -157,8 +157,8 @@ export class OpenMigration implements KeptRehearsal {
     } catch (error) {
       throw error instanceof SchemaRefusedError ? refused(error.refusal.why) : error;
     }
-    if (store.schemaChanges.isUnfinished) throw new OpError("SQLITE_FULL", "the disk is full");
-    this.#uses.changedSchema(before, store.schemaChanges.recreated);
+    if (store.schemaChanges.own.isUnfinished) throw new OpError("SQLITE_FULL", "the disk is full");
+    this.#uses.changedSchema(before, store.schemaChanges.author.recreated);
     const why = store.cluster.left.find((line) => !left.includes(line));
     if (why !== undefined) throw refused(why);
     if (hasLeftTable(aside, asideKeys(store.engine)))

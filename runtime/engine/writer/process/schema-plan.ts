@@ -269,9 +269,9 @@ export function effectsOf(
 export function lossesByUndo(store: SqliteStore, found: Undoable, isAllowed: boolean): string[] {
   const { engine, schemaChanges } = store;
   if (found.schema !== null) refuseChange(store, found.schema, true);
-  const local = schemaChanges.tryLocalUndo(found);
+  const local = schemaChanges.undoing.tryLocalUndo(found);
   if (isAllowed) return [];
-  const { copies, madeUp } = schemaChanges.tryUndo(found);
+  const { copies, madeUp } = schemaChanges.undoing.tryUndo(found);
   const filled = [...madeUp, ...local].map((one) => filledData(engine.db, one));
   if (found.schema === null) return filled.map(({ text }) => text);
   const { sources, before, after } = settled(store, found.schema, true);

@@ -119,7 +119,7 @@ export async function installSnapshot(
   // Late rows are sent whole, and so might bring back what a revoked member wrote.
   const isTainted = (voided?.among(VersionSet.heldIn(from.holdings()).ranges()).count ?? 0) > 0;
   const trusted = isTainted ? null : from.engine;
-  const leftOut = into.schemaChanges.carryRebuilt(Date.now(), trusted, carried.leftOut);
+  const leftOut = into.schemaChanges.lateRestore.carryRebuilt(Date.now(), trusted, carried.leftOut);
   keepLeftOut(into.engine, from.engine.db, leftOut);
   const corrected = into.schemaChanges.lateWrites.settleRebuilt(Date.now(), from.engine);
   if (corrected?.type === "failed") throw new StoreOpenError(`${next}: ${corrected.error}`);

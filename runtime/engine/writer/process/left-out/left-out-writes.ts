@@ -106,7 +106,7 @@ export class LeftOutWrites {
     const { engine, schemaChanges } = this.#store;
     const { chunks, record } = schemaChanges.trial(() => addIncrements(engine, entry, applied));
     const note = (): void => void this.#replaceByNote(id, record);
-    const outcome = schemaChanges.receiveOwnWith(Date.now(), chunks, note);
+    const outcome = schemaChanges.own.receiveWith(Date.now(), chunks, note);
     if (outcome.type === "committed") applied.add(record);
     return outcome;
   }
@@ -154,7 +154,7 @@ export class LeftOutWrites {
     const { engine, schemaChanges } = this.#store;
     const notes = this.#notes();
     if (notes.length === 0) return [];
-    const outcome = schemaChanges.writeApplied(Date.now(), notes, () => {
+    const outcome = schemaChanges.own.writeApplied(Date.now(), notes, () => {
       engine.statements.get("DELETE FROM patina_left_out_applied").run();
     });
     if (outcome.type === "failed") return [];

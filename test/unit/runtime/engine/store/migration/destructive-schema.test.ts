@@ -308,12 +308,12 @@ describe("a full disk", () => {
     fill(a);
     // There is room for the rows that say so, which go to the others, but not for rewriting the table.
     expect(a.changeSchema(t0, [after], { mayDrop }).type).toBe("committed");
-    expect(a.schemaChanges.isUnfinished).toBe(true);
+    expect(a.schemaChanges.own.isUnfinished).toBe(true);
     empty(a);
     expect(a.check()).toEqual([]);
     expect(a.tables[0]?.columns).toHaveLength(3);
-    a.schemaChanges.finish(t0);
-    expect(a.schemaChanges.isUnfinished).toBe(false);
+    a.schemaChanges.own.finish(t0);
+    expect(a.schemaChanges.own.isUnfinished).toBe(false);
     const chunks = a.serve([{ actor: a.actor, from: 4, to: 4 }], 1e9).chunks;
     fill(b);
     expect(() => b.receive(t0, chunks, [])).toThrow(/full/);
@@ -347,7 +347,7 @@ describe("a full disk, and a table that goes to make room", () => {
     db.pragma(`max_page_count = ${pages + 16}`);
     store.changeSchema(t0 + 5, [kv], { mayDrop: () => true });
     expect(store.tables.map(({ name }) => name)).toEqual(["kv"]);
-    expect(store.schemaChanges.undoable(t0 + 9)).toEqual({ why: "elsewhere", ask: null });
+    expect(store.schemaChanges.undoing.undoable(t0 + 9)).toEqual({ why: "elsewhere", ask: null });
     expect(store.check()).toEqual([]);
   });
 });

@@ -30,7 +30,7 @@ function costsAmong(tables: number, name: string) {
     `CREATE INDEX i${i} ON t${i} (up)`,
   ]).flat();
   const migrate = (own: readonly string[]): void => {
-    const end = a.sqlite.schemaChanges.enclose();
+    const end = a.sqlite.schemaChanges.own.enclose();
     const { versions } = change(a, [...others, ...own]);
     end(true);
     b.sqlite.receive(

@@ -91,7 +91,7 @@ test("CT29: what one node has applied, another neither applies nor keeps in its 
 test("CT29: a write that was applied before a crash is recorded afterwards", () => {
   const { a, b, leaveOut } = cluster();
   leaveOut("UPDATE t SET n = n + 3");
-  vi.spyOn(a.sqlite.schemaChanges, "writeApplied").mockImplementationOnce(() => {
+  vi.spyOn(a.sqlite.schemaChanges.own, "writeApplied").mockImplementationOnce(() => {
     throw new Error("crash");
   });
   expect(() => applyAll(a)).toThrow("crash");
