@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { freePorts } from "../../runtime/lab/cluster/free-ports.ts";
 import { LocalCluster } from "../../runtime/lab/cluster/local-cluster.ts";
 import type { UdpNetwork } from "../../runtime/lab/cluster/udp-network.ts";
+import { until } from "../../runtime/lab/cluster/until.ts";
 import { benchSchema } from "../common/cluster-driver.ts";
 import { type CorrosionMode, startCorrosion } from "../common/corrosion.ts";
 
@@ -39,7 +40,12 @@ export function patina(program: string, schema = benchSchema, more = {}): System
     });
     cluster.launch = { program };
     return async (i) => {
-      const { pid, api } = await cluster.start(i, ["--set", `gossip.region=${regions[i]}`]);
+      // Nodes start one by one, and would otherwise wait for all the others before they found a cluster.
+      const seed = `gossip.bootstrap=${cluster.plan(0).dialled}`;
+      const node = await cluster.start(i, ["--set", `gossip.region=${regions[i]}`, "--set", seed]);
+      const { pid, api } = node;
+      // A node refuses writes until it has caught up.
+      await until(`n${i} to be ready`, async () => (await node.status()).ready);
       return { pid, api, dbPath: cluster.plan(i).dbPath, stop: () => cluster.stop(i, "SIGKILL") };
     };
   };
