@@ -17,6 +17,7 @@ import {
   expressHops,
   gossipDecoders,
   hopsAt,
+  markRouted,
   markUntimed,
   maxGossipBytes,
   peekPush,
@@ -124,6 +125,16 @@ export class Broadcast {
       if (isAhead || isBatched) markUntimed(push);
       this.#spread(now, chunk, push, 0, null, out);
     }
+  }
+
+  /** Starts a fetched chunk on the routes of this node's own versions, to those members that probably lack it. */
+  forward(now: Now, chunk: Chunk, lacksIt: (member: Address) => boolean, out: Effect[]): void {
+    const push = encodePush(chunk, 1);
+    markRouted(push);
+    // Many come at once, and `pushesTo` gives the routes of batches.
+    markUntimed(push);
+    for (const to of this.#spreading.pushesTo?.() ?? [])
+      if (lacksIt(to)) this.#outbox.send(now, to, "push", push, false, out);
   }
 
   message(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): void {

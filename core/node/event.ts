@@ -99,8 +99,6 @@ export type Event =
   | { readonly type: "stall" }
   /** The life cycle wants a report of what this peer holds. */
   | { readonly type: "askHoldings"; readonly peer: Address }
-  /** The guard has dropped this peer's messages until now. */
-  | { readonly type: "unblocked"; readonly peer: Address }
   /** The operator says that an absent member is gone for good. */
   | { readonly type: "retire"; readonly address: Address }
   /** The operator asks for a graceful leave; `{notice: left}` follows once it has been announced. */

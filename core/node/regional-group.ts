@@ -27,6 +27,7 @@ import { Handover } from "./handover.ts";
 import { IdSource, machineOf, machines } from "./ids.ts";
 import { markOf, type RegionMark, regionalAuthor } from "./region.ts";
 import type { ActorHoldings, Chunk, StoreSummary } from "./store.ts";
+import type { Sides } from "../sync/healing.ts";
 import type { Authors } from "../sync/stalls.ts";
 import type { StallOf } from "../stall/stall.ts";
 
@@ -35,6 +36,7 @@ export interface RegionOptions {
   readonly name: string;
   /** The members of the whole cluster. */
   readonly members: Members & Peers;
+  readonly sides: Sides;
   readonly stallOf?: StallOf | undefined;
   readonly authors: Authors;
   readonly author: ActorId;
@@ -87,6 +89,7 @@ export class RegionalGroup {
     this.#group = new ReplicationGroup({
       self,
       members: this.#members,
+      sides: options.sides,
       authors: options.authors,
       stallOf: options.stallOf,
       ledger: this.ledger,
@@ -249,6 +252,13 @@ export class RegionalGroup {
     this.#group.sync.backlog(now, event);
   }
 
+  returned(now: Now, peer: Address, out: Effect[]): void {
+    if (!this.#known.has(peer)) return;
+    const before = out.length;
+    this.#group.sync.returned(now, peer, out);
+    this.#tellOutside(before, out);
+  }
+
   setSilent(member: Address, isSilent: boolean): void {
     this.#group.broadcast.setSilent(member, isSilent);
   }
@@ -274,12 +284,6 @@ export class RegionalGroup {
 
   get peerHoldings(): ReplicationGroup["sync"]["peerHoldings"] {
     return this.#group.sync.peerHoldings;
-  }
-
-  unblocked(now: Now, peer: Address, out: Effect[]): void {
-    const before = out.length;
-    this.#group.sync.unblocked(now, peer, out);
-    this.#tellOutside(before, out);
   }
 
   askHoldings(peer: Address, out: Effect[]): void {

@@ -18,6 +18,7 @@ import { Membership, type QueueSize } from "../swim/membership.ts";
 import type { ActorLedger } from "../sync/actor-ledger.ts";
 import type { CatchUp } from "../sync/catch-up.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
+import type { Sides } from "../sync/healing.ts";
 import { Ledger } from "../sync/ledger.ts";
 import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
 import { StateView } from "../sync/state-view.ts";
@@ -117,6 +118,10 @@ export class Replica {
   /** The group for the tables that all members share. */
   readonly #all: ReplicationGroup;
   readonly #watch: Watch | null;
+  readonly #sides: Sides = {
+    silentCount: () => this.silentCount,
+    wasApart: (now, member) => this.#watch?.wasApart(now, member) === true,
+  };
   readonly #authorWatch: AuthorWatch;
   readonly #authors: KnownAuthors;
   readonly #collector: Collector;
@@ -155,6 +160,7 @@ export class Replica {
       authors: this.#authors,
       self: self.address,
       members: this.membership,
+      sides: this.#sides,
       ledger: this.ledger,
       state,
       ids,
@@ -406,12 +412,9 @@ export class Replica {
         else this.#collector.collect(now, out);
         break;
       case "askHoldings":
-        this.#askHoldings(event.peer, out);
-        break;
-      case "unblocked":
-        this.#askHoldings(event.peer, out);
-        this.#all.sync.unblocked(now, event.peer, out);
-        this.#region?.unblocked(now, event.peer, out);
+        this.peerHoldings.ask(event.peer, out);
+        if (this.membership.regionOf(event.peer) === this.membership.identity.region)
+          this.#region?.askHoldings(event.peer, out);
         break;
       case "retire":
         this.retired.retire(now, event.address, out);
@@ -471,10 +474,14 @@ export class Replica {
     out: Effect[],
   ): void {
     this.membership.heardPeer(now);
-    this.#watch?.heard(now, from, out);
+    const hasReturned = this.#watch?.heard(now, from, out) === true;
     const before = out.length;
     // The guard sees pings too, so that revocations spread in an idle cluster.
     const isAdmitted = this.#guard?.admits(now.monoMs, from) ?? true;
+    if (hasReturned && isAdmitted) {
+      this.#all.sync.returned(now, from, out);
+      this.#region?.returned(now, from, out);
+    }
     if (plane !== "swim") {
       if (!isAdmitted) return;
       if (plane === "sync" && isCollect(bytes)) {
@@ -492,12 +499,6 @@ export class Replica {
     }
     this.membership.message(now, from, bytes, out);
     this.#passOnMembers(now, before, out);
-  }
-
-  #askHoldings(peer: Address, out: Effect[]): void {
-    this.peerHoldings.ask(peer, out);
-    if (this.membership.regionOf(peer) === this.membership.identity.region)
-      this.#region?.askHoldings(peer, out);
   }
 
   #hurry(now: Now, out: Effect[]): void {
@@ -581,6 +582,7 @@ export class Replica {
       self,
       name,
       members: this.membership,
+      sides: this.#sides,
       authors: this.#authors,
       author: this.#actor,
       stallOf: (member) => this.stallOf(member),

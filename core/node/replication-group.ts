@@ -10,6 +10,7 @@ import type { Peers } from "../gossip/overlay.ts";
 import type { QueueSize } from "../swim/membership.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
 import type { Members } from "../sync/contacts.ts";
+import type { Sides } from "../sync/healing.ts";
 import { Inbox, maxInboxChunks, type Received } from "../sync/inbox.ts";
 import { maxActors } from "../sync/actor-limit.ts";
 import { type Ledger, maxPartials } from "../sync/ledger.ts";
@@ -26,6 +27,7 @@ import type { StallOf } from "../stall/stall.ts";
 export interface GroupOptions {
   readonly self: Address;
   readonly members: Members & Peers;
+  readonly sides: Sides;
   readonly stallOf?: StallOf | undefined;
   readonly authors: SyncOptions["authors"];
   readonly ledger: Ledger;
@@ -48,7 +50,7 @@ export class ReplicationGroup {
   readonly #intake: PushIntake;
 
   constructor(options: GroupOptions) {
-    const { self, members, ledger, state, ids, config, rng, chunks, authorWatch } = options;
+    const { self, members, sides, ledger, state, ids, config, rng, chunks, authorWatch } = options;
     this.ledger = ledger;
     this.state = state;
     this.#inbox = new Inbox(ledger, config.sync, ids, chunks);
@@ -60,6 +62,9 @@ export class ReplicationGroup {
       inbox: this.#inbox,
       state,
       members,
+      sides,
+      forward: (now, chunk, out) =>
+        this.broadcast.forward(now, chunk, (member) => !sides.wasApart(now, member), out),
       authors: options.authors,
       stallOf: options.stallOf,
       serves: options.serves,

@@ -15,6 +15,8 @@ export interface SyncConfig {
   readonly graceVersions: number;
   /** A gap left by versions that overtook others is asked for after this long. */
   readonly gapDelayMs: number;
+  /** A question that is still unanswered this long after its peer was heard is asked again; doubled each time. */
+  readonly askAgainMs: number;
   /** A request times out if the peer sends no data for this long. */
   readonly answerTimeoutMs: number;
   /** The most peers to pull from at the same time. */
@@ -37,6 +39,11 @@ export interface SyncConfig {
   readonly hintFanout: number;
   /** The minimum time between two rounds of hints. */
   readonly hintIntervalMs: number;
+  /**
+   * When a partition ends, about this many nodes of each side fetch from the other side at once, and broadcast what they
+   * get. Each of them may send every version to every region.
+   */
+  readonly healingFetchers: number;
   /** A failing store is asked again after this long, doubled up to the maximum. */
   readonly storeRetryMs: number;
   readonly storeRetryMaxMs: number;
@@ -56,6 +63,7 @@ export const lanSync: SyncConfig = {
   graceMs: 250,
   graceVersions: 64,
   gapDelayMs: 250,
+  askAgainMs: 250,
   answerTimeoutMs: 5000,
   maxPulls: 3,
   requestsPerPeer: 2,
@@ -65,6 +73,7 @@ export const lanSync: SyncConfig = {
   frameBytes: 64 * 1024,
   hintFanout: 2,
   hintIntervalMs: 50,
+  healingFetchers: 8,
   storeRetryMs: 100,
   storeRetryMaxMs: 10_000,
   markerTimeoutMs: 30_000,
@@ -79,6 +88,7 @@ const wanSync: SyncConfig = {
   digestIntervalMs: 2000,
   graceMs: 1000,
   gapDelayMs: 1000,
+  askAgainMs: 1000,
   answerTimeoutMs: 15_000,
   hintIntervalMs: 200,
 };

@@ -35,8 +35,8 @@ export class Pull {
   readonly parts: PartOffer[] = [];
   readonly requests: OpenRequest[] = [];
   nextPage = 0;
-  /** Whether the current listing was asked for more than once. */
-  isRepeated = false;
+  /** How often the current listing was asked for again. */
+  repeats = 0;
   /** When it is asked for again, unless its first page has come. */
   repeatAtMs = Infinity;
   /** Whether part of the listing may be missing, so that the offer need not be all that the peer holds. */
@@ -90,7 +90,7 @@ export class Pull {
     this.stranded = new Map();
     this.parts.length = 0;
     this.nextPage = 0;
-    this.isRepeated = false;
+    this.repeats = 0;
     this.incomplete = false;
     this.told = null;
     this.since = null;

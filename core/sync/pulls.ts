@@ -9,7 +9,7 @@ import type { Rng } from "../base/rng.ts";
 import type { BatchDelay } from "../gossip/batching.ts";
 import type { Backlog, Effect, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
-import type { VersionRange, Want } from "../node/store.ts";
+import type { Chunk, VersionRange, Want } from "../node/store.ts";
 import { encodeAsk, encodeRequest, type SyncMessage } from "../wire/sync-messages.ts";
 import { equalHashes, type WireHash } from "../wire/wire-hash.ts";
 import { CatchUp } from "./catch-up.ts";
@@ -131,24 +131,18 @@ export class Pulls {
   }
 
   /**
-   * Asks again where a listing is overdue. A peer that has restarted, or does not admit this node yet, drops the question,
-   * and the pull would keep its place until it times out. The token stays, so a slow answer still counts.
+   * Call when a peer is heard. If its listing does not follow, one of the two nodes had not admitted the other yet, and
+   * has dropped the question or the answer (SY31). The pull would keep its place until it times out.
    */
-  repeatAsks(now: Now, out: Effect[]): void {
-    for (const pull of this.#pulls) {
-      const isOverdue = now.monoMs >= pull.touchedMs + this.#config.gapDelayMs;
-      if (pull.awaitsFirstPage && isOverdue) this.#askAgain(pull, out);
-    }
-  }
-
-  /** Asks again unless the listing comes soon. The peer admits this node a moment after this node has admitted it (SY31). */
-  repeatAskSoon({ monoMs }: Now, peer: Address): void {
+  heard({ monoMs }: Now, peer: Address): void {
     const pull = this.#find(peer);
-    if (pull?.awaitsFirstPage === true) pull.repeatAtMs = monoMs + this.#config.gapDelayMs;
+    if (pull?.awaitsFirstPage !== true || pull.repeatAtMs < Infinity) return;
+    pull.repeatAtMs = monoMs + this.#config.askAgainMs * (1 << pull.repeats);
   }
 
+  /** The token stays, so a slow answer still counts. */
   #askAgain(pull: Pull, out: Effect[]): void {
-    pull.isRepeated = true;
+    pull.repeats++;
     pull.repeatAtMs = Infinity;
     this.#sendAsk(pull, out);
   }
@@ -161,7 +155,7 @@ export class Pulls {
     }
     if (message.page !== pull.nextPage) return "page received out of order";
     // After a loss, the pages might belong to different answers.
-    if (pull.isRepeated && message.page > 0) pull.incomplete = true;
+    if (pull.repeats > 0 && message.page > 0) pull.incomplete = true;
     pull.nextPage++;
     pull.repeatAtMs = Infinity;
     pull.touchedMs = now.monoMs;
@@ -191,8 +185,16 @@ export class Pulls {
     return null;
   }
 
-  /** Handles one part of an answer. Returns why the message is invalid, or null. */
-  chunks(now: Now, from: Address, message: Of<"chunks">): string | null {
+  /**
+   * Handles one part of an answer. Returns why the message is invalid, or null.
+   * @param taken is called with each chunk that is new to this node
+   */
+  chunks(
+    now: Now,
+    from: Address,
+    message: Of<"chunks">,
+    taken: (chunk: Chunk) => void,
+  ): string | null {
     const pull = this.#find(from);
     const request = pull?.requests.find(({ id }) => id === message.id);
     if (pull === undefined || request === undefined) {
@@ -212,7 +214,10 @@ export class Pulls {
       else if (verdict === "conflict") {
         wrong = "chunk count does not match that of its version";
         this.#inbox.takeContradicting(chunk);
-      } else if (this.#inbox.take(chunk, "sync") && index === count - 1) pull.versions++;
+      } else if (this.#inbox.take(chunk, "sync")) {
+        if (index === count - 1) pull.versions++;
+        taken(chunk);
+      }
     }
     return wrong;
   }

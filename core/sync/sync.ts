@@ -9,7 +9,7 @@ import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { BatchDelay } from "../gossip/batching.ts";
 import type { Backlog, Effect, MemberState, Now, StoreResponse } from "../node/event.ts";
-import type { Want } from "../node/store.ts";
+import type { Chunk, Want } from "../node/store.ts";
 import { notify } from "../node/notify.ts";
 import { IdSource, machines } from "../node/ids.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
@@ -27,6 +27,7 @@ import type { SyncConfig } from "./config.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
 import type { CatchUp } from "./catch-up.ts";
 import { Contacts, type Members } from "./contacts.ts";
+import { Healing, type Sides } from "./healing.ts";
 import type { Inbox, Received } from "./inbox.ts";
 import type { Ledger } from "./ledger.ts";
 import { MarkerPool, maxRangesBeside } from "./marker-pool.ts";
@@ -53,6 +54,7 @@ export interface SyncOptions {
   readonly inbox: Inbox;
   readonly state: StateView;
   readonly members: Members;
+  readonly sides: Sides;
   readonly stallOf?: StallOf | undefined;
   readonly authors: Authors;
   readonly config: SyncConfig;
@@ -61,6 +63,8 @@ export interface SyncOptions {
   readonly authorWatch: Pick<AuthorWatch, "told" | "agreed">;
   /** Whether a peer's request for these versions is served. By default all are. */
   readonly serves?: Serves | undefined;
+  /** Broadcasts a version that was fetched from the other side of a partition. */
+  readonly forward: (now: Now, chunk: Chunk, out: Effect[]) => void;
 }
 
 export class Sync {
@@ -70,6 +74,8 @@ export class Sync {
   readonly #state: StateView;
   readonly #config: SyncConfig;
   readonly #contacts: Contacts;
+  readonly #healing: Healing;
+  readonly #forward: SyncOptions["forward"];
   readonly #markers: MarkerPool;
   readonly #stalls: Stalls;
   readonly #batching: BatchDelay;
@@ -94,6 +100,13 @@ export class Sync {
     this.#state = state;
     this.#config = config;
     this.#contacts = new Contacts(self, config, rng.fork("contacts"), members);
+    this.#healing = new Healing(
+      config.healingFetchers,
+      members,
+      options.sides,
+      rng.fork("healing"),
+    );
+    this.#forward = options.forward;
     this.#batching = options.batching;
     this.#markers = new MarkerPool(authors);
     this.#stalls = new Stalls(ledger, members, authors, config, rng.fork("stalls").uint32());
@@ -150,6 +163,7 @@ export class Sync {
       return;
     }
     if (decoded.unknownField) notify({ type: "unknown", from, what: "field" }, out);
+    this.#pulls.heard(now, from);
     const wrong = this.#dispatch(now, from, decoded.message, out);
     if (wrong !== null) this.#reject(from, wrong, out);
     this.#work(now, out);
@@ -213,15 +227,17 @@ export class Sync {
     this.#work(now, out);
   }
 
-  /** Data from `peer` is accepted from now on, so compare with it soon. */
-  admitted(now: Now, peer: Address, out: Effect[]): void {
-    this.#contacts.soon(peer);
+  /** Call at the first message of a member that was silent. */
+  returned(now: Now, peer: Address, out: Effect[]): void {
+    if (!this.#healing.returned(now)) return;
+    this.#pulls.begin(now, peer, null, true, out);
     this.#armWork(now, out);
   }
 
-  /** The messages between this node and `peer` were dropped until now. */
-  unblocked(now: Now, peer: Address, out: Effect[]): void {
-    this.#pulls.repeatAskSoon(now, peer);
+  /** Data from `peer` is accepted from now on, so compare with it soon. */
+  admitted(now: Now, peer: Address, out: Effect[]): void {
+    this.#pulls.heard(now, peer);
+    this.#contacts.soon(peer);
     this.#armWork(now, out);
   }
 
@@ -286,7 +302,9 @@ export class Sync {
         else this.#serving.refuse(from, message, out);
         return null;
       case "chunks":
-        return this.#pulls.chunks(now, from, message);
+        return this.#pulls.chunks(now, from, message, (chunk) => {
+          if (this.#healing.forwards(now, from, chunk)) this.#forward(now, chunk, out);
+        });
       case "done": {
         // The markers are asked for again later, when the drops have come with the shared versions (RG12).
         const failed = message.failed || !this.#state.hasDropped(message.drops);
@@ -399,7 +417,6 @@ export class Sync {
       if (voided?.has(actor, staged?.max ?? 0) === true) this.#inbox.drop(actor, "discarded");
     const isBusy = this.#inbox.isDropping || this.#pulls.openRequests > 0;
     const { peers, abandoned } = this.#stalls.takeDue(now, isBusy);
-    if (peers.length > 0) this.#pulls.repeatAsks(now, out);
     for (const peer of peers) {
       this.#pulls.begin(now, peer, null, false, out);
       if (this.#stalls.stranded().length > 0) this.#sendDigest(peer, null, out);

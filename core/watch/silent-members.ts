@@ -8,18 +8,20 @@ interface Entry {
   /** `held`: it answers, but has flapped. `gone`: it is down or has left, so SWIM keeps it out. */
   state: "silent" | "held" | "gone" | "back";
   silence: Silence;
-  /** When the lease or the hold ends, or the entry is forgotten. */
+  /** When the lease or the hold ends, or `times` is forgotten. */
   untilMs: number;
   returnedMs: number;
   /** When it last returned because somebody had heard it. */
   answeredMs?: number;
+  /** Whether this node has had a packet from it since it fell silent. */
+  isHeard: boolean;
   /** How often it has fallen silent without a calm `forgetMs` in between. */
   times: number;
 }
 
 const forgetMs = 30_000;
-/** How long a member stays out after it has returned for the first, second, … time. */
-const holdsMs = [0, 0, 10_000, 20_000, 40_000];
+/** How long a member stays out after it has returned, by `Entry.times`. */
+const holdsMs = [0, 0, 0, 10_000, 20_000, 40_000];
 
 export class SilentMembers {
   readonly #members: Membership;
@@ -53,7 +55,19 @@ export class SilentMembers {
   wasApart(now: Now, member: Address): boolean {
     const entry = this.#entries.get(member);
     if (entry === undefined) return false;
-    return entry.state === "silent" || now.monoMs - entry.returnedMs < healingMs;
+    return isAway(entry) || now.monoMs - entry.returnedMs < healingMs;
+  }
+
+  /** Call for each packet. A member that is down stays so until it refutes that, but only its first packet counts. */
+  isFirstContact(member: Address): boolean {
+    const entry = this.#entries.size === 0 ? undefined : this.#entries.get(member);
+    if (entry === undefined || entry.isHeard || !isAway(entry)) return false;
+    entry.isHeard = true;
+    return true;
+  }
+
+  forget(member: Address): void {
+    if (this.#entries.get(member)?.state === "gone") this.#entries.delete(member);
   }
 
   trust(member: Address): void {
@@ -71,10 +85,11 @@ export class SilentMembers {
       entry.untilMs = Math.max(entry.untilMs, untilMs);
       return;
     }
-    entry ??= { state: "back", silence, untilMs, returnedMs: -Infinity, times: 0 };
+    entry ??= { state: "back", silence, untilMs, returnedMs: -Infinity, isHeard: false, times: 0 };
     this.#entries.set(about, entry);
     if (entry.state !== "silent") entry.times++;
     entry.silence = silence;
+    entry.isHeard = false;
     this.#become(entry, "silent", untilMs);
     this.#changed(now, about, out);
   }
@@ -89,9 +104,8 @@ export class SilentMembers {
 
   #returned(now: Now, about: Address, out: Effect[]): void {
     const entry = this.#entries.get(about);
-    if (entry?.state !== "silent" && entry?.state !== "gone") return;
-    if (!this.#members.isPeer(about)) return;
-    const holdMs = holdsMs[Math.min(entry.times, holdsMs.length) - 1] as number;
+    if (entry === undefined || !isAway(entry) || !this.#members.isPeer(about)) return;
+    const holdMs = holdsMs[Math.min(entry.times, holdsMs.length - 1)] as number;
     const isChange = entry.state === "silent" || holdMs > 0;
     entry.returnedMs = now.monoMs;
     entry.silence = { ...entry.silence, cause: "flapping" };
@@ -118,8 +132,12 @@ export class SilentMembers {
     if (this.#entries.size === 0) return;
     for (const [about, entry] of this.#entries) {
       if (now.monoMs < entry.untilMs) continue;
-      if (entry.state === "back" || entry.state === "gone") {
+      if (entry.state === "back") {
         this.#entries.delete(about);
+      } else if (entry.state === "gone") {
+        // The entry stays as long as the member is remembered, since a partition may last that long.
+        entry.times = 0;
+        entry.untilMs = Infinity;
       } else if (entry.state === "held") {
         this.#become(entry, "back", now.monoMs + forgetMs);
         this.#changed(now, about, out);
@@ -135,4 +153,8 @@ export class SilentMembers {
     entry.state = state;
     entry.untilMs = untilMs;
   }
+}
+
+function isAway({ state }: Entry): boolean {
+  return state === "silent" || state === "gone";
 }

@@ -91,12 +91,21 @@ export class Watch {
     this.#parts.contacts.rtt(peer, rttMs);
   }
 
-  /** Call for every packet from a member, whatever it carries. */
-  heard(now: Now, from: Address, out: Effect[]): void {
+  wasApart(now: Now, member: Address): boolean {
+    return this.#silent.wasApart(now, member);
+  }
+
+  /**
+   * Call for every packet from a member, whatever it carries.
+   * @returns whether it is the first sign of life of a member that was silent
+   */
+  heard(now: Now, from: Address, out: Effect[]): boolean {
+    const hasReturned = this.#silent.isFirstContact(from);
     this.#witness.heard(from);
     if (this.#silent.isSilent(from)) this.#recant(now, from);
     this.#signOfLife(now, from, out);
     this.#courier.heard(now, from, out);
+    return hasReturned;
   }
 
   message(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): void {
@@ -127,6 +136,7 @@ export class Watch {
 
   forgotten(about: Address): void {
     this.#courier.forget(about);
+    this.#silent.forget(about);
   }
 
   timer(now: Now, token: number, out: Effect[]): void {

@@ -23,6 +23,7 @@ const mayBeZero = new Set([
   "graceMs",
   "graceVersions",
   "hintFanout",
+  "healingFetchers",
 ]);
 
 /** Explicit ranges for settings that need other bounds. */

@@ -34,7 +34,7 @@ export const watchMutants: readonly Mutant[] = [
   {
     name: "watch-follows-every-flap",
     file: "core/watch/silent-members.ts",
-    find: "[0, 0, 10_000, 20_000, 40_000]",
+    find: "[0, 0, 0, 10_000, 20_000, 40_000]",
     replace: "[0]",
     fault: "every answer flaps with a host",
     ...silentHosts,

@@ -41,11 +41,11 @@ export const spreading: readonly Regression[] = [
     symptom: /^write-order: .* nobody wrote that/,
   },
   {
-    title: "SY12: staged versions do not wait for the timeout of a question that a peer dropped",
+    title: "SY31: staged versions do not wait for the timeout of a question that a peer dropped",
     mutant: {
       name: "sync-questions-are-not-repeated",
-      file: "core/sync/sync.ts",
-      find: "if (peers.length > 0) this.#pulls.repeatAsks(now, out);",
+      file: "core/sync/pulls.ts",
+      find: "pull.repeatAtMs = monoMs + this.#config.askAgainMs * (1 << pull.repeats);",
       replace: "",
     },
     symptom: /converges only after [3-5]\d{3}/,

@@ -142,7 +142,7 @@ export class Host {
         isProven: (one) => one.proof[0] === proof[0] && !this.lies,
         send: (to, message) => this.tell(to, message),
         learnt: (one) => this.saved.set(one.name, one),
-        admitted: (peer) => this.handle({ type: "unblocked", peer }),
+        admitted: (peer) => this.handle({ type: "askHoldings", peer }),
         rebuild: (peers) => this.#rebuild(peers),
         retire: (address) => this.handle({ type: "retire", address }),
       },

@@ -340,10 +340,10 @@ describe("fetching", () => {
     const since = cluster.sent.length;
     cluster.put(0, "a");
     while (messages(cluster, "ask", since).length === 0 && cluster.nowMs < 20_000) cluster.run(10);
-    cluster.handle(1, { type: "unblocked", peer: identityOf(0).address });
     cluster.run(100);
     expect(cluster.agrees).toBe(false);
     admits = true;
+    cluster.handle(0, { type: "askHoldings", peer: identityOf(1).address });
     cluster.run(1000);
     expect(cluster.agrees).toBe(true);
   });

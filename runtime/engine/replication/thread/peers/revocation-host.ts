@@ -80,7 +80,7 @@ export class RevocationHost {
           // The transport may be in the middle of reading one of these connections.
           if (this.#unsaved.size === 1) queueMicrotask(() => void this.#carryOut());
         },
-        admitted: (peer) => host.handle({ type: "unblocked", peer }),
+        admitted: (peer) => host.handle({ type: "askHoldings", peer }),
         rebuild: (peers, era) => {
           // The rebuild reads the revocations from the database.
           if (this.#unsaved.size === 0) options.needsSnapshot({ peers, era, why: taintMessage });
