@@ -1,4 +1,5 @@
 /** Leads rounds of collection (`round.ts`). The leader is the live member with the first address. */
+import { Backoff } from "../base/backoff.ts";
 import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, MemberNotice, Now } from "../node/event.ts";
@@ -29,7 +30,7 @@ export class Leader {
   /** The highest round number that this node has seen. */
   #latest: number;
   #triedMs = -Infinity;
-  #pauseMs = minPauseMs;
+  readonly #pause = new Backoff(minPauseMs, maxPauseMs);
 
   constructor(options: CollectorOptions, kept: KeptCollection, give: Give) {
     this.#options = options;
@@ -101,7 +102,7 @@ export class Leader {
   wished(now: Now, by: Address, out: Effect[]): void {
     const { members } = this.#options;
     const name = members.identityOf(by)?.region;
-    if (name === undefined || now.monoMs - this.#triedMs < this.#pauseMs) return;
+    if (name === undefined || now.monoMs - this.#triedMs < this.#pause.ms) return;
     const mark = markOf(name);
     const present = members
       .members()
@@ -154,7 +155,7 @@ export class Leader {
         if (round.waiting.size > 0) return;
         assert(this.#kept.value.era >= round.id, "the leader frees only an era that it has begun");
         this.end();
-        this.#pauseMs = minPauseMs;
+        this.#pause.reset();
         tell(round.members.length, null, out);
         this.#give(now, { type: "free", round: round.id }, round.members, out);
         return;
@@ -212,7 +213,7 @@ export class Leader {
     const round = this.#round;
     if (round === null) return;
     this.end();
-    this.#pauseMs = Math.min(2 * this.#pauseMs, maxPauseMs);
+    this.#pause.double();
     tell(round.members.length, why, out);
     // Some member may have begun the era, so the round cannot be cancelled; the next one continues from there.
     if (round.step === "begin") return;

@@ -2,6 +2,7 @@
  * A node's list of decrees: what the cluster's authority has signed for all members, such as an API token or the key of a
  * name. Each node offers its list to every member until that has the same. See `DESIGN.md`, and rules DE01 to DE06.
  */
+import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
 import { hashText } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
@@ -35,7 +36,7 @@ export interface DecreeHost {
 interface Peer {
   state: "unasked" | "asked" | "differs" | "equal";
   dueMs: number;
-  pauseMs: number;
+  readonly pause: Backoff;
 }
 
 export class Decrees {
@@ -168,8 +169,7 @@ export class Decrees {
     const peer = this.#peerAt(to);
     if (peer.state === "equal" || nowMs < peer.dueMs) return;
     peer.state = "asked";
-    peer.dueMs = nowMs + peer.pauseMs;
-    peer.pauseMs = Math.min(maxPauseMs, 2 * peer.pauseMs);
+    peer.dueMs = nowMs + peer.pause.next();
     this.#host.send(to, { kind: "ask", digest: this.#digest });
   }
 
@@ -182,7 +182,11 @@ export class Decrees {
   }
 
   #peerAt(address: Address): Peer {
-    const peer = this.#peers.get(address) ?? { state: "unasked", dueMs: 0, pauseMs: firstPauseMs };
+    const peer = this.#peers.get(address) ?? {
+      state: "unasked",
+      dueMs: 0,
+      pause: new Backoff(firstPauseMs, maxPauseMs),
+    };
     this.#peers.set(address, peer);
     return peer;
   }

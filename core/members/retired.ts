@@ -2,6 +2,7 @@
  * Ends members (CT15), spreads the ends, and hands the absences that member lists lack to the nodes that start (MR02, MR04). The gossip
  * slows down but never stops, since a node that was away may wait for a member long after the member lists have dropped it.
  */
+import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import { sendCollect } from "../collect/context.ts";
@@ -40,7 +41,7 @@ export class RetiredMembers {
   readonly #records: MemberRecords;
   readonly #rng: Rng;
   readonly #timer: TimerSlot;
-  #pauseMs = pauseMs.least;
+  readonly #pause = new Backoff(pauseMs.least, pauseMs.most);
   /** The news of the last rounds, the latest first. */
   #news: End[][] = [[]];
   #askedMs = -Infinity;
@@ -79,7 +80,7 @@ export class RetiredMembers {
     if (news.length === 0) return;
     this.isUnsettled = true;
     if (isNews) this.#news[0]?.push(...news);
-    this.#pauseMs = pauseMs.least;
+    this.#pause.reset();
     this.#timer.armBy(now.monoMs, 0, out);
   }
 
@@ -146,8 +147,7 @@ export class RetiredMembers {
     const alive = [...this.#membership.aliveAddresses()];
     for (let i = 0; i < fanout && alive.length > 0; i++)
       this.#tell(now, alive.splice(this.#rng.below(alive.length), 1)[0] as Address, news, out);
-    this.#timer.arm(now.monoMs, this.#pauseMs, out);
-    this.#pauseMs = Math.min(2 * this.#pauseMs, pauseMs.most);
+    this.#timer.arm(now.monoMs, this.#pause.next(), out);
   }
 
   #hasRecords(now: Now): boolean {

@@ -1,4 +1,5 @@
 /** Keeps a node's reserve of numbers filled, and answers other nodes (`DESIGN.md`). */
+import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
 import { type Rng, shuffle } from "../base/rng.ts";
@@ -47,7 +48,7 @@ export class Allocator {
   readonly #lacking = new Map<number, Want>();
   #search: Iterator<void> | null = null;
   #nextMs = 0;
-  #pauseMs = answerMs;
+  readonly #pause = new Backoff(answerMs, slowMs);
   #nowMs = 0;
 
   constructor(ranges: Ranges, rng: Rng, view: MemberView) {
@@ -137,7 +138,7 @@ export class Allocator {
   #restart(): void {
     this.#search = null;
     this.#nextMs = 0;
-    this.#pauseMs = answerMs;
+    this.#pause.reset();
   }
 
   #searchOn(wants: readonly Want[]): void {
@@ -146,8 +147,7 @@ export class Allocator {
     if (this.#search.next().done !== true) return;
     this.#search = null;
     this.#lacking.clear();
-    this.#nextMs = this.#nowMs + this.#pauseMs;
-    this.#pauseMs = Math.min(2 * this.#pauseMs, slowMs);
+    this.#nextMs = this.#nowMs + this.#pause.next();
   }
 
   /** Sends one request at a time: for a whole reserve, then for a claim, then for whatever doubles the reserve. */

@@ -1,4 +1,5 @@
 /** Keeps the witnesses among the running nodes while hosts are replaced (SQ08, SQ09). Claims alone are too rare for that. */
+import { backoffMs } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
 import { shuffle } from "../base/rng.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
@@ -23,7 +24,7 @@ export class Succession {
   /** The term in which another node last asked for a renewal. */
   #askedInTerm = -1;
   #members = "";
-  #backOff = 1;
+  #doublings = 0;
   #renewMs = Infinity;
   #leaveMs = Infinity;
 
@@ -61,7 +62,7 @@ export class Succession {
     const witnesses = new Set(ranges.witnesses);
     const leads = leader === view.self;
     const members = `${ranges.term} ${view.up.length} ${away.length} ${leader}`;
-    if (members !== this.#members) [this.#members, this.#backOff] = [members, 1];
+    if (members !== this.#members) [this.#members, this.#doublings] = [members, 0];
     const hasLeft = (one: Address): boolean =>
       !view.down.includes(one) && !this.#peers.isStalled(one);
     const isStale =
@@ -78,7 +79,7 @@ export class Succession {
     if (nowMs >= this.#renewMs) {
       this.#renewMs = Infinity;
       // A try that finds the claimant busy has not failed, and a node that is stopping cannot wait long.
-      if (!leads || this.#claimant.isIdle(nowMs)) this.#backOff *= 2;
+      if (!leads || this.#claimant.isIdle(nowMs)) this.#doublings++;
       if (leads) this.#claimant.begin(nowMs, null);
       // If most voters of a claim miss that it was won, as in a restart, too few witnesses remain for the next.
       const voters = view.up.filter((one) => ranges.openVote?.voters.includes(one));
@@ -87,7 +88,7 @@ export class Succession {
         if (to !== view.self) this.#peers.send(to, { kind: "renew" });
     }
     const firstMs = perMemberMs * (view.up.length + 1) + (leads ? 0 : answerMs);
-    const pauseMs = isStale ? Math.min(firstMs * this.#backOff, slowMs) : slowMs;
+    const pauseMs = isStale ? backoffMs(firstMs, slowMs, this.#doublings) : slowMs;
     this.#renewMs = Math.min(this.#renewMs, nowMs + pauseMs);
   }
 

@@ -2,6 +2,7 @@
  * Decides who is asked to confirm a snapshot whose rows no signature proves, and when its sender is believed alone (CT11).
  * The host keeps the unconfirmed snapshots, and compares each further one with them.
  */
+import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
 import { unmetMember } from "../collect/awaited.ts";
 import type { MemberRecords } from "../members/member-records.ts";
@@ -54,7 +55,7 @@ export class Confirmation<Kept extends Unconfirmed> {
   #kept: readonly Kept[] = [];
   /** The members that lack the rows themselves: all of them, or the regional ones. */
   readonly #behind = new Map<Address, Scope>();
-  #retryMs = firstRetryMs;
+  readonly #backoff = new Backoff(firstRetryMs, lastRetryMs);
   #keptAtMs = 0;
 
   /** Oldest first. */
@@ -104,7 +105,7 @@ export class Confirmation<Kept extends Unconfirmed> {
       }
     }
     const ask = [...able].filter(({ isUp }) => isUp).map(({ address }) => address);
-    if (ask.length === 0 && nowMs - this.#keptAtMs >= this.#retryMs) this.#retry(nowMs);
+    if (ask.length === 0 && nowMs - this.#keptAtMs >= this.#backoff.ms) this.#retry(nowMs);
     const absent = [...able].filter(({ isUp }) => !isUp).map(({ address }) => address);
     return { type: "confirm", ask, absent };
   }
@@ -115,7 +116,7 @@ export class Confirmation<Kept extends Unconfirmed> {
     this.drop((one) => this.#kept.length === maxKept && one === this.#kept[0]);
     this.#behind.clear();
     this.#keptAtMs = nowMs;
-    this.#retryMs = Math.min(2 * this.#retryMs, lastRetryMs);
+    this.#backoff.double();
   }
 
   #mayConfirm(member: Witness, sender: Sender, scope: Scope): boolean {

@@ -2,6 +2,7 @@
  * Keeps each member's latest bulletin, and spreads it (ST02). News takes the routes of writes. While any bulletin is in
  * force, the node also compares editions with random members, which covers losses and nodes that forward nothing.
  */
+import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -38,7 +39,7 @@ export class Board {
   readonly #mail = new Map<Address, Set<Address>>();
   #flushedMs = -Infinity;
   #compareMs = Infinity;
-  #pauseMs = pauseMs.least;
+  readonly #pause = new Backoff(pauseMs.least, pauseMs.most);
 
   constructor(members: Members, rng: Rng) {
     this.#members = members;
@@ -118,12 +119,12 @@ export class Board {
     const peers = this.#members.aliveAddresses().filter((member) => member !== self);
     const peer = peers.length === 0 ? undefined : peers[this.#rng.below(peers.length)];
     const goesOn = peer !== undefined && this.#compareWith(nowMs, peer, out);
-    this.#pauseMs = Math.min(2 * this.#pauseMs, pauseMs.most);
-    this.#compareMs = goesOn ? nowMs + this.#pauseMs : Infinity;
+    this.#pause.double();
+    this.#compareMs = goesOn ? nowMs + this.#pause.ms : Infinity;
   }
 
   #compareSoon(nowMs: number): void {
-    this.#pauseMs = pauseMs.least;
+    this.#pause.reset();
     this.#compareMs = Math.min(this.#compareMs, nowMs + pauseMs.least);
   }
 

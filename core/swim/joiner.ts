@@ -4,6 +4,7 @@
  * not met or that has left. So a partition of any length ends by itself, and a seed that restarts with no seeds of its
  * own is found again. The rate is constant for the cluster as a whole.
  */
+import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
 import { type Address, stemOf } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
@@ -43,7 +44,7 @@ export class Joiner {
   #former: ReadonlySet<unknown> = new Set();
   /** True until a seed has answered. */
   #joining = false;
-  #retryMs = 0;
+  readonly #backoff: Backoff;
   #replyBudget = 0;
   #replyBudgetMs = 0;
 
@@ -51,6 +52,7 @@ export class Joiner {
     this.#context = context;
     this.#claims = claims;
     this.#prober = prober;
+    this.#backoff = new Backoff(context.config.joinRetryMs, context.config.joinRetryMaxMs);
   }
 
   get joining(): boolean {
@@ -91,14 +93,14 @@ export class Joiner {
 
   #begin(now: Now, out: Effect[]): void {
     this.#joining = true;
-    this.#retryMs = this.#context.config.joinRetryMs;
+    this.#backoff.reset();
     this.ask(now, out);
   }
 
   /** Asks the seeds, and again later while none has answered. */
   ask(now: Now, out: Effect[]): void {
     if (!this.#joining) return;
-    const { config, timingRng, writer, roster } = this.#context;
+    const { timingRng, writer, roster } = this.#context;
     const chosen = [...this.#some(this.#seeds), ...this.#some(this.#known)];
     // A seed that has left never answers. The members that brought that news are of its cluster.
     if (roster.peers > 0 && (this.trustsPeers || chosen.some((seed) => this.#hasLeft(seed))))
@@ -109,8 +111,7 @@ export class Joiner {
     this.#context.writeUpdates(now, 1);
     const bytes = writer.finish();
     for (const seed of chosen) this.#context.sendBytes(seed, "join", true, bytes, out);
-    const delay = this.#retryMs * this.#context.pace.factor * (0.75 + timingRng.unit() / 2);
-    this.#retryMs = Math.min(this.#retryMs * 2, config.joinRetryMaxMs);
+    const delay = this.#backoff.next() * this.#context.pace.factor * (0.75 + timingRng.unit() / 2);
     this.#context.arm(timerJoin, now, delay, out);
   }
 

@@ -1,4 +1,5 @@
 /** Keeps the electors among the running members while hosts come and go (TU15). `DESIGN.md` says why that is safe. */
+import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import { type Rng, shuffle } from "../base/rng.ts";
@@ -40,7 +41,7 @@ export class Renewal {
   #attempt: Attempt | null = null;
   /** Since when the electors have differed from the running members. */
   #differsSinceMs = Infinity;
-  #pauseMs = reviewMs;
+  readonly #pause = new Backoff(reviewMs, longestPauseMs);
 
   constructor(view: TurnView, electors: Electors, rng: Rng) {
     this.#view = view;
@@ -69,7 +70,7 @@ export class Renewal {
     if (attempt.awaited.size === 0) return this.#conclude(now, attempt, out);
     // A lost host must not delay the renewal. But a node that knows no roll may hear of one from the last to answer.
     if (attempt.receipts.size > attempt.awaited.size && this.#electors.rolls.inForce.term > 0)
-      this.dueMs = Math.min(this.dueMs, now.monoMs + this.#pauseMs);
+      this.dueMs = Math.min(this.dueMs, now.monoMs + this.#pause.ms);
   }
 
   #review(now: Now, out: TurnEffect[]): void {
@@ -79,7 +80,7 @@ export class Renewal {
     const waitMs = this.#waitMs(members, running);
     if (waitMs === Infinity) {
       this.#differsSinceMs = Infinity;
-      this.#pauseMs = reviewMs;
+      this.#pause.reset();
       // No notice says that a silence is over.
       const hasSilent = members.some(({ state }) => state === "silent");
       this.dueMs = hasSilent ? now.monoMs + receiptMs : Infinity;
@@ -130,12 +131,12 @@ export class Renewal {
       awaited: new Set(to.map(({ address }) => address)),
       receipts: new Map(),
     };
-    this.dueMs = now.monoMs + receiptMs + this.#pauseMs;
+    this.dueMs = now.monoMs + receiptMs + this.#pause.ms;
   }
 
   #conclude(now: Now, { offer, digest, receipts }: Attempt, out: TurnEffect[]): void {
     this.#attempt = null;
-    this.dueMs = now.monoMs + this.#pauseMs;
+    this.dueMs = now.monoMs + this.#pause.ms;
     if (digest !== this.#electors.digest || !this.#view.isReady) return;
     const members = this.#members(now);
     const running = members.filter((member) => this.#isRunning(member));
@@ -144,14 +145,14 @@ export class Renewal {
       this.#electors.learn({ inForce: this.#electors.latest, pending: [] });
       this.#offer(running, [], out);
       this.#differsSinceMs = Infinity;
-      this.#pauseMs = reviewMs;
+      this.#pause.reset();
       return this.changed(now.monoMs);
     }
     // The first offer only finds out which migrations the electors must hold.
     const named = [...receipts.values()].flatMap(({ migrations }) => migrations);
     const after = latestOfEach(named.filter((head) => this.#view.holds(head)));
     if (offer.after.length === 0 && after.length > 0) this.#begin(now, running, after, out);
-    else this.#pauseMs = Math.min(2 * this.#pauseMs, longestPauseMs);
+    else this.#pause.double();
   }
 
   #offer(members: readonly TurnMember[], after: readonly Head[], out: TurnEffect[]): RollOffer {

@@ -3,6 +3,7 @@
  * (`wait=N|all|decided`). Also answers the peers' questions. This state machine runs beside the replica and only reads
  * from it.
  */
+import { Backoff } from "../base/backoff.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Replica } from "../node/replica.ts";
@@ -48,7 +49,7 @@ interface Wait extends WaitRequest {
   /** What this node held when it first asked, if the peers must hold that too. */
   seen: Position | null;
   readonly applied: Set<Address>;
-  againMs: number;
+  readonly again: Backoff;
   /** How many members may have been asked by now. */
   breadth: number;
 }
@@ -140,7 +141,7 @@ export class Waits {
       asked: null,
       seen: null,
       applied: new Set(),
-      againMs: firstAgainMs,
+      again: new Backoff(firstAgainMs, lastAgainMs),
       breadth: typeof request.peers === "number" ? request.peers + sparePeers : Infinity,
     };
     this.#waits.set(wait.id, wait);
@@ -227,14 +228,14 @@ export class Waits {
       if (!wait.applied.has(peer)) this.#ask(peer, wait, out);
     wait.breadth = nowMs < halfTimeMs(wait) ? wait.breadth * widening : Infinity;
     if (typeof wait.peers === "number" && wait.asked !== null) this.#widen(wait, out);
-    wait.againMs = Math.min(2 * wait.againMs, lastAgainMs);
+    wait.again.double();
     this.#arm(nowMs, wait, out);
   }
 
   #arm(nowMs: number, wait: Wait, out: WaitEffect[]): void {
     if (!this.#waits.has(wait.id)) return;
     const dueMs = wait.breadth < Infinity ? halfTimeMs(wait) : wait.untilMs;
-    out.push({ type: "timer", token: wait.id, delayMs: Math.min(wait.againMs, dueMs - nowMs) });
+    out.push({ type: "timer", token: wait.id, delayMs: Math.min(wait.again.ms, dueMs - nowMs) });
   }
 
   #sweepLater(out: WaitEffect[]): void {

@@ -1,4 +1,5 @@
 /** Retries a request when its node is unreachable or overloaded, on the same node or the next. */
+import { backoffMs } from "../../core/base/backoff.ts";
 import type { Connection } from "./connection.ts";
 import { PatinaError } from "./patina-error.ts";
 
@@ -7,7 +8,7 @@ const longestDelayMs = 2000;
 
 /** Exponential backoff, with jitter so that clients do not all retry at once. @param tries counted from 0 */
 export function delayMs(tries: number): number {
-  return Math.min(longestDelayMs, firstDelayMs * 2 ** tries) * (0.5 + Math.random());
+  return backoffMs(firstDelayMs, longestDelayMs, tries) * (0.5 + Math.random());
 }
 
 /** Sleeps. Resolves early, without throwing, if the signal is aborted. */

@@ -3,6 +3,7 @@
  * short cut: stream messages wait for a retransmission. After a longer one it is closed, and every message, datagrams
  * too, waits for a new handshake. Only pairs of nodes that have lost a packet to a cut have any state.
  */
+import { backoffMs } from "../../core/base/backoff.ts";
 import { evCall } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { CutReason } from "./cuts.ts";
@@ -141,9 +142,9 @@ export class QuicConnections {
     this.#after(handshakeRetryUs, () => this.#attempt(connection, 2));
     this.#after(quicLimits.dialTimeoutMs * 1000, () => {
       const { minBackoffMs, maxBackoffMs } = quicLimits;
-      const backoffMs = Math.min(minBackoffMs << Math.min(end.failures++, 16), maxBackoffMs);
+      const waitMs = backoffMs(minBackoffMs, maxBackoffMs, end.failures++);
       end.dialling = false;
-      end.retryAtUs = this.#kernel.nowUs + backoffMs * 1000;
+      end.retryAtUs = this.#kernel.nowUs + waitMs * 1000;
       this.#dropHeld(connection, end);
     });
   }

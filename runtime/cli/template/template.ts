@@ -2,6 +2,7 @@
 import { setMaxListeners } from "node:events";
 import { unwatchFile, watchFile } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Backoff } from "../../../core/base/backoff.ts";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { pause } from "../../client/repeat.ts";
 import { CliError, type ExitCode, exitCodes, systemReason } from "../common/exit-codes.ts";
@@ -150,7 +151,7 @@ class LiveTemplate {
   #lastError: { readonly what: string; readonly reportedMs: number } | null = null;
   #refusedSinceMs: number | null = null;
   #retry: NodeJS.Timeout | undefined;
-  #retryMs = firstRetryMs;
+  readonly #backoff = new Backoff(firstRetryMs, longestRetryMs);
   #isFirst = true;
   /** Counts the changes that called for the command, so that only the latest repeats it. */
   #changes = 0;
@@ -223,7 +224,7 @@ class LiveTemplate {
       this.#isFirst = false;
       this.#renderings.succeeded = rendering;
       this.#lastError = this.#refusedSinceMs = null;
-      this.#retryMs = firstRetryMs;
+      this.#backoff.reset();
     } catch (error) {
       if (!this.#signal.aborted) this.#failed(error);
     } finally {
@@ -236,8 +237,9 @@ class LiveTemplate {
     const { command } = this.#job;
     const change = ++this.#changes;
     if ((await followUp(this.#job, changed, this.#shared)) === null || command === null) return;
-    for (let pauseMs = firstRetryMs; ; pauseMs = Math.min(2 * pauseMs, longestRetryMs)) {
-      await pause(pauseMs, this.#signal);
+    const backoff = new Backoff(firstRetryMs, longestRetryMs);
+    for (;;) {
+      await pause(backoff.next(), this.#signal);
       const isDone = await this.#shared.followUps.hasSucceeded(command);
       if (isDone || this.#signal.aborted || change !== this.#changes) return;
       if ((await followUp(this.#job, false, this.#shared)) === null) break;
@@ -271,12 +273,11 @@ class LiveTemplate {
       this.#source.forget();
     } else if (error instanceof TemplateError) return;
     else this.#answers.end();
-    if (isAway) this.#retryMs = pollEveryMs;
+    if (isAway) this.#backoff.ms = pollEveryMs;
     // The token's file may be replaced at any moment, and a refusal costs the node little.
-    if (isRefused) this.#retryMs = firstRetryMs;
+    if (isRefused) this.#backoff.reset();
     clearTimeout(this.#retry);
-    this.#retry = setTimeout(() => this.#markDue(), this.#retryMs).unref();
-    this.#retryMs = Math.min(2 * this.#retryMs, longestRetryMs);
+    this.#retry = setTimeout(() => this.#markDue(), this.#backoff.next()).unref();
   }
 
   /** Polls, so that it also works for files that are replaced, symlinked or mounted from elsewhere. */

@@ -2,6 +2,7 @@
  * Live queries for UIs. Components with the same query share one subscription, which briefly outlives its last
  * listener.
  */
+import { backoffMs } from "../../../core/base/backoff.ts";
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { PatinaClient } from "../client.ts";
 import type { LiveConnection, LiveFollower } from "../live-follower.ts";
@@ -125,7 +126,7 @@ class SharedQuery {
   #retryLater(error: Error): void {
     const { first, most, maxIfCostly } = retryMs;
     const isCheap = cheapRefusals.has((error as PatinaError).code);
-    const ms = Math.min(first * 2 ** this.#refusals++, isCheap ? most : maxIfCostly);
+    const ms = backoffMs(first, isCheap ? most : maxIfCostly, this.#refusals++);
     this.#retryTimer = setTimeout(() => (this.#follower = this.#follow()), ms);
   }
 

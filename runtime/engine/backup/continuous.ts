@@ -2,6 +2,7 @@
  * Makes backups at an interval, each in its own process that yields to the node. The first is due when the last one is
  * old enough, whichever process made it, so a restart does not trigger a backup. Failures are retried with backoff.
  */
+import { backoffMs } from "../../../core/base/backoff.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { BackupConfig, NodeConfig } from "../config/node-config.ts";
 import type { Logger } from "../observe/logger.ts";
@@ -120,7 +121,7 @@ export class ContinuousBackup {
       this.#failed++;
       counts.backup_failures_total++;
       counts.backup_failing = 1;
-      const ms = Math.min(this.#intervalMs, againMs * 2 ** Math.min(this.#failed - 1, 20));
+      const ms = backoffMs(againMs, this.#intervalMs, this.#failed - 1);
       const { why } = answer;
       log.warn({ why, againSeconds: Math.round(ms / 1000) }, "no backup could be made");
       this.#schedule(ms);

@@ -5,6 +5,7 @@
  */
 import type { Socket } from "node:net";
 import { isDeepStrictEqual } from "node:util";
+import { backoffMs } from "../../../core/base/backoff.ts";
 import { endsWithin } from "../../base/process/ends-within.ts";
 import type { ApiConfig, NodeConfig } from "../../engine/config/node-config.ts";
 import { connectionLimit } from "../common/tcp-listener.ts";
@@ -303,7 +304,7 @@ export class ApiWorkers {
     for (const socket of left) if (!this.take(socket)) api.take(socket);
     if (worker.isLeaving) return;
     if (!worker.isUp) {
-      this.#againMs = performance.now() + Math.min(againMs * 2 ** this.#failed++, maxAgainMs);
+      this.#againMs = performance.now() + backoffMs(againMs, maxAgainMs, this.#failed++);
       log.warn({ pid: worker.pid }, "could not start an API worker; retrying");
       return;
     }

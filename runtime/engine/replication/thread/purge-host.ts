@@ -1,5 +1,6 @@
 /** Runs the schedule of purges (`core/collect/schedule.ts`) and operators' requests for one, with real clocks and the transport. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Backoff } from "../../../../core/base/backoff.ts";
 import type { Address } from "../../../../core/base/ids.ts";
 import { type MemberErasure, PurgeInquiry } from "../../../../core/collect/inquiry.ts";
 import { PurgeSchedule } from "../../../../core/collect/schedule.ts";
@@ -83,11 +84,10 @@ export class PurgeHost {
     if (!mayAsk) return inquiry.report(performance.now());
     this.#inquiries.set(id, inquiry);
     host.handle({ type: "hurry" });
-    let pauseMs = askEvery.leastMs;
+    const pause = new Backoff(askEvery.leastMs, askEvery.mostMs);
     do {
       inquiry.ask(performance.now());
-      await sleep(pauseMs, undefined, { ref: false });
-      pauseMs = Math.min(2 * pauseMs, askEvery.mostMs);
+      await sleep(pause.next(), undefined, { ref: false });
     } while (!inquiry.isSettled && performance.now() < untilMs);
     this.#inquiries.delete(id);
     return inquiry.report(performance.now());

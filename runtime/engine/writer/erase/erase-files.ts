@@ -2,6 +2,7 @@
  * Removes the values that a purge covers from the node's files, once the store has dropped them from its tables
  * (docs/reference/erasure.md). Other copies in the database go first, since removing them leaves free space to clear.
  */
+import { backoffMs } from "../../../../core/base/backoff.ts";
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import { thresholds } from "../../../base/process/thresholds.ts";
@@ -68,7 +69,7 @@ export class FileErasure {
       const told = storeError(this.#store.engine.db.name, error);
       if (told?.damaged === true) throw told;
       const why = `clearing its files has failed: ${(told ?? (error as Error)).message}`;
-      const ms = failure === null ? pauseMs.first : Math.min(2 * failure.pauseMs, pauseMs.longest);
+      const ms = failure === null ? pauseMs.first : backoffMs(failure.pauseMs, pauseMs.longest, 1);
       this.#failure = { why, untilMs: machineMs() + ms, pauseMs: ms };
       return { type: "waiting", why };
     }

@@ -6,6 +6,7 @@
  */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
+import { Backoff } from "../../../../../core/base/backoff.ts";
 import { address, type Address } from "../../../../../core/base/ids.ts";
 import type { Seeds as SeedList } from "../../../../../core/life/arrival.ts";
 import { formatHostPort, parseHostPort } from "../../../transport/address.ts";
@@ -48,7 +49,7 @@ export class SeedWatch {
   /** The addresses of this node, if peers know it by a name. */
   #aliases: readonly string[] = [];
   #reported: readonly Address[] | null = null;
-  #retryMs: number;
+  readonly #backoff: Backoff;
   #resolvedMs = 0;
   #timer: NodeJS.Timeout | null = null;
   #stopped = false;
@@ -56,7 +57,7 @@ export class SeedWatch {
   constructor(options: SeedWatchOptions) {
     this.#options = options;
     this.#times = { ...usual, ...options.times };
-    this.#retryMs = this.#times.retryMs;
+    this.#backoff = new Backoff(this.#times.retryMs, this.#times.aloneMs);
   }
 
   /** Resolves when the seeds have been looked up and reported for the first time. */
@@ -132,9 +133,9 @@ export class SeedWatch {
   }
 
   #schedule(): void {
-    const { retryMs, aloneMs } = this.#times;
-    this.#retryMs = this.#failing.size === 0 ? retryMs : Math.min(this.#retryMs * 2, aloneMs);
-    const waitMs = this.#failing.size === 0 ? aloneMs : this.#retryMs;
+    if (this.#failing.size === 0) this.#backoff.reset();
+    else this.#backoff.double();
+    const waitMs = this.#failing.size === 0 ? this.#times.aloneMs : this.#backoff.ms;
     this.#timer = setTimeout(() => this.#due(), waitMs);
     this.#timer.unref();
   }

@@ -7,6 +7,7 @@
  * Unsigned data is handled here too: row states (repair) are rejected, since nothing proves their author, and markers
  * need a witness (`marker-witness.ts`).
  */
+import { backoffMs } from "../../../../../core/base/backoff.ts";
 import type { ActorId, Address } from "../../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../../core/node/store.ts";
 import { decodeMessage, kindOf, regionalHeadBytes } from "../../../../../core/wire/envelope.ts";
@@ -242,7 +243,7 @@ export class SignatureGate {
     if (this.#conduct.size >= maxPeers) this.#conduct.clear();
     const before = this.#conduct.get(from.address);
     const again = before !== undefined && nowMs < before.untilMs + maxPenaltyMs;
-    const penaltyMs = again ? Math.min(before.penaltyMs * 2, maxPenaltyMs) : firstPenaltyMs;
+    const penaltyMs = again ? backoffMs(before.penaltyMs, maxPenaltyMs, 1) : firstPenaltyMs;
     this.#conduct.set(from.address, { untilMs: nowMs + penaltyMs, penaltyMs });
   }
 

@@ -1,0 +1,35 @@
+/** Exponential backoff. A caller that needs jitter adds it from its own random numbers. */
+
+/** The delay after `doublings` failures beyond the first. */
+export function backoffMs(firstMs: number, maxMs: number, doublings: number): number {
+  return Math.min(firstMs * 2 ** doublings, maxMs);
+}
+
+/** A delay that doubles, up to `maxMs`, until it is reset. */
+export class Backoff {
+  /** The present delay. */
+  ms: number;
+  readonly #firstMs: number;
+  readonly #maxMs: number;
+
+  constructor(firstMs: number, maxMs: number) {
+    this.ms = firstMs;
+    this.#firstMs = firstMs;
+    this.#maxMs = maxMs;
+  }
+
+  double(): void {
+    this.ms = backoffMs(this.ms, this.#maxMs, 1);
+  }
+
+  /** Returns the present delay, and doubles the next. */
+  next(): number {
+    const { ms } = this;
+    this.double();
+    return ms;
+  }
+
+  reset(): void {
+    this.ms = this.#firstMs;
+  }
+}
