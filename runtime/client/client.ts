@@ -6,7 +6,7 @@ import { nameOf } from "./address.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
 import type { Request } from "./exchange.ts";
 import { linesWithHeartbeat } from "./heartbeat.ts";
-import { type HistoryOptions, historyQuery, readHistory } from "./history.ts";
+import { type HistoryOptions, historyQuery } from "./history.ts";
 import { LiveQuery, type SubscribeOptions } from "./live-query.ts";
 import { HeldLocks, type Lock, type LockOptions } from "./lock.ts";
 import type {
@@ -385,8 +385,9 @@ export class PatinaClient {
    */
   async history(options: HistoryOptions = {}): Promise<HistoryAnswer> {
     const path = withQuery("/v1/history", historyQuery(options));
+    const read = (text: string) => parseExactJson(text, valueReader(options)) as HistoryAnswer;
     return await this.#withRetries((node) =>
-      this.#connection.json({ method: "GET", path, node }, (text) => readHistory(text, options)),
+      this.#connection.json({ method: "GET", path, node }, read),
     );
   }
 

@@ -1,10 +1,6 @@
-/** The question and the answer of `PatinaClient.history`. */
-import { readCell, readList } from "./answer-lines.ts";
+/** The question of `PatinaClient.history`. */
 import { type Parameter, parameterText } from "./parameter-text.ts";
-import { listOf, readObject } from "./transaction-answer.ts";
-import { type Value, type ValueOptions, valueReader } from "./values.ts";
-import type { HistoryAnswer } from "./wire/history.ts";
-import { JsonText } from "./wire/json-text.ts";
+import type { ValueOptions } from "./values.ts";
 
 /** Which transactions to list. All conditions that are given must hold. */
 export interface HistoryOptions extends ValueOptions {
@@ -37,30 +33,4 @@ export function historyQuery(options: HistoryOptions): Record<string, string | n
     time instanceof Date ? (time.toJSON() ?? String(time)) : time,
   );
   return { table, key, by, node, id, since, until, before, limit, rows };
-}
-
-/** @throws JsonSyntaxError */
-export function readHistory(text: string, options: ValueOptions): HistoryAnswer {
-  const json = new JsonText(text);
-  const read = valueReader(options);
-  const values = (): unknown => (json.takesWord("null") ? null : readValues(json, read));
-  const parameters = (): unknown => (json.peek() === "[" ? readList(json).map(read) : values());
-  const statements = (): unknown =>
-    json.takesWord("null") ? null : listOf(json, () => readObject(json, { parameters }));
-  const changes = (): unknown =>
-    listOf(json, () => readObject(json, { key: values, old: values, new: values }));
-  const transactions = (): unknown => listOf(json, () => readObject(json, { statements, changes }));
-  return readObject(json, { transactions }) as HistoryAnswer;
-}
-
-function readValues(json: JsonText, read: (value: Value) => Value): Record<string, Value> {
-  const entries: [string, Value][] = [];
-  json.expect("{");
-  if (json.takes("}")) return {};
-  do {
-    const name = json.string();
-    json.expect(":");
-    entries.push([name, read(readCell(json))]);
-  } while (json.more("}"));
-  return Object.fromEntries(entries);
 }

@@ -17,7 +17,7 @@ export function readTransaction(text: string, read: (value: Value) => Value): un
 }
 
 /** @param special custom readers for some keys; the other values are parsed as plain JSON. */
-export function readObject(
+function readObject(
   json: JsonText,
   special: Readonly<Record<string, () => unknown>>,
 ): unknown {
@@ -33,7 +33,7 @@ export function readObject(
   return Object.fromEntries(entries);
 }
 
-export function listOf<T>(json: JsonText, read: () => T): T[] {
+function listOf<T>(json: JsonText, read: () => T): T[] {
   const list: T[] = [];
   json.expect("[");
   if (json.takes("]")) return list;

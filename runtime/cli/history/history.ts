@@ -1,6 +1,6 @@
 /** `patina history`. */
 import type { HistoryOptions } from "../../client/client.ts";
-import { historyText } from "../../client/wire/history-text.ts";
+import { exactJson } from "../../client/wire/exact-json.ts";
 import { parseTransactionId } from "../../client/wire/transaction-id.ts";
 import { type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
@@ -40,7 +40,7 @@ export async function historyCommand(
     const wanted = { id, table, key, by, node, since, until, before };
     return await client.history({ ...wanted, limit, rows, exact: true });
   });
-  if (flags.json === true) terminal.print(historyText(answer));
+  if (flags.json === true) terminal.print(exactJson(answer));
   else {
     const asked = isId ? "transaction" : isRow ? "row" : "list";
     answer.transactions.forEach((transaction, i) => {

@@ -3,18 +3,19 @@ import type { Value } from "../../../core/crdt/value.ts";
 import { JsonText } from "./json-text.ts";
 import { exactText } from "./value-text.ts";
 
-/** The fields that hold a row's values by column, and those that hold one value. */
-const rowFields = new Set(["key", "old", "new"]);
+/** The fields that hold values by name or position, and those that hold one value. */
+const rowFields = new Set(["key", "old", "new", "parameters"]);
 const valueFields = new Set(["amount"]);
 
 export function exactJson(data: unknown, field = ""): string {
   if (valueFields.has(field)) return exactText(data as Value);
   if (typeof data !== "object" || data === null) return JSON.stringify(data);
-  if (Array.isArray(data)) return `[${data.map((item) => exactJson(item)).join()}]`;
-  const members = Object.entries(data).map(([name, value]) => {
-    const text = rowFields.has(field) ? exactText(value as Value) : exactJson(value, name);
-    return `${JSON.stringify(name)}:${text}`;
-  });
+  const textOf = (value: unknown, name = ""): string =>
+    rowFields.has(field) ? exactText(value as Value) : exactJson(value, name);
+  if (Array.isArray(data)) return `[${data.map((item) => textOf(item)).join()}]`;
+  const members = Object.entries(data)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `${JSON.stringify(name)}:${textOf(value, name)}`);
   return `{${members.join()}}`;
 }
 
@@ -30,17 +31,18 @@ export function parseExactJson(text: string, read: (value: Value) => Value): unk
   };
   const value = (): Value => {
     if (json.peek() === '"') return json.string();
-    if (json.peek() === "[") return Uint8Array.from(JSON.parse(json.skip()) as number[]);
+    if (json.peek() === "[") return json.bytes();
     return json.takesWord("null") ? null : read(json.number());
   };
   const any = (field: string): unknown => {
     if (valueFields.has(field)) return value();
-    if (json.takes("[")) return items("]", () => any(""));
+    const inner = (name = ""): unknown => (rowFields.has(field) ? value() : any(name));
+    if (json.takes("[")) return items("]", inner);
     if (!json.takes("{")) return JSON.parse(json.skip());
     const members = items("}", () => {
       const name = json.string();
       json.expect(":");
-      return [name, rowFields.has(field) ? value() : any(name)] as const;
+      return [name, inner(name)] as const;
     });
     return Object.fromEntries(members);
   };

@@ -1,7 +1,7 @@
 /** `GET /v1/history`: recent transactions, with their old and new values. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { readList } from "../../../client/answer-lines.ts";
-import { historyText } from "../../../client/wire/history-text.ts";
+import { exactJson } from "../../../client/wire/exact-json.ts";
 import { JsonSyntaxError, JsonText } from "../../../client/wire/json-text.ts";
 import { parseTransactionId, type TransactionId } from "../../../client/wire/transaction-id.ts";
 import { lifetimeMs, lifetimePattern } from "../../../engine/config/lifetime.ts";
@@ -17,7 +17,7 @@ const timeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\
 
 export async function history(ctx: ApiContext, exchange: Exchange): Promise<void> {
   const answer = await askHistory(ctx.service, callerOf(exchange), requestOf(queryOf(exchange)));
-  const text = historyText(answer);
+  const text = exactJson(answer);
   exchange.takeOver();
   ctx.bodies.holdAnswer(exchange.response, text.length);
   answerJson(exchange.response, 200, text, { "cache-control": "no-store" });
