@@ -4,13 +4,13 @@
  */
 import type { ApiContext } from "../api-context.ts";
 import { type ApiRequest, callerOf } from "../exchange.ts";
-import { allowsIncomplete, queryOf } from "../routes/request-options.ts";
+import * as queryStrings from "../routes/query-strings.ts";
 
 export async function textParameters(
   ctx: ApiContext,
   request: ApiRequest,
 ): Promise<{ readonly text: readonly number[] }> {
   const statement = await ctx.statements.one(request);
-  if (!allowsIncomplete(queryOf(request))) await ctx.service.whenReadable();
+  if (!queryStrings.inspection.read(request).allow_incomplete) await ctx.service.whenReadable();
   return { text: await ctx.service.textParameters(callerOf(request), statement) };
 }

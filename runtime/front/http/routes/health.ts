@@ -1,7 +1,7 @@
 /** `/v1/health`, `/livez`, `/readyz`: the health, liveness and readiness checks. */
 import type { ApiContext } from "../api-context.ts";
 import { answer, type Exchange } from "../exchange.ts";
-import { badParameter, numberOf, queryOf } from "./request-options.ts";
+import * as queryStrings from "./query-strings.ts";
 import { realText } from "../../../client/wire/value-text.ts";
 import { transientStates } from "../../../../core/life/readiness.ts";
 
@@ -11,31 +11,22 @@ import { transientStates } from "../../../../core/life/readiness.ts";
  * without writes has no gaps, no lag and no queue.
  */
 export async function health(ctx: ApiContext, exchange: Exchange): Promise<void> {
-  const query = queryOf(exchange);
-  const maxGaps = numberOf(query, "gaps");
-  const maxLag = numberOf(query, "p99_lag");
-  const maxQueue = numberOf(query, "max_queue");
-  // Lag alone may be a late sender's fault. With this bound, lag counts only while changes are queued here.
-  const lagQueue = numberOf(query, "queue_size");
-  const failure = numberOf(query, "failure_status") ?? 503;
-  if (!Number.isInteger(failure) || failure < 200 || failure > 599) {
-    throw badParameter("failure_status", "an HTTP status from 200 to 599");
-  }
+  const bounds = queryStrings.health.read(exchange);
   const status = await ctx.service.node.status(true);
   const { gaps, members, p99Lag, queueSize, storeFailing, unreadable } = status;
   const unwell =
     storeFailing !== null ||
     unreadable !== null ||
-    (maxGaps !== null && gaps > maxGaps) ||
-    (maxLag !== null && p99Lag > maxLag && (lagQueue === null || queueSize > lagQueue)) ||
-    (maxQueue !== null && queueSize > maxQueue);
+    gaps > (bounds.gaps ?? Infinity) ||
+    (p99Lag > (bounds.p99_lag ?? Infinity) && queueSize > (bounds.queue_size ?? -1)) ||
+    queueSize > (bounds.max_queue ?? Infinity);
   const alive = members.alive + members.suspect;
   const why =
     (storeFailing === null ? "" : `,"store_failing":${JSON.stringify(storeFailing)}`) +
     (unreadable === null ? "" : `,"unreadable":${JSON.stringify(unreadable)}`);
   answer(
     exchange,
-    unwell ? failure : 200,
+    unwell ? bounds.failure_status : 200,
     `{"response":{"gaps":${gaps},"members":${alive},"p99_lag":${realText(p99Lag)},"queue_size":${queueSize}${why}}}`,
   );
 }

@@ -8,15 +8,13 @@ import { lifetimeMs, lifetimePattern } from "../../../engine/config/lifetime.ts"
 import { askHistory, type HistoryRequest } from "../../../engine/service/history/ask-history.ts";
 import type { ApiContext } from "../api-context.ts";
 import { answerJson, callerOf, type Exchange } from "../exchange.ts";
-import { badParameter, numberOf, queryOf, type QueryString } from "./request-options.ts";
-
-const limits = { usual: 20, least: 1, most: 1000 };
-const rowLimits = { usual: 10, least: 0, most: 10_000 };
+import * as queryStrings from "./query-strings.ts";
+import { badParameter } from "./request-options.ts";
 
 const timeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/;
 
 export async function history(ctx: ApiContext, exchange: Exchange): Promise<void> {
-  const answer = await askHistory(ctx.service, callerOf(exchange), requestOf(queryOf(exchange)));
+  const answer = await askHistory(ctx.service, callerOf(exchange), requestOf(exchange));
   const text = exactJson(answer);
   exchange.takeOver();
   ctx.bodies.holdAnswer(exchange.response, text.length);
@@ -24,18 +22,19 @@ export async function history(ctx: ApiContext, exchange: Exchange): Promise<void
 }
 
 /** @throws ApiError */
-function requestOf(query: QueryString): HistoryRequest {
+function requestOf(exchange: Exchange): HistoryRequest {
+  const query = queryStrings.history.read(exchange);
   const request = {
-    table: textOf(query, "table"),
-    key: keyOf(query),
-    token: textOf(query, "by"),
-    node: textOf(query, "node"),
-    id: idOf(query, "id"),
-    before: idOf(query, "before"),
-    sinceMs: timeOf(query, "since"),
-    untilMs: timeOf(query, "until"),
-    limit: countOf(query, "limit", limits),
-    rows: countOf(query, "rows", rowLimits),
+    table: query.table,
+    key: keyOf(query.key),
+    token: query.by,
+    node: query.node,
+    id: idOf(query.id, "id"),
+    before: idOf(query.before, "before"),
+    sinceMs: timeOf(query.since, "since"),
+    untilMs: timeOf(query.until, "until"),
+    limit: query.limit,
+    rows: query.rows,
   };
   const { key, table, id, node, sinceMs = -Infinity, untilMs = Infinity } = request;
   if (key !== undefined && table === undefined) throw badParameter("table", "given with key");
@@ -44,14 +43,7 @@ function requestOf(query: QueryString): HistoryRequest {
   return request;
 }
 
-function textOf(query: QueryString, name: string): string | undefined {
-  const text = query[name];
-  if (text === undefined || (typeof text === "string" && text !== "")) return text;
-  throw badParameter(name, "given once, and not be empty");
-}
-
-function keyOf(query: QueryString): Value[] | undefined {
-  const text = textOf(query, "key");
+function keyOf(text: string | undefined): Value[] | undefined {
   if (text === undefined) return undefined;
   try {
     const json = new JsonText(text);
@@ -64,24 +56,16 @@ function keyOf(query: QueryString): Value[] | undefined {
   throw badParameter("key", 'a JSON list of the primary key\'s values, such as [7] or ["eu","m1"]');
 }
 
-function idOf(query: QueryString, name: string): TransactionId | undefined {
-  const text = textOf(query, name);
+function idOf(text: string | undefined, name: string): TransactionId | undefined {
   const id = text === undefined ? undefined : parseTransactionId(text);
   if (id === null) throw badParameter(name, "the id of a transaction, such as web-3:1042");
   return id;
 }
 
-function timeOf(query: QueryString, name: string): number | undefined {
-  const text = textOf(query, name);
+function timeOf(text: string | undefined, name: string): number | undefined {
   if (text === undefined) return undefined;
   if (lifetimePattern.test(text)) return Date.now() - lifetimeMs(text);
   const ms = timeForm.test(text) ? Date.parse(text) : Number.NaN;
   if (!Number.isNaN(ms)) return ms;
   throw badParameter(name, "a time such as 2026-12-24T03:00:00Z, or a time before now such as 10m");
-}
-
-function countOf(query: QueryString, name: string, { usual, least, most }: typeof limits): number {
-  const count = numberOf(query, name) ?? usual;
-  if (Number.isInteger(count) && count >= least && count <= most) return count;
-  throw badParameter(name, `a whole number from ${least} to ${most}`);
 }

@@ -1,8 +1,9 @@
 /**
- * The content of `/v1/openapi.json`. A body that has a validator is described by it. The other schemas are only
- * documentation: statements, for example, have a parser of their own, for speed.
+ * The content of `/v1/openapi.json`. Query strings and most bodies are described by their validators. Statements have a
+ * parser of their own, for speed, and the catalog reads its bodies as it reads Consul's files. Their schemas, like
+ * those of the answers, are only documentation.
  */
-import { type GenericSchema, omit } from "valibot";
+import { type GenericSchema, getDescription, type ObjectEntries, omit } from "valibot";
 import packageJson from "../../../../package.json" with { type: "json" };
 import { errorStatus } from "../api-error.ts";
 import type { Route } from "../server/router.ts";
@@ -10,18 +11,14 @@ import { openings } from "../streams/shared-streams.ts";
 import { orderBody } from "./agreement.ts";
 import { lockBody, openBody } from "./locks.ts";
 import * as operations from "./operations.ts";
+import * as queryStrings from "./query-strings.ts";
 import { revertBody } from "./revert.ts";
 import { tableStatsBody } from "./table-stats.ts";
 
-interface Fields {
-  readonly required?: readonly string[];
-  readonly properties: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
-}
-
 export interface RouteSchema {
   readonly summary: string;
-  readonly querystring?: Fields;
-  readonly headers?: Fields;
+  readonly query?: { readonly entries: ObjectEntries };
+  readonly headers?: readonly string[];
   /** A validator or a JSON Schema. */
   readonly body?: object;
   /** By status. */
@@ -72,11 +69,22 @@ function operationOf(path: string, schema: RouteSchema): object {
     security,
     response = { 200: { description: "Default Response" } },
   } = schema;
-  const [, name] = path.split(":");
+  const [, ...names] = path.split(":");
   const parameters = [
-    ...parametersOf("query", schema.querystring),
-    ...(name === undefined ? [] : [{ schema: text, in: "path", name, required: true }]),
-    ...parametersOf("header", schema.headers),
+    ...Object.entries(schema.query?.entries ?? {}).map(([name, entry]) => ({
+      schema: entry,
+      in: "query",
+      name,
+      required: entry.type !== "optional",
+      description: getDescription(entry),
+    })),
+    ...names.map((name) => ({ schema: text, in: "path", name, required: true })),
+    ...(schema.headers ?? []).map((name) => ({
+      schema: text,
+      in: "header",
+      name,
+      required: false,
+    })),
   ];
   return {
     summary,
@@ -91,18 +99,7 @@ function operationOf(path: string, schema: RouteSchema): object {
   };
 }
 
-function parametersOf(place: "query" | "header", fields: Fields = { properties: {} }): object[] {
-  return Object.entries(fields.properties).map(([name, { description, ...schema }]) => ({
-    schema,
-    in: place,
-    name,
-    required: fields.required?.includes(name) ?? false,
-    description,
-  }));
-}
-
 const real = { type: "number" };
-const seconds = { ...real, minimum: 0 };
 const integer = { type: "integer" };
 const flag = { type: "boolean" };
 const text = { type: "string" };
@@ -177,10 +174,6 @@ function lines(description: string): object {
 const failed = { "4XX": json("Client error", error), "5XX": json("Server error", error) };
 const openToAll = { security: [] };
 
-function querystring(properties: Fields["properties"]): Pick<RouteSchema, "querystring"> {
-  return { querystring: { properties } };
-}
-
 /** The responses of a route that answers in JSON. */
 function answers(description: string, schema: object): Record<string, object> {
   return { 200: json(description, schema), ...failed };
@@ -237,28 +230,6 @@ const member = object({
   }),
 });
 
-const following = {
-  from: {
-    ...integer,
-    description: "Send only changes after this change id; 0 sends the rows first",
-  },
-  skip_rows: { ...flag, description: "Skip the rows and send only changes from now on" },
-  positions: {
-    ...flag,
-    description: "Keep the query's row order and report each change's position",
-  },
-  versions: { ...flag, description: "Report which writes the rows include" },
-  heartbeat: { ...seconds, description: 'Send {"alive":change} after this many idle seconds' },
-  errors: { type: "string", enum: ["full"], description: "Include code and hint in errors" },
-};
-const sharedHeartbeat = {
-  ...seconds,
-  default: 15,
-  description: 'Send {"stream":0} after this many idle seconds',
-};
-const byBrowser = {
-  access_token: { ...text, description: "The token, for clients that cannot send headers" },
-};
 const followed =
   '{"columns":[…]}, {"row":[id,[…]]}…, {"eoq":{"time":s,"change_id":n}}, then {"change":["insert"|"update"|"delete",id,[…],n]}…';
 const subscription = object({
@@ -279,26 +250,11 @@ const subscription = object({
   },
 });
 
-const inspection = {
-  allow_incomplete: {
-    ...flag,
-    description: "Answer even if the node has no complete copy of the cluster's data",
-  },
-};
-const infinity = { ...flag, description: "Write an infinite REAL as 1e999, not as null" };
-
 export const schemas = {
   transactions: {
     summary: "Runs statements in one transaction",
-    ...querystring({
-      timeout: { ...seconds, default: 300, description: "Seconds; 0 is no limit" },
-      wait: { ...text, description: "Peers to wait for: a number, all, or decided" },
-      must_change: { ...flag, description: "Roll back if a statement changes no rows" },
-      cancel_on_close: { ...flag, description: "Roll back if the client disconnects" },
-      infinity,
-      wait_timeout: { ...seconds, default: 5 },
-    }),
-    headers: { properties: { "idempotency-key": text, "x-patina-actor": text, traceparent: text } },
+    query: queryStrings.transactions,
+    headers: ["idempotency-key", "x-patina-actor", "traceparent"],
     body: { type: "array", items: statement, minItems: 1 },
     response: {
       200: json("Committed", executed),
@@ -309,12 +265,8 @@ export const schemas = {
   },
   queries: {
     summary: "Runs one read-only statement and returns its rows as NDJSON",
-    ...querystring({
-      timeout: { ...seconds, default: 60, description: "Seconds; 0 is no limit" },
-      infinity,
-      ...inspection,
-    }),
-    headers: { properties: { "x-patina-min-version": text, "x-patina-errors": text } },
+    query: queryStrings.queries,
+    headers: ["x-patina-min-version", "x-patina-errors"],
     body: statement,
     response: {
       200: lines('{"columns":[…]}, {"row":[id,[…]]}…, then {"eoq":{"time":s}} or {"error":…}'),
@@ -323,51 +275,39 @@ export const schemas = {
   },
   subscriptions: {
     summary: "Subscribes to a query: streams its rows, then each change, as NDJSON",
-    ...querystring(following),
+    query: queryStrings.subscribe,
     body: statement,
     response: { 200: lines(followed), ...failed },
   },
   subscriptionList: {
     summary: "Subscribes to a query, as POST does; without query, lists the subscriptions (admin)",
-    ...querystring({
-      query: { ...text, description: "SQL" },
-      params: { ...text, description: "The query's parameters: a list or an object in JSON" },
-      ...following,
-      ...byBrowser,
-    }),
+    query: queryStrings.subscribeByUrl,
     response: answers("Live queries", listOf(subscription)),
   },
   subscription: {
     summary: "Resumes a subscription by the id from corro-query-id",
-    ...querystring({ ...following, ...byBrowser }),
+    query: queryStrings.resume,
     response: { 200: lines(followed), ...failed },
   },
   updates: {
     summary: "Streams the keys of a table's changed rows",
-    ...querystring({
-      from: { ...integer, description: "Send only updates after this update number" },
-      inserts: { ...flag, description: "Distinguish inserts from updates" },
-      ids: { ...flag, description: "Include each update's number, for resuming with from" },
-      heartbeat: following.heartbeat,
-      errors: following.errors,
-      ...byBrowser,
-    }),
+    query: queryStrings.updates,
     response: { 200: lines('{"notify":["update"|"delete",[key…]]}…'), ...failed },
   },
   streamsSocket: {
     summary: "A WebSocket for many live queries and table updates (docs/reference/streams.md)",
-    ...querystring({ heartbeat: sharedHeartbeat, ...byBrowser }),
+    query: queryStrings.streamsSocket,
     response: { 101: { description: "Switching to WebSocket" }, ...failed },
   },
   streams: {
     summary: "Streams many live queries and table updates in one response",
-    ...querystring({ heartbeat: sharedHeartbeat }),
+    query: queryStrings.streams,
     body: openings,
     response: { 200: lines('{"stream":n,…}, then lines of that stream'), ...failed },
   },
   parameters: {
     summary: "Lists the parameters of a statement that are stored in or compared with TEXT columns",
-    ...querystring(inspection),
+    query: queryStrings.inspection,
     body: statement,
     response: {
       200: json("Parameter numbers, from 1", object({ text: listOf(integer) })),
@@ -375,7 +315,7 @@ export const schemas = {
   },
   tables: {
     summary: "Lists the tables and views that the token may read",
-    ...querystring(inspection),
+    query: queryStrings.inspection,
     response: answers(
       "The token's name and rights, and the tables with their columns",
       object({
@@ -386,7 +326,7 @@ export const schemas = {
   },
   origins: {
     summary: "Shows which node wrote each value of a row, and when",
-    querystring: { required: ["table"], properties: { table: text } },
+    query: queryStrings.origins,
     body: { ...list, description: "The values of the row's primary key" },
     response: answers(
       "One entry per written column",
@@ -405,31 +345,13 @@ export const schemas = {
   },
   why: {
     summary: "Asks all members why they lack a row or differ in it, or do not offer an instance",
-    ...querystring({
-      table: { ...text, description: "The row's table" },
-      service: { ...text, description: "Instead of a table" },
-      node: { ...text, description: "With service: only the instances on this node" },
-    }),
+    query: queryStrings.why,
     body: { ...list, description: "The values of the row's primary key; empty for a service" },
     response: answers("What each member has or offers, with the reasons", { type: "object" }),
   },
   history: {
     summary: "Lists recent transactions of all members, with their old and new values",
-    ...querystring({
-      table: text,
-      key: {
-        ...text,
-        description: "With table: the values of a row's primary key, as a JSON list",
-      },
-      by: { ...text, description: "The name of an API token" },
-      node: text,
-      id: { ...text, description: "One transaction, as NODE:VERSION" },
-      since: { ...text, description: "A time in ISO 8601, or a time before now such as 10m" },
-      until: text,
-      before: { ...text, description: "The id of the last transaction of the previous page" },
-      limit: { ...integer, minimum: 1, maximum: 1000, default: 20 },
-      rows: { ...integer, minimum: 0, maximum: 10_000, default: 10 },
-    }),
+    query: queryStrings.history,
     response: answers("The transactions, the newest first", historyAnswer()),
   },
   tableStats: {
@@ -445,16 +367,7 @@ export const schemas = {
   },
   health: {
     summary: "Checks the node's health against the given thresholds",
-    ...querystring({
-      gaps: integer,
-      p99_lag: real,
-      max_queue: integer,
-      queue_size: {
-        ...integer,
-        description: "Ignore p99_lag unless more than this many changes are queued",
-      },
-      failure_status: { ...integer, default: 503 },
-    }),
+    query: queryStrings.health,
     response: answers(
       "Healthy",
       object({
@@ -464,31 +377,17 @@ export const schemas = {
   },
   status: {
     summary: "The node's status",
-    ...querystring({
-      all_heads: { ...flag, description: "List the heads of all former actors too" },
-      ask_members: {
-        ...flag,
-        description: "Ask each member for the last version that it has written",
-      },
-    }),
+    query: queryStrings.status,
     response: answers("Status", { type: "object" }),
   },
   members: {
     summary: "Lists the cluster's members",
-    ...querystring({
-      watch: { ...flag, description: "Stream the members, then each change, as NDJSON" },
-      heartbeat: {
-        ...seconds,
-        description: 'With watch, send {"alive":0} at this interval in seconds',
-      },
-    }),
+    query: queryStrings.members,
     response: answers("Members", listOf(member)),
   },
   trace: {
     summary: "The live trace (docs/reference/trace.md)",
-    ...querystring({
-      planes: { ...text, description: "Protocols whose messages are included: swim, gossip, sync" },
-    }),
+    query: queryStrings.trace,
     response: { 200: lines("A header, then one event per line"), ...failed },
   },
   livez: { summary: "Liveness check: 200 while the process responds", ...openToAll },
@@ -500,7 +399,7 @@ export const schemas = {
   openapi: { summary: "This OpenAPI document" },
   schema: {
     summary: "The node's schema, as the statements of a schema file",
-    ...querystring(inspection),
+    query: queryStrings.inspection,
     response: answers("Statements", object({ statements: texts })),
   },
   schemaDraft: {

@@ -9,7 +9,7 @@ import type { ApiContext, Handler } from "../api-context.ts";
 import { statusOf } from "../api-error.ts";
 import { jsonBody } from "../body/json-body.ts";
 import { answer, type ApiRequest, callerOf } from "../exchange.ts";
-import { allowsIncomplete, queryOf } from "./request-options.ts";
+import * as queryStrings from "./query-strings.ts";
 
 export const schemaBody = v.object({
   files: v.pipe(
@@ -111,7 +111,7 @@ export const reload: Handler = async (ctx, request) => ({
 });
 
 export const schemaOf: Handler = async (ctx, request) => {
-  if (!allowsIncomplete(queryOf(request))) await ctx.service.whenReadable();
+  if (!queryStrings.inspection.read(request).allow_incomplete) await ctx.service.whenReadable();
   return { statements: ctx.service.node.schema().statements };
 };
 

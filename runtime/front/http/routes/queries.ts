@@ -13,7 +13,8 @@ import { type ApiRequest, callerOf, type Exchange } from "../exchange.ts";
 import { wantsFullErrors } from "../server/error-answer.ts";
 import { LineStream, ndjson } from "../streams/line-stream.ts";
 import { joinBatch } from "./query-batch.ts";
-import { allowsIncomplete, flagOf, minVersionOf, queryOf, timeoutMsOf } from "./request-options.ts";
+import * as queryStrings from "./query-strings.ts";
+import { minVersionOf, timeoutMsOf } from "./request-options.ts";
 import { sizeOf } from "../../../engine/service/query-rules.ts";
 import { realText, rowLine } from "../../../client/wire/value-text.ts";
 
@@ -29,19 +30,18 @@ const aheadBytes = 768 * 1024;
 export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void> {
   await joinBatch();
   const statement = await ctx.statements.one(exchange);
-  const query = queryOf(exchange);
-  const infinity = flagOf(query, "infinity");
+  const { infinity, timeout, allow_incomplete } = queryStrings.queries.read(exchange);
   const least = minVersionOf(exchange);
   const began = performance.now();
   let lines: LineStream | null = null;
   const request: ReadRequest = {
     statement,
-    timeoutMs: timeoutMsOf(query, "timeout", usualMs.query),
+    timeoutMs: timeoutMsOf(timeout ?? usualMs.query / 1000),
     version:
-      least === null ? null : { ...least, waitMs: timeoutMsOf(query, "timeout", usualMs.wait) },
+      least === null ? null : { ...least, waitMs: timeoutMsOf(timeout ?? usualMs.wait / 1000) },
     // `lineOf` has the exact limit. This one keeps a row that is far longer out of this process.
     maxRowBytes: 4 * longestRow(ctx.config),
-    allowIncomplete: allowsIncomplete(query),
+    allowIncomplete: allow_incomplete,
     abandoned: () => {
       const gone = new AbortController();
       lines = new LineStream(exchange.response, undefined, () => gone.abort());

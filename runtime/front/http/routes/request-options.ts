@@ -1,4 +1,4 @@
-/** Reads a request's options from its query string and headers. */
+/** Reads a request's body and headers. `query-strings.ts` has the parameters of each route. */
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import { isUtf8 } from "node:buffer";
 import { isHexId } from "../../../../core/base/ids.ts";
@@ -7,10 +7,6 @@ import type { ApiRequest } from "../exchange.ts";
 import { type ApiError, HttpError } from "../api-error.ts";
 
 export type QueryString = Readonly<Record<string, string | readonly string[] | undefined>>;
-
-export function queryOf(request: ApiRequest): QueryString {
-  return request.query as QueryString;
-}
 
 /** The body as text. @throws ApiError */
 export function bodyText(request: ApiRequest): string {
@@ -40,47 +36,12 @@ export function utf8Text(body: Buffer): string {
   return body.toString("utf8");
 }
 
-/** A number of at least 0 in the query string. @throws ApiError */
-export function numberOf(query: QueryString, name: string): number | null {
-  const text = query[name];
-  if (text === undefined || text === "") return null;
-  const number =
-    typeof text === "string" && /^\d{1,20}(\.\d{0,20})?(e[+-]?\d{1,2})?$/i.test(text)
-      ? Number(text)
-      : Number.NaN;
-  if (number !== number) throw badParameter(name, "a number of at least 0");
-  return number;
-}
-
-/** Reads seconds and returns milliseconds; 0 means no limit and returns null. @throws ApiError */
-export function timeoutMsOf(query: QueryString, name: string, defaultMs: number): number | null {
-  const seconds = numberOf(query, name);
-  if (seconds === null) return defaultMs;
-  return seconds === 0 ? null : Math.min(maxTimeoutMs, Math.ceil(seconds * 1000));
-}
-
-/** `heartbeat=SECONDS` in milliseconds; null if none is asked for. @throws ApiError */
-export function heartbeatOf({ heartbeat: given = "" }: QueryString): number | null {
-  if (given === "") return null;
-  const seconds = typeof given === "string" && /^\d{1,4}(\.\d+)?$/.test(given) ? Number(given) : 0;
-  if (seconds < 1 || seconds > 3600) throw badParameter("heartbeat", "from 1 to 3600 seconds");
-  return seconds * 1000;
-}
-
 /** The longest delay that a timer supports. */
 const maxTimeoutMs = 2 ** 31 - 1;
 
-/** @throws ApiError */
-export function flagOf(query: QueryString, name: string): boolean {
-  const text = query[name];
-  if (text === undefined || text === "false" || text === "0") return false;
-  if (text === "true" || text === "1" || text === "") return true;
-  throw badParameter(name, "true or false");
-}
-
-/** Whether an operator wants to look inside a node that has no complete copy of the cluster's data. */
-export function allowsIncomplete(query: QueryString): boolean {
-  return flagOf(query, "allow_incomplete");
+/** Null for 0, which means no limit. */
+export function timeoutMsOf(seconds: number): number | null {
+  return seconds === 0 ? null : Math.min(maxTimeoutMs, Math.ceil(seconds * 1000));
 }
 
 /**

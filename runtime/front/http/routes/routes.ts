@@ -25,7 +25,8 @@ import { locks } from "./locks.ts";
 import { describeApi, type RouteSchema, schemas } from "./openapi.ts";
 import * as operations from "./operations.ts";
 import { queries } from "./queries.ts";
-import { bodyText, flagOf, queryOf } from "./request-options.ts";
+import * as queryStrings from "./query-strings.ts";
+import { bodyText } from "./request-options.ts";
 import { revert } from "./revert.ts";
 import { memberBody, status } from "./status.ts";
 import { tableStats } from "./table-stats.ts";
@@ -126,13 +127,14 @@ function browserStream(path: string, schema: RouteSchema, handler: Handler): Rou
 }
 
 function subscribeOrList(ctx: ApiContext, exchange: Exchange): Promise<unknown> {
-  return queryOf(exchange)["query"] === undefined
+  return queryStrings.subscribeByUrl.read(exchange).query === undefined
     ? listSubscriptions(ctx, exchange)
     : subscribeByUrl(ctx, exchange);
 }
 
 async function members(ctx: ApiContext, exchange: Exchange): Promise<unknown> {
-  if (flagOf(queryOf(exchange), "watch")) return watchMembers(ctx, exchange);
+  const { watch, heartbeat } = queryStrings.members.read(exchange);
+  if (watch) return watchMembers(ctx, exchange, heartbeat);
   await ctx.service.node.renew?.();
   return ctx.service.node.members().map(memberBody);
 }

@@ -4,14 +4,13 @@ import type { MemberInfo, NodeStatus } from "../../../engine/service/node-servic
 import { whyNoAccess } from "../../../engine/service/permissions.ts";
 import type { ApiContext } from "../api-context.ts";
 import { callerOf, type Exchange } from "../exchange.ts";
-import { flagOf, queryOf } from "./request-options.ts";
+import * as queryStrings from "./query-strings.ts";
 
 export async function status({ service }: ApiContext, exchange: Exchange): Promise<Status> {
   const principal = service.permissions.principalOf(callerOf(exchange));
-  const query = queryOf(exchange);
-  const listsAllHeads = flagOf(query, "all_heads");
+  const { all_heads: listsAllHeads, ask_members } = queryStrings.status.read(exchange);
   // First, so that what arrives meanwhile does not count as missing.
-  const asked = flagOf(query, "ask_members") ? await askForHeads(service) : null;
+  const asked = ask_members ? await askForHeads(service) : null;
   const found = await service.node.status(false, listsAllHeads);
   const actors = [
     ...found.db.waiting.map(({ actor }) => actor),

@@ -2,20 +2,23 @@
 import { array, unknown } from "valibot";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { TableList, ValueOrigin } from "../../../client/wire/node-status.ts";
-import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { ApiContext } from "../api-context.ts";
 import { HttpError } from "../api-error.ts";
 import { jsonOf } from "../body/json-body.ts";
 import { parseStatement } from "../body/statement-text.ts";
 import { type ApiRequest, callerOf } from "../exchange.ts";
-import { allowsIncomplete, bodyText, queryOf } from "./request-options.ts";
+import * as queryStrings from "./query-strings.ts";
+import { bodyText } from "./request-options.ts";
 
 /** Keys are parsed on the thread that serves requests. */
 const maxKeyLength = 2 ** 20;
 
 export async function tables(ctx: ApiContext, request: ApiRequest): Promise<TableList> {
   const caller = callerOf(request);
-  const listed = await ctx.service.tables(caller, allowsIncomplete(queryOf(request)));
+  const listed = await ctx.service.tables(
+    caller,
+    queryStrings.inspection.read(request).allow_incomplete,
+  );
   const { name, admin, read } = ctx.service.permissions.principalOf(caller);
   return { token: { name, admin, reads_all: admin || read.has("*") }, tables: listed };
 }
@@ -24,9 +27,7 @@ export async function origins(
   ctx: ApiContext,
   request: ApiRequest,
 ): Promise<{ origins: ValueOrigin[] }> {
-  const table = queryOf(request)["table"];
-  if (typeof table !== "string")
-    throw new ServiceError("bad_parameter", "name one table: /v1/origins?table=NAME");
+  const { table } = queryStrings.origins.read(request);
   const found = await ctx.service.origins(callerOf(request), table, keyIn(request));
   const names = await ctx.service.node.actorNames(found.map(({ actorId }) => actorId));
   return {

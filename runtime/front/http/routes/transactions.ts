@@ -1,22 +1,11 @@
 /** `POST /v1/transactions`: statements, run in one transaction. */
 import { type ApiError, asApiError, errorBody, type ErrorCode, statusOf } from "../api-error.ts";
-import {
-  usualMs,
-  type WriteAnswer,
-  type WriteRequest,
-} from "../../../engine/service/client-service.ts";
+import type { WriteAnswer, WriteRequest } from "../../../engine/service/client-service.ts";
 import type { StatementResult, WholeResult } from "../../../engine/service/node-service.ts";
 import type { ApiContext } from "../api-context.ts";
 import { answerJson, callerOf, type Exchange } from "../exchange.ts";
-import {
-  badParameter,
-  flagOf,
-  headerOf,
-  idempotencyKeyOf,
-  queryOf,
-  type QueryString,
-  timeoutMsOf,
-} from "./request-options.ts";
+import * as queryStrings from "./query-strings.ts";
+import { headerOf, idempotencyKeyOf, timeoutMsOf } from "./request-options.ts";
 import { exactRowText, realText, rowText } from "../../../client/wire/value-text.ts";
 
 /** Errors that are attributed to the statement that was running. */
@@ -32,14 +21,14 @@ type Committed = Extract<WriteAnswer, { type: "committed" }>;
 
 export async function transactions(ctx: ApiContext, exchange: Exchange): Promise<void> {
   const statements = await ctx.statements.list(exchange);
-  const query = queryOf(exchange);
-  const textOf = flagOf(query, "infinity") ? exactRowText : rowText;
+  const query = queryStrings.transactions.read(exchange);
+  const textOf = query.infinity ? exactRowText : rowText;
   const request: WriteRequest = {
     statements,
-    timeoutMs: timeoutMsOf(query, "timeout", usualMs.transaction),
-    wait: waitOf(query),
-    mustChange: flagOf(query, "must_change"),
-    onAbandoned: flagOf(query, "cancel_on_close")
+    timeoutMs: timeoutMsOf(query.timeout),
+    wait: waitOf(query.wait, timeoutMsOf(query.wait_timeout)),
+    mustChange: query.must_change,
+    onAbandoned: query.cancel_on_close
       ? (cancel) => void exchange.response.once("close", cancel)
       : undefined,
     idempotencyKey: idempotencyKeyOf(exchange),
@@ -67,14 +56,9 @@ export async function transactions(ctx: ApiContext, exchange: Exchange): Promise
   }
 }
 
-function waitOf(query: QueryString): WriteRequest["wait"] {
-  const { wait } = query;
-  const timeoutMs = timeoutMsOf(query, "wait_timeout", usualMs.wait);
+function waitOf(wait: string | undefined, timeoutMs: number | null): WriteRequest["wait"] {
   if (wait === undefined) return null;
   if (wait === "all" || wait === "decided") return { peers: wait, timeoutMs };
-  if (typeof wait !== "string" || !/^\d{1,6}$/.test(wait)) {
-    throw badParameter("wait", 'a number of peers, "all" or "decided"');
-  }
   return { peers: Number(wait), timeoutMs };
 }
 

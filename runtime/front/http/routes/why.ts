@@ -5,7 +5,7 @@ import { whyNoAccess } from "../../../engine/service/permissions.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { ApiContext } from "../api-context.ts";
 import { type ApiRequest, callerOf } from "../exchange.ts";
-import { queryOf } from "./request-options.ts";
+import * as queryStrings from "./query-strings.ts";
 import { keyIn } from "./tables.ts";
 
 /** Those of the view `catalog_health`. */
@@ -15,17 +15,17 @@ export async function why(
   { service: { node, permissions, slots } }: ApiContext,
   request: ApiRequest,
 ): Promise<RowDiagnosis | ServiceDiagnosis> {
-  const { table, service, node: only } = queryOf(request);
+  const { table, service, node: only } = queryStrings.why.read(request);
   const caller = callerOf(request);
   const slot = slots.take("members");
   try {
-    if (typeof table === "string" && (service ?? only) === undefined) {
+    if (table !== undefined && (service ?? only) === undefined) {
       permissions.tables(caller, [foldCase(table)]);
       const readsAll = whyNoAccess(permissions.principalOf(caller), "reader") === null;
       const { whyRow } = await import("../../../engine/service/why/why-row.ts");
       return await whyRow(node, table, keyIn(request), readsAll);
     }
-    if (typeof service === "string" && table === undefined && typeof only !== "object") {
+    if (service !== undefined && table === undefined) {
       permissions.tables(caller, catalogTables);
       const { whyService } = await import("../../../engine/service/why/why-service.ts");
       return await whyService(node, service, only ?? null);

@@ -74,7 +74,7 @@ function checkHead(ctx: ApiContext, exchange: RoutedExchange): void {
   }
   exchange.principal = admitted;
   if (query === noQuery) return;
-  const typo = mistyped(query, Object.keys(route?.schema?.querystring?.properties ?? {}));
+  const typo = mistyped(query, Object.keys(route?.schema?.query?.entries ?? {}));
   if (typo !== null) throw typo;
 }
 

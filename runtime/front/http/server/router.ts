@@ -29,11 +29,14 @@ export interface Target {
 }
 
 export const noQuery: QueryString = Object.freeze({});
+/** A program repeats a few short URLs, such as `/v1/transactions?wait=1`. */
+const remembered = { urls: 64, length: 100 };
 /** A request to a proxy begins with the scheme and the host, which servers must accept too (RFC 9112, section 3.2.2). */
 const urlParts = /^(?:https?:\/\/[^/?#]*)?([^?#]*)[?#]?(.*)$/is;
 
 export class Router {
   readonly #exact = new Map<string, Target>();
+  readonly #recent = new Map<string, Target>();
   readonly #patterns: { prefix: string; isOneSegment: boolean; routes: Target["routes"] }[] = [];
 
   constructor(all: readonly Route[]) {
@@ -51,7 +54,12 @@ export class Router {
 
   /** @throws ServiceError if the path cannot be decoded. */
   find(url: string): Target {
-    return this.#exact.get(url) ?? this.#parse(url);
+    const known = this.#exact.get(url) ?? this.#recent.get(url);
+    if (known !== undefined) return known;
+    const target = this.#parse(url);
+    if (this.#recent.size >= remembered.urls) this.#recent.clear();
+    if (url.length <= remembered.length) this.#recent.set(url, target);
+    return target;
   }
 
   #parse(url: string): Target {

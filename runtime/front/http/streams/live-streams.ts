@@ -6,7 +6,7 @@ import type { Access } from "../../../engine/service/permissions.ts";
 import type { ApiContext, OpenStream } from "../api-context.ts";
 import { callerOf, type Exchange } from "../exchange.ts";
 import { LineStream, withMarks } from "./line-stream.ts";
-import { badParameter, heartbeatOf, queryOf } from "../routes/request-options.ts";
+import * as queryStrings from "../routes/query-strings.ts";
 import { memberBody } from "../routes/status.ts";
 
 /** The buffer limit for a slow client. Beyond it the stream ends with `slow_consumer`. */
@@ -15,11 +15,8 @@ const maxQueuedBytes = 8 * 1024 * 1024;
 /** How long such a client has to read its last line. */
 const lingerMs = 30_000;
 
-const planes = new Set(["swim", "gossip", "sync"]);
-
 /** `GET /v1/members?watch=true` */
-export function watchMembers(ctx: ApiContext, exchange: Exchange): void {
-  const heartbeatMs = heartbeatOf(queryOf(exchange));
+export function watchMembers(ctx: ApiContext, exchange: Exchange, heartbeatSeconds?: number): void {
   const stream = new LiveStream(ctx, exchange, "token");
   const { node } = ctx.service;
   const follow = (): void => {
@@ -28,7 +25,7 @@ export function watchMembers(ctx: ApiContext, exchange: Exchange): void {
       stream.line('{"ready":true}\n');
       const unwatch = node.onMember((member) => stream.line(memberLine(member)));
       const beat = (): void => stream.line('{"alive":0}\n');
-      const timer = heartbeatMs === null ? undefined : setInterval(beat, heartbeatMs);
+      const timer = heartbeatSeconds && setInterval(beat, heartbeatSeconds * 1000);
       return () => {
         unwatch();
         clearInterval(timer);
@@ -46,7 +43,8 @@ function memberLine(member: Parameters<typeof memberBody>[0]): string {
 
 /** `GET /v1/trace?planes=gossip,sync` */
 export function followTrace(ctx: ApiContext, exchange: Exchange): void {
-  const shown = planesOf(queryOf(exchange)["planes"]);
+  const { planes } = queryStrings.trace.read(exchange);
+  const shown = planes === undefined ? null : new Set(planes);
   let last = "";
   const stream = new LiveStream(ctx, exchange, "reader", () => ({
     t: timeOf(last),
@@ -63,15 +61,6 @@ export function followTrace(ctx: ApiContext, exchange: Exchange): void {
 /** The time of a trace line; 0 for the header, which has none. */
 function timeOf(line: string): number {
   return Number(/^\{"t":(\d+),/.exec(line)?.[1] ?? "0");
-}
-
-function planesOf(given: string | readonly string[] | undefined): ReadonlySet<string> | null {
-  if (given === undefined) return null;
-  const names = (typeof given === "string" ? given : given.join(",")).split(",").filter(Boolean);
-  if (!names.every((name) => planes.has(name))) {
-    throw badParameter("planes", "a comma-separated list of swim, gossip and sync");
-  }
-  return new Set(names);
 }
 
 /** Gathers the lines of one turn of the event loop into one write. */

@@ -18,7 +18,8 @@ import { jsonBody, jsonOf } from "../body/json-body.ts";
 import { ndjson, unbuffered, withMarks } from "./line-stream.ts";
 import { bytesOf, type Form, framesOf, plain } from "./live-lines.ts";
 import { openAnswer, type StreamSink } from "./stream-sinks.ts";
-import { badParameter, heartbeatOf, queryOf } from "../routes/request-options.ts";
+import * as queryStrings from "../routes/query-strings.ts";
+import { badParameter } from "../routes/request-options.ts";
 import { parseStatement } from "../body/statement-text.ts";
 import { type Begin, ofStatement, ofSubscription, ofTable, startOf } from "./subscriptions.ts";
 import { type WebSocketSink, openWebSocket, wantsWebSocket } from "./websockets.ts";
@@ -34,7 +35,6 @@ export const openings = v.pipe(v.array(opening), v.minLength(1), v.maxLength(10_
 const command = v.union([opening, v.object({ close: streamNumber })]);
 type Opening = v.InferOutput<typeof opening>;
 
-const usualHeartbeatMs = 15_000;
 /** A WebSocket is not read while its unanswered requests take more than this. Each counts as at least `minPendingBytes`. */
 const maxPendingBytes = 1024 * 1024;
 const minPendingBytes = 1024;
@@ -48,7 +48,7 @@ export function shareStreams(ctx: ApiContext, exchange: Exchange): void {
       hint: "configure the proxy to forward the Upgrade header, or use POST",
     });
   }
-  const heartbeatMs = heartbeatOf(queryOf(exchange)) ?? usualHeartbeatMs;
+  const heartbeatMs = queryStrings.streams.read(exchange).heartbeat * 1000;
   const asked = byWebSocket ? [] : jsonBody(exchange, openings);
   const { principal, token } = callerOf(exchange);
   const { stalledMs } = ctx;
@@ -251,12 +251,12 @@ class SharedStreams implements OpenStream {
 function beginOf(ctx: ApiContext, path: string, body: string): Begin {
   const [, route, name, search = ""] =
     /^\/v1\/(subscriptions|updates)(?:\/([^/?]+))?(?:\?(.*))?$/s.exec(path) ?? [];
-  const query = parseQuery(search);
-  if (route === "updates" && name !== undefined) return ofTable(ctx, decodeName(name), query);
+  const request = { query: parseQuery(search) };
+  if (route === "updates" && name !== undefined) return ofTable(ctx, decodeName(name), request);
   if (route !== "subscriptions") {
     throw badParameter("path", "/v1/subscriptions, /v1/subscriptions/ID or /v1/updates/TABLE");
   }
-  const start = startOf(query);
+  const start = startOf(request);
   return name === undefined
     ? ofStatement(ctx, parseStatement(body), start)
     : ofSubscription(ctx, name, start);

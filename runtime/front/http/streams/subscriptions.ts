@@ -27,14 +27,8 @@ import {
 } from "./live-lines.ts";
 import { JsonShapeError, JsonSyntaxError } from "../../../client/wire/json-text.ts";
 import { openAnswer, type StreamSink } from "./stream-sinks.ts";
-import {
-  badParameter,
-  flagOf,
-  headerOf,
-  heartbeatOf,
-  queryOf,
-  type QueryString,
-} from "../routes/request-options.ts";
+import * as queryStrings from "../routes/query-strings.ts";
+import { badParameter, headerOf } from "../routes/request-options.ts";
 import { parseStatement } from "../body/statement-text.ts";
 import { openWebSocket, wantsWebSocket } from "./websockets.ts";
 
@@ -70,16 +64,17 @@ export function ofSubscription(ctx: ApiContext, id: string, start: LiveStart): B
 export function ofTable(
   ctx: ApiContext,
   table: string,
-  query: QueryString,
-  from = startOf(query).from,
+  request: Pick<Exchange, "query">,
+  after?: number | null,
 ): Begin {
-  const asked = { inserts: flagOf(query, "inserts"), ids: flagOf(query, "ids") };
+  const { inserts, ids, from: given } = queryStrings.updates.read(request);
+  const from = after === undefined ? given || null : after;
   return async (caller, subscriber) => {
     const found = await ctx.service.live.watch(
       caller,
       table,
       from,
-      new TableSink(subscriber, asked),
+      new TableSink(subscriber, { inserts, ids }),
     );
     return begun({ ...found, hash: "" }, { from, skipRows: true });
   };
@@ -113,14 +108,14 @@ function missed(): ServiceError {
 /** `POST /v1/subscriptions` */
 export async function subscribe(ctx: ApiContext, exchange: Exchange): Promise<void> {
   const statement = await ctx.statements.one(exchange);
-  await follow(ctx, exchange, ofStatement(ctx, statement, startOf(queryOf(exchange))));
+  await follow(ctx, exchange, ofStatement(ctx, statement, startOf(exchange)));
 }
 
 /** `GET /v1/subscriptions?query=SQL&params=JSON`, for clients that cannot POST. */
 export async function subscribeByUrl(ctx: ApiContext, exchange: Exchange): Promise<void> {
-  const query = queryOf(exchange);
-  const statement = statementOf(query);
-  const start = startOf(query);
+  const { query = "", params } = queryStrings.subscribeByUrl.read(exchange);
+  const statement = statementOf(query, params);
+  const start = startOf(exchange);
   const last = lastEventOf(exchange);
   const begin =
     last === null
@@ -136,7 +131,7 @@ export async function subscribeByUrl(ctx: ApiContext, exchange: Exchange): Promi
 /** `GET /v1/subscriptions/:id` */
 export async function resume(ctx: ApiContext, exchange: Exchange): Promise<void> {
   const id = exchange.rest;
-  const start = startOf(queryOf(exchange));
+  const start = startOf(exchange);
   const last = lastEventOf(exchange);
   const from = last?.id === id ? last.change : start.from;
   await follow(ctx, exchange, ofSubscription(ctx, id, { ...start, from }));
@@ -145,15 +140,14 @@ export async function resume(ctx: ApiContext, exchange: Exchange): Promise<void>
 /** `/v1/updates/:table` */
 export async function updates(ctx: ApiContext, exchange: Exchange): Promise<void> {
   const table = exchange.rest;
-  const query = queryOf(exchange);
   const last = lastEventOf(exchange);
-  if (last === null) return await follow(ctx, exchange, ofTable(ctx, table, query));
+  if (last === null) return await follow(ctx, exchange, ofTable(ctx, table, exchange));
   const resumed: Begin = async (...how) => {
-    const found = await ofTable(ctx, table, query, last.change)(...how);
+    const found = await ofTable(ctx, table, exchange, last.change)(...how);
     // The number may come from another node and be valid here only by chance.
     return found.id === last.id ? found : { ...found, gap: missed() };
   };
-  await follow(ctx, exchange, orRestart(resumed, ofTable(ctx, table, query, null), false));
+  await follow(ctx, exchange, orRestart(resumed, ofTable(ctx, table, exchange, null), false));
 }
 
 /** `GET /v1/subscriptions` */
@@ -187,17 +181,9 @@ function infoBody(info: LiveInfo): Followed {
   };
 }
 
-export function startOf(query: QueryString): LiveStart {
-  const { from = "0" } = query;
-  if (typeof from !== "string" || !/^\d{1,16}$/.test(from)) {
-    throw badParameter("from", "a change number");
-  }
-  return {
-    from: Number(from) || null,
-    skipRows: flagOf(query, "skip_rows"),
-    ordered: flagOf(query, "positions"),
-    versions: flagOf(query, "versions"),
-  };
+export function startOf(request: Pick<Exchange, "query">): LiveStart {
+  const { from, skip_rows, positions, versions } = queryStrings.subscribe.read(request);
+  return { from: from || null, skipRows: skip_rows, ordered: positions, versions };
 }
 
 /** The last event that an EventSource received, which it sends when it reconnects. */
@@ -206,9 +192,7 @@ function lastEventOf(exchange: Exchange): { readonly id: string; readonly change
   return match === null ? null : { id: match[1] as string, change: Number(match[2]) };
 }
 
-function statementOf({ query, params = "[]" }: QueryString): Statement {
-  if (typeof query !== "string") throw badParameter("query", "given exactly once");
-  if (typeof params !== "string") throw badParameter("params", "a single JSON list or object");
+function statementOf(query: string, params: string): Statement {
   try {
     return parseStatement(`[${JSON.stringify(query)},${params}]`);
   } catch (error) {
@@ -224,9 +208,10 @@ async function follow(ctx: ApiContext, exchange: Exchange, begin: Begin): Promis
   exchange.request.resume();
   const byWebSocket = wantsWebSocket(exchange.request);
   const byEvents = wantsEvents(headers);
+  const { heartbeat } = queryStrings.stream.read(exchange);
   const subscriber = new SubscriberStream(ctx, {
     fullErrors: byEvents || byWebSocket || wantsFullErrors(headers, url),
-    heartbeatMs: heartbeatOf(queryOf(exchange)),
+    heartbeatMs: heartbeat === undefined ? null : heartbeat * 1000,
   });
   const { response } = exchange;
   const leave = (): void => subscriber.close();
