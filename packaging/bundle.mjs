@@ -53,7 +53,8 @@ const apart = [
 
 /**
  * The packages that are copied into the bundle, because starts load them: Node.js takes longer to find and link a
- * file than to run it, and most of their code is unused. All others stay where npm installs them.
+ * file than to run it, and most of their code is unused. All others stay where npm installs them. A copied
+ * package is a development dependency, unless the declarations or another package need it.
  */
 const copied =
   /^(@peculiar\/x509|chardet|commander|pino|prom-client|reflect-metadata|smol-toml|valibot)(\/|$)/;

@@ -11,6 +11,8 @@ const neverLoaded = [
   "node_modules/@types",
   "node_modules/better-sqlite3/{deps,src}",
   "node_modules/@opentelemetry/*/build/{esm,esnext}",
+  // Only the native part of @matrixai/quic is imported, and that needs none of the package's dependencies.
+  "node_modules/{@matrixai/!(quic*),ip-num}",
 ];
 
 /** @param npmPackage the file that `npm pack` made */
