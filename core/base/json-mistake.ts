@@ -1,6 +1,6 @@
 /**
  * Says where a text that `JSON.parse` has refused leaves the grammar of RFC 8259, and what to change. The parser's own
- * messages differ between engines, and many give no position.
+ * messages differ between engines, and many give no position. jsonc-parser gives a position, but no remedy.
  */
 import { oddSignIn } from "./confusables.ts";
 

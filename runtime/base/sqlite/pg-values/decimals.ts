@@ -1,6 +1,8 @@
 /**
  * Exact arithmetic on `numeric`. A result is text, with the digits and the scale that PostgreSQL gives it. It becomes
  * one of SQLite's numbers only where it is stored, or where SQLite itself computes with it.
+ *
+ * decimal.js keeps no scale, and takes twice as long for a sum of prices and ten times as long for one of integers.
  */
 import { type Decimal, decimalOf, decimalText, numericText, refusedNaN } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";

@@ -1,4 +1,7 @@
-/** JSON documents, read without losing the digits of their numbers or the text of their parts. */
+/**
+ * JSON documents, read without losing the digits of their numbers or the text of their parts. SQL's operators parse one
+ * for each row, and jsonc-parser takes half as long again.
+ */
 import { decimalOf, decimalText } from "./numbers.ts";
 import { PgError, quoted } from "./pg-error.ts";
 

@@ -108,7 +108,10 @@ function cellOf(value: unknown): Cell {
   return { value: JSON.stringify(value), isJson: true };
 }
 
-/** Finds where each object ends; `JSON.parse` checks what is inside. */
+/**
+ * Finds where each object ends; `JSON.parse` checks what is inside. A streaming parser such as @streamparser/json gives
+ * neither a row's line nor its repeated keys, which the messages need.
+ */
 class Splitter {
   readonly #name: string;
   readonly #path: string | undefined;
