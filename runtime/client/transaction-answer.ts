@@ -17,10 +17,7 @@ export function readTransaction(text: string, read: (value: Value) => Value): un
 }
 
 /** @param special custom readers for some keys; the other values are parsed as plain JSON. */
-function readObject(
-  json: JsonText,
-  special: Readonly<Record<string, () => unknown>>,
-): unknown {
+function readObject(json: JsonText, special: Readonly<Record<string, () => unknown>>): unknown {
   const entries: [string, unknown][] = [];
   json.expect("{");
   if (json.takes("}")) return {};
