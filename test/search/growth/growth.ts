@@ -43,9 +43,9 @@ export async function measure(meter: Meter, seed: string, shape: Shape, sizes: S
   const measured: Measured = new Map();
   const script = async (): Promise<void> => {
     const fleet = await foundFleet(cluster, shape, sizes);
+    meter.take();
     let bytesOfCondition = 0;
     const count = async (operation: Operation, name = operation.name, n = 0): Promise<void> => {
-      meter.take();
       await operation.run(fleet, n);
       await sleep(aftermathMs);
       const work = meter.take();
