@@ -6,7 +6,7 @@ import type { Rng } from "../../core/base/rng.ts";
 import { createRng, pick } from "../kernel/rng.ts";
 import { applicationEvents } from "../scenario/host-faults.ts";
 import { defineScenario } from "../scenario/parse.ts";
-import type { Scenario } from "../scenario/scenario.ts";
+import type { ApplicationSizes, Scenario } from "../scenario/scenario.ts";
 import { maxWholeNodes, migrationTools } from "../scenario/whole-nodes.ts";
 import { usualWorkloads, type WorkloadName, workloadNames } from "../scenario/workloads.ts";
 import { range } from "./parts.ts";
@@ -28,6 +28,8 @@ export function sickHostsScenario(seed: string, nodes?: number): Scenario {
     throw new RangeError(`${sickHosts.name} takes 3 to ${maxWholeNodes} nodes, not ${count}`);
   const workloads = drawWorkloads(rng.fork("workloads"));
   const plan = drawPlan(rng.fork("plan"), count, workloads);
+  // A workload that runs alone needs a certain course of events.
+  const isLarge = rng.fork("large").below(8) === 0 && !runsAlone(workloads);
   const inRegions = range(0, count).map((n) => ({
     name: `n${n}`,
     region: n % 2 === 0 ? "fra" : "iad",
@@ -44,6 +46,7 @@ export function sickHostsScenario(seed: string, nodes?: number): Scenario {
       tool: pick(rng, migrationTools),
       allowAbsent: rng.below(2) === 0,
       declares: rng.fork("declaration").below(2) === 0,
+      ...(isLarge && { sizes: drawSizes(rng.fork("sizes")) }),
     },
     network: {
       latencyMs: pick(rng, [
@@ -67,6 +70,19 @@ function drawWorkloads(rng: Rng): readonly WorkloadName[] {
   return drawn.length > 0 ? drawn : usualWorkloads;
 }
 
+function runsAlone(workloads: readonly WorkloadName[]): boolean {
+  return workloads.some((name) => workloadPlans[name].alone === true);
+}
+
+/** Each order of magnitude is as likely as any other, so that few runs are dear. */
+function drawSizes(rng: Rng): ApplicationSizes {
+  const upTo = (bits: number): number => {
+    const least = 2 << rng.below(bits - 1);
+    return least + rng.below(least);
+  };
+  return { rows: upTo(13), tables: upTo(8), instances: upTo(11), liveQueries: upTo(5) };
+}
+
 function drawPlan(rng: Rng, nodes: number, workloads: readonly WorkloadName[]): Plan {
   const plan = new Plan(rng, nodes);
   const [only] = workloads.length === 1 ? workloads : [];
@@ -75,7 +91,7 @@ function drawPlan(rng: Rng, nodes: number, workloads: readonly WorkloadName[]): 
     plan.rng = rng.fork(name);
     workloadPlans[name].draw(plan);
   }
-  if (workloads.some((name) => workloadPlans[name].alone === true)) return plan;
+  if (runsAlone(workloads)) return plan;
   plan.rng = rng;
   const planned = plan.faults.filter(({ kind }) => !(kind in applicationEvents || kind === "join"));
   for (let left = pick(rng, [1, 1, 2, 2, 3]) - planned.length; left > 0; left--)

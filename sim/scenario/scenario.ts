@@ -75,6 +75,8 @@ export interface Scenario {
     readonly allowAbsent: boolean;
     /** Whether the tool connects as the user `migrate`. The script always does. */
     readonly declares?: boolean;
+    /** What the cluster has besides the workloads' own data. */
+    readonly sizes?: ApplicationSizes;
   };
   /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
   readonly signed?: boolean;
@@ -582,3 +584,12 @@ export const maxCopies = 100_000;
 /** The clients of a careless operator's fleet write this table too, if the scenario has it. */
 export const regionalTable =
   "CREATE TABLE near /* patina: regional */ (k TEXT NOT NULL PRIMARY KEY, v TEXT)";
+
+export interface ApplicationSizes {
+  /** Further rows of `items`, which releases convert. */
+  readonly rows: number;
+  readonly tables: number;
+  readonly instances: number;
+  /** Further live queries on each host, in the workload `live`. */
+  readonly liveQueries: number;
+}

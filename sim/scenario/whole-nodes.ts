@@ -6,6 +6,7 @@ import {
   defaulted,
   either,
   flag,
+  integer,
   nonEmptyList,
   object,
   optional,
@@ -63,6 +64,15 @@ export const wholeKeys = {
         "the tool connects as the user migrate; the script always does",
         flag,
         false,
+      ),
+      sizes: optional(
+        "what the cluster has besides the workloads' own data",
+        object({
+          rows: defaulted("further rows of the table items", integer(0, 100_000), 0),
+          tables: defaulted("further tables", integer(0, 500), 0),
+          instances: defaulted("further instances of services", integer(0, 100_000), 0),
+          liveQueries: defaulted("on each host, with the workload live", integer(0, 500), 0),
+        }),
       ),
     }),
   ),

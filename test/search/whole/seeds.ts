@@ -13,11 +13,12 @@ export const searchPlan: RunPlan = {
   doublecheck: false,
 };
 
-/** Whether the seed has one of these workloads, kinds of fault or variants. */
+/** Whether the seed has one of these workloads, kinds of fault or variants. `sizes` stands for further data. */
 export function drawsAny(seed: string, names: readonly string[]): boolean {
   const { application, faults } = sickHostsScenario(seed);
   const drawn = [
     ...(application?.workloads ?? []),
+    application?.sizes && "sizes",
     ...faults.flatMap((fault) => [fault.kind, "variant" in fault ? fault.variant : undefined]),
   ];
   return names.some((name) => drawn.includes(name));

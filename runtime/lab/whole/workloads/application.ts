@@ -15,6 +15,7 @@ import { workloads } from "./list.ts";
 import { checkAgreement } from "../application/agreement.ts";
 import { Operator } from "../application/operator.ts";
 import { commonTables, firstItem } from "../application/schema.ts";
+import { fillStatements, spareTables } from "../application/sizes.ts";
 import { type ApplicationOptions, Stage } from "../application/stage.ts";
 import type { Judge, Workload } from "../application/workload.ts";
 
@@ -35,14 +36,15 @@ interface Part {
   readonly judge: Judge<unknown>;
 }
 
-type Choice = Pick<ApplicationOptions, "workloads">;
+type Choice = Pick<ApplicationOptions, "workloads" | "sizes">;
 
 function namesOf({ workloads: chosen = usualWorkloads }: Choice) {
   return workloadNames.filter((name) => chosen.includes(name));
 }
 
 export function tablesOfApplication(options: Choice): string[] {
-  return [...commonTables, ...namesOf(options).flatMap((name) => workloads[name].tables)];
+  const own = namesOf(options).flatMap((name) => workloads[name].tables);
+  return [...commonTables, ...own, ...spareTables(options.sizes)];
 }
 
 /** Apart from `begin`, its methods are for the outside thread. */
@@ -52,11 +54,13 @@ export class Application {
   readonly #operator: Operator;
   readonly #parts: readonly Part[];
   readonly #tables: readonly string[];
+  readonly #sizes: Choice["sizes"];
   #isStopped = false;
 
   constructor(now: Circumstances, programs: Programs, options: ApplicationOptions, rng: Rng) {
     this.#now = now;
     this.#tables = tablesOfApplication(options);
+    this.#sizes = options.sizes;
     this.#operator = new Operator(now);
     this.#parts = namesOf(options).map((name) => {
       const workload = workloads[name] as Workload<unknown>;
@@ -82,7 +86,9 @@ export class Application {
   async prepare(): Promise<void> {
     const { host } = this.#now.nodes[0] as HostedNode;
     const setup = this.#parts.flatMap(({ workload }) => workload.setup ?? []);
-    (await host.write([firstItem, ...setup], "?wait=all&wait_timeout=60")).required();
+    const hosts = this.#now.nodes.map(({ name }) => name);
+    for (const statements of [[firstItem, ...setup], ...fillStatements(hosts, this.#sizes)])
+      (await host.write(statements, "?wait=all&wait_timeout=60")).required();
     for (const { judge } of this.#parts) await judge.prepare?.();
   }
 

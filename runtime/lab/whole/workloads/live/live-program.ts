@@ -1,6 +1,7 @@
 /** Writes through each interface, follows queries of many forms, and compares their rows with fresh runs. */
 import { existsSync } from "node:fs";
 import {
+  argument,
   below,
   clientOf,
   connect,
@@ -23,13 +24,14 @@ import { anyQuery, anyWrite, ranking, selection, transfer } from "./live-stateme
 /** Most differences are changes on their way. */
 const lookAgainMs = 300;
 
+const furtherQueries = argument as number;
 const client = connect();
 const peer = pick(host.peers);
 const tills = { sql: "SELECT id, cents FROM tills", parameters: [] };
 const followers = [
   followWithClient(selection(), client),
   followWithClient(ranking, client),
-  ...[1, 2, 3].map(() => followWithClient(anyQuery(), client)),
+  ...Array.from({ length: 3 + furtherQueries }, () => followWithClient(anyQuery(), client)),
   // This one sees its node restart.
   followWithClient(anyQuery(), clientOf(peer), peer),
   followWithFetch(anyQuery(), client),

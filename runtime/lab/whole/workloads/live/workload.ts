@@ -4,6 +4,8 @@ import type { Judge, Workload } from "../../application/workload.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
 import { type Difference, holdFile, type LiveReport } from "./live-report.ts";
 
+const program = new URL("./live-program.ts", import.meta.url);
+
 export const live: Workload<LiveReport> = {
   tables: [
     "CREATE TABLE goods (id INTEGER NOT NULL PRIMARY KEY, shelf TEXT, price INTEGER, sold INTEGER COUNTER NOT NULL DEFAULT 0)",
@@ -15,7 +17,7 @@ export const live: Workload<LiveReport> = {
     "INSERT INTO shelves VALUES ('a', 0), ('b', 1), ('c', 1)",
     "INSERT INTO tills (id) VALUES (0), (1), (2)",
   ],
-  programs: { live: new URL("./live-program.ts", import.meta.url) },
+  programs: {},
   judge: judgeLiveQueries,
 };
 
@@ -25,7 +27,10 @@ function judgeLiveQueries(stage: Stage): Judge<LiveReport> {
   const deadlines = stage.deadlines({ rows: ["live-queries", 10], resumed: ["live-queries", 30] });
   const latest = new Map<HostedNode, readonly Difference[]>();
   return {
-    booted: (node) => void latest.delete(node),
+    booted(node) {
+      latest.delete(node);
+      stage.start(node, program, stage.options.sizes?.liveQueries ?? 0);
+    },
     heard(report, { node }) {
       if (report.type === "compared") latest.set(node, report.differences);
       else stage.report("live-queries", report.kind, node, report.text);
