@@ -97,7 +97,7 @@ export interface NamedReport extends JobReport {
 /** How long a node waits for a revert. */
 export const revertMs = 300_000;
 
-/** A revert is planned in memory, and written in one transaction. */
+/** A revert is planned in memory, at 3 kB a row, and written in one transaction, for which other writes wait. */
 export const maxRevertedRows = 100_000;
 
 export function tooManyRows(): ServiceError {
