@@ -2,7 +2,7 @@
 
 /** The delay after `doublings` failures beyond the first. */
 export function backoffMs(firstMs: number, maxMs: number, doublings: number): number {
-  return Math.min(firstMs * 2 ** doublings, maxMs);
+  return Math.min(firstMs * (1 << Math.min(doublings, 30)), maxMs);
 }
 
 /** A delay that doubles, up to `maxMs`, until it is reset. */
