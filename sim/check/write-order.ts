@@ -21,7 +21,13 @@ import { isOfRegion, markOf } from "../../core/node/region.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import { isBracket } from "../../core/order/brackets.ts";
 import type { Check, CheckContext } from "../host/check.ts";
-import { laterThan, type VersionRecord, type Write, writesOf } from "../host/history.ts";
+import {
+  laterThan,
+  type VersionRecord,
+  type Write,
+  writesOf,
+  type WrittenRow,
+} from "../host/history.ts";
 import type { SimNode } from "../host/node.ts";
 import type { SimStore } from "../store/store-factory.ts";
 import { rowText, storedRows } from "./model.ts";
@@ -38,6 +44,23 @@ interface Evidence {
   lacking?: { readonly version: VersionRecord; readonly row: string };
 }
 
+/** What one state of a row proves. It holds on every node that shows this state, until the row is written again. */
+interface Finding {
+  readonly table: TableSchema;
+  /** The mark of the node's region, if the table is regional. */
+  readonly mark: string | null;
+  /** Undefined if the node lacks the row. */
+  readonly values: Values | undefined;
+  readonly evidence: Map<ActorId, Evidence>;
+  /** A column whose value nobody wrote. */
+  unwritten?: string;
+}
+
+type Values = readonly Value[];
+
+/** For each row. Nodes that differ in more ways than this rarely share a state. */
+const maxFindings = 8;
+
 export class WriteOrder implements Check {
   readonly #context: CheckContext;
   /** Each author's open bracket, and the first version of the migration that a version belongs to. */
@@ -46,6 +69,7 @@ export class WriteOrder implements Check {
   /** By table, the columns that it has had on all nodes at all times. A change that leaves one out is no insert. */
   readonly #constant = new Map<string, readonly string[]>();
   readonly #seen = new WeakSet<TableSchema>();
+  readonly #findings = new Map<WrittenRow, Finding[]>();
   #writes = 0;
   #steps = initialSteps;
 
@@ -57,6 +81,7 @@ export class WriteOrder implements Check {
     const first = chunks[0] as Chunk;
     const version = this.#context.history.get(first.actor, first.version) as VersionRecord;
     this.#writes += version.rows.length;
+    for (const row of version.written) this.#findings.delete(row);
     this.#noteColumns(node);
     if (isBracket(first) && !this.#open.delete(first.actor))
       this.#open.set(first.actor, first.version);
@@ -90,10 +115,9 @@ export class WriteOrder implements Check {
       const columns = table.dataColumns.map((i) => table.columns[i] as ColumnSchema);
       const ids = columns.filter((column) => declaredPolicy(column) === "lww").map(idOf);
       const before = this.#constant.get(idOf(table)) ?? ids;
-      this.#constant.set(
-        idOf(table),
-        before.filter((id) => ids.includes(id)),
-      );
+      const constant = before.filter((id) => ids.includes(id));
+      if (constant.length !== this.#constant.get(idOf(table))?.length) this.#findings.clear();
+      this.#constant.set(idOf(table), constant);
     }
   }
 
@@ -108,24 +132,14 @@ export class WriteOrder implements Check {
       const { name } = row;
       const table = tables.get(row.table);
       if (table === undefined) continue;
-      const writes = table.regional
-        ? writesOf(row).filter(({ version }) => isOfRegion(version.actor, mark))
-        : writesOf(row);
-      const values = rows.get(name);
-      if (values === undefined) {
-        for (const write of writesAfter(writes, deletedBy)) noteLacking(evidence, name, write);
-        continue;
+      const finding = this.#findingOf(row, table, table.regional ? mark : null, rows.get(name));
+      if (finding.unwritten !== undefined) {
+        const detail = `shows ${rowText(finding.values ?? [])} in row ${name}, but nobody wrote that ${finding.unwritten}`;
+        this.#context.report("write-order", n, detail);
       }
-      const lasting = row.slots.size > 1 ? writesAfter(writes, endedBy) : new Set<Write>();
-      for (const i of table.dataColumns) {
-        const column = table.columns[i] as ColumnSchema;
-        if (declaredPolicy(column) !== "lww") continue;
-        const sources = writes.filter((write) => this.#gives(write, column, values[i] as Value));
-        if (sources.length > 0) noteCell(evidence, name, idOf(column), writes, lasting, sources);
-        else {
-          const detail = `shows ${rowText(values)} in row ${name}, but nobody wrote that ${column.name}`;
-          this.#context.report("write-order", n, detail);
-        }
+      for (const { shown, lacking } of finding.evidence.values()) {
+        if (shown !== undefined) noteShown(evidence, name, shown);
+        if (lacking !== undefined) noteLacking(evidence, name, lacking);
       }
     }
     for (const { shown, lacking } of evidence.values()) {
@@ -134,6 +148,41 @@ export class WriteOrder implements Check {
       if ((this.#beginnings.get(lacking.version) ?? version) > shown.version.version) continue;
       const detail = `shows version ${shown.version.version} of ${actor.slice(0, 8)} in row ${shown.row}, but row ${lacking.row} lacks version ${version}`;
       this.#context.report("write-order", n, detail);
+    }
+  }
+
+  #findingOf(
+    row: WrittenRow,
+    table: TableSchema,
+    mark: string | null,
+    values: Values | undefined,
+  ): Finding {
+    const known = getOrAdd(this.#findings, row, () => []);
+    for (const one of known)
+      if (one.table === table && one.mark === mark && isSameState(one.values, values)) return one;
+    const finding: Finding = { table, mark, values, evidence: new Map() };
+    this.#examine(row, finding);
+    if (known.unshift(finding) > maxFindings) known.pop();
+    return finding;
+  }
+
+  #examine(row: WrittenRow, finding: Finding): void {
+    const { table, mark, values, evidence } = finding;
+    const { name } = row;
+    const all = writesOf(row);
+    const writes =
+      mark === null ? all : all.filter(({ version }) => isOfRegion(version.actor, mark));
+    if (values === undefined) {
+      for (const write of writesAfter(writes, deletedBy)) noteLacking(evidence, name, write);
+      return;
+    }
+    const lasting = new Set(row.slots.size > 1 ? writesAfter(writes, endedBy) : []);
+    for (const i of table.dataColumns) {
+      const column = table.columns[i] as ColumnSchema;
+      if (declaredPolicy(column) !== "lww") continue;
+      const sources = writes.filter((write) => this.#gives(write, column, values[i] as Value));
+      if (sources.length > 0) noteCell(evidence, name, idOf(column), writes, lasting, sources);
+      else finding.unwritten ??= column.name;
     }
   }
 
@@ -159,16 +208,21 @@ export class WriteOrder implements Check {
   }
 }
 
+function isSameState(a: Values | undefined, b: Values | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return a.every((value, i) => valuesEqual(value, b[i] as Value));
+}
+
 /** The causal length up to which a change deletes its slot, or ends its lives by a delete or a new insert. */
 const deletedBy = (length: number): number => (length % 2 === 0 ? length : 0);
 const endedBy = (length: number): number => length - (length % 2);
 
 /** The writes whose causal length is above the limit that any write sets for their slot. */
-function writesAfter(writes: readonly Write[], limitOf: (length: number) => number): Set<Write> {
+function writesAfter(writes: readonly Write[], limitOf: (length: number) => number): Write[] {
   const limits = new Map<ActorId | undefined, number>();
   for (const { row } of writes)
     limits.set(row.inserter, Math.max(limitOf(row.causalLength), limits.get(row.inserter) ?? 0));
-  return new Set(writes.filter(({ row }) => row.causalLength > (limits.get(row.inserter) ?? 0)));
+  return writes.filter(({ row }) => row.causalLength > (limits.get(row.inserter) ?? 0));
 }
 
 /** @param sources the writes that the cell's value may come from */
@@ -180,16 +234,10 @@ function noteCell(
   lasting: ReadonlySet<Write>,
   sources: readonly Write[],
 ): void {
-  const { version } = sources.reduce((a, b) => (b.version.version < a.version.version ? b : a));
-  if (sources.every((source) => source.version.actor === version.actor)) {
-    const evidence = evidenceOf(all, version);
-    if (version.version > (evidence.shown?.version.version ?? 0)) evidence.shown = { version, row };
-  }
-  // Of each slot, the source that is hardest to hide from within the slot, and the one that is from outside.
-  const bySlot = Map.groupBy(sources, (source) => source.row.inserter);
-  const bests = [...bySlot.values()].flatMap((ofSlot) =>
-    [overrides, winsCell].map((beats) => ofSlot.reduce((a, b) => (beats(b, a, column) ? b : a))),
-  );
+  const first = sources.reduce((a, b) => (b.version.version < a.version.version ? b : a));
+  if (sources.every(({ version }) => version.actor === first.version.actor))
+    noteShown(all, row, first);
+  const bests = sources.length === 1 ? sources : hardestToHide(sources, column);
   // A write in another slot hides the value only for as long as its own life lasts.
   const hides = (write: Write, best: Write): boolean =>
     write.row.inserter === best.row.inserter
@@ -199,7 +247,22 @@ function noteCell(
     if (bests.every((best) => hides(write, best))) noteLacking(all, row, write);
 }
 
-function noteLacking(all: Map<ActorId, Evidence>, row: string, { version }: Write): void {
+/** Of each slot, the source that is hardest to hide from within the slot, and the one that is from outside. */
+function hardestToHide(sources: readonly Write[], column: string): Write[] {
+  const bySlot = Map.groupBy(sources, (source) => source.row.inserter);
+  return [...bySlot.values()].flatMap((ofSlot) =>
+    [overrides, winsCell].map((beats) => ofSlot.reduce((a, b) => (beats(b, a, column) ? b : a))),
+  );
+}
+
+type Versioned = Pick<Write, "version">;
+
+function noteShown(all: Map<ActorId, Evidence>, row: string, { version }: Versioned): void {
+  const evidence = evidenceOf(all, version);
+  if (version.version > (evidence.shown?.version.version ?? 0)) evidence.shown = { version, row };
+}
+
+function noteLacking(all: Map<ActorId, Evidence>, row: string, { version }: Versioned): void {
   const evidence = evidenceOf(all, version);
   if (version.version < (evidence.lacking?.version.version ?? Infinity))
     evidence.lacking = { version, row };
@@ -224,5 +287,6 @@ function winsCell(write: Write, other: Write, column: string): boolean {
 }
 
 function cellOf({ row }: Write, column: string) {
-  return row.cells.find((cell) => cell.column === column);
+  for (const cell of row.cells) if (cell.column === column) return cell;
+  return undefined;
 }

@@ -140,7 +140,9 @@ export function birthOf(causalLength: number): number {
 
 /** The writes of all slots of a row. */
 export function writesOf({ slots }: WrittenRow): readonly Write[] {
-  return [...slots.values()].flatMap(({ writes }) => writes);
+  const all: Write[] = [];
+  for (const { writes } of slots.values()) for (const write of writes) all.push(write);
+  return all;
 }
 
 function addWrite(
