@@ -104,8 +104,7 @@ export class Ends {
   /** @param groups a power of two, at most `maxEndGroups` */
   digests(groups: number): number[] {
     const digests = new Uint32Array(groups);
-    for (const [i, sum] of this.#sums?.entries() ?? [])
-      digests[i % groups] = (digests[i % groups] as number) + sum;
+    this.#sums?.forEach((sum, i) => (digests[i % groups] = (digests[i % groups] as number) + sum));
     return [...digests];
   }
 

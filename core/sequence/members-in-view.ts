@@ -17,7 +17,7 @@ export function membersInView(
   const self = membership.identity.address;
   const others = members.filter(({ address }) => address !== self && !records.hasEnded(address));
   const inState = (...states: string[]): Address[] =>
-    others.flatMap(({ state, address }) => (states.includes(state) ? address : []));
+    others.filter(({ state }) => states.includes(state)).map(({ address }) => address);
   const running = inState("alive", "suspect");
   const latest = records.ends
     .list()

@@ -17,7 +17,9 @@ export type Listed = Pick<Member, "address" | "name" | "nodeId" | "epoch" | "sta
 
 /** Neither part is enough: nodes on one machine share its name by default, and clones share a node id. */
 export function isSameMember(known: MemberKey, other: MemberKey): boolean {
-  return stemOf(known.nodeId) === stemOf(other.nodeId) && (known.name ?? other.name) === other.name;
+  const hasSameStem =
+    known.nodeId === other.nodeId || stemOf(known.nodeId) === stemOf(other.nodeId);
+  return hasSameStem && (known.name ?? other.name) === other.name;
 }
 
 /** Whether the new holder of an address is another member, and not the known one with a new disk or name. */
@@ -36,7 +38,7 @@ export function isPlaceholder(address: string): boolean {
 
 /** The address from which a placeholder was made; any other address is returned as it is. */
 export function lastAddressOf(address: string): Address {
-  return address.split("/", 1)[0] as Address;
+  return (isPlaceholder(address) ? address.slice(0, address.indexOf("/")) : address) as Address;
 }
 
 /** The name in a placeholder; undefined if it has none, or for any other address. */
@@ -46,20 +48,25 @@ export function nameIn(address: Address): string | undefined {
 
 export class Whereabouts {
   readonly holders: ReadonlyMap<Address, Listed>;
-  readonly #byNode: ReadonlyMap<string | undefined, Listed[]>;
+  readonly #members: readonly Listed[];
+  /** Made when a member is first not found at its address, which is rare. */
+  #byNode: ReadonlyMap<string | undefined, Listed[]> | undefined;
 
   constructor(members: readonly Listed[]) {
-    this.holders = new Map(members.map((one) => [one.address, one]));
-    this.#byNode = Map.groupBy(members, (one) => stemOf(one.nodeId));
+    const holders = new Map<Address, Listed>();
+    for (const one of members) holders.set(one.address, one);
+    this.holders = holders;
+    this.#members = members;
   }
 
   /** The present address or placeholder of the member that was known at `address`. */
   of(address: Address, known: MemberKey): Address {
     const holder = this.holders.get(address);
+    // Until it has left, it may be running beside a copy of itself.
+    if (holder && holder.state !== "left" && isSameMember(known, holder)) return address;
+    this.#byNode ??= Map.groupBy(this.#members, (one) => stemOf(one.nodeId));
     const entries =
       this.#byNode.get(stemOf(known.nodeId))?.filter((one) => isSameMember(known, one)) ?? [];
-    // Until it has left, it may be running beside a copy of itself.
-    if (entries.some((one) => one === holder && one.state !== "left")) return address;
     const [latest] = entries.sort((a, b) => b.epoch - a.epoch);
     if (latest !== undefined) return latest.address;
     return holder && isDisplaced(known, holder) ? placeholderOf(address, known.name) : address;
