@@ -2,17 +2,20 @@
  * Compiles a file of the node's program into a function that each simulated thread calls, with its own globals. Unlike
  * the loader of users' modules, it makes imports plain variables: a node has too much code to call a getter at each use.
  */
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { runInThisContext } from "node:vm";
 import { simple } from "acorn-walk";
 import { type Edited, Edits } from "../../loader/edits.ts";
 import { type Binding, Links } from "../../loader/links.ts";
-import { hasTopLevelAwait, readSource, readText, type Source } from "../../loader/source.ts";
+import {
+  hasTopLevelAwait,
+  readSource,
+  readText,
+  type Source,
+  usesOfGlobals,
+} from "../../loader/source.ts";
 import { globalNames } from "../builtins/globals.ts";
 import { cachedCode, hashOfCompiler } from "./code-cache.ts";
 import { importsOfConstant } from "./constant-files.ts";
-import { programFolder } from "../../../base/program-folder.ts";
 
 export type Exports = Record<string, unknown>;
 
@@ -34,7 +37,8 @@ export interface Compiled {
 }
 
 const opening = `({body:($patina,{${globalNames.join()}})=>`;
-const coreFolder = pathToFileURL(join(programFolder, "core/")).href;
+/** `process` is linked like an import, so that a file which all threads share sees that of the running one. */
+const processCode = `$patina.link("node:process",$patinaFrom=>{process=$patinaFrom.default});`;
 
 /** The code of a `Compiled`. Every line stays where it is. */
 export function rewrite(source: Source): Edited {
@@ -63,9 +67,10 @@ export function rewrite(source: Source): Edited {
     `${opening}(${hasTopLevelAwait(source) ? "async " : ""}function(){"use strict";`,
     links.imports.size > 0 ? `var ${[...links.imports.keys()].join()};` : "",
     exportCode(hoisted),
+    usesOfGlobals(source, "process").size > 0 ? processCode : "",
     ...Array.from(links.requested, (specifier) => linkCode(links, specifier)),
   ];
-  const taken = importsOfConstant(source, links, source.url.startsWith(coreFolder));
+  const taken = importsOfConstant(source, links);
   const tail = `\n;${exportCode(locals)}})(),importsOfConstant:${JSON.stringify(taken)}})`;
   return edits.apply(head.join(""), tail);
 }
@@ -100,7 +105,12 @@ let compilerHash: string | undefined;
 
 export function compile(url: string): Compiled {
   const text = replacedTexts.get(url) ?? readText(url);
-  compilerHash ??= hashOfCompiler(import.meta.url, opening, "./constant-files.ts");
+  compilerHash ??= hashOfCompiler(
+    import.meta.url,
+    opening,
+    "./constant-files.ts",
+    "./harmless-variables.ts",
+  );
   const code = cachedCode(compilerHash + text, () => rewrite(readSource(url, text)).code);
   return runInThisContext(code, { filename: url + compiledSuffix });
 }

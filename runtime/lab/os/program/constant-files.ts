@@ -2,53 +2,77 @@
  * Finds the files that have no state, so that all simulated threads can share one evaluation. V8 compiles their classes
  * once, whereas each copy of a class is new to it. The test is by syntax, and takes a file for stateful when in doubt.
  */
-import type { AnyNode, Expression, Super } from "acorn";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { AnyNode, CallExpression, Expression, NewExpression, Super } from "acorn";
 import { base, recursive, simple } from "acorn-walk";
+import { programFolder } from "../../../base/program-folder.ts";
 import type { Links } from "../../loader/links.ts";
 import { type Source, usesOfGlobals } from "../../loader/source.ts";
+import { harmlessVariables, statefulInCore } from "./harmless-variables.ts";
 
+const rootUrl = pathToFileURL(join(programFolder, "/")).href;
 const mutatingMethods = /^(add|set|delete|clear|push|pop|shift|unshift|splice|sort|fill)$/;
 /** Calls that build tables of constants. */
-const buildingMethods = /^(split|join|keys|values|entries|freeze|raw|repeat|max|min)$/;
+const buildingMethods =
+  /^(split|join|keys|values|entries|fromEntries|freeze|raw|repeat|max|min|toUpperCase|slice)$/;
 
-/**
- * @param isPure whether the file's constants are known to hold at most caches that nobody can observe, as in `core/`
- * @returns the imports whose values the file takes while it is evaluated, which must be constant too; null if it has state
- */
-export function importsOfConstant(source: Source, links: Links, isPure: boolean): string[] | null {
-  if (usesOfGlobals(source, "process", "globalThis").size > 0) return null;
+/** @returns the imports whose values the file takes while it is evaluated, which must be constant too; null if it has state */
+export function importsOfConstant(source: Source, links: Links): string[] | null {
+  if (usesOfGlobals(source, "globalThis").size > 0) return null;
+  const path = source.url.replace(rootUrl, "");
+  // The nodes of the light simulator share these too.
+  const isOfCore = path.startsWith("core/") && !statefulInCore.includes(path);
+  const isHarmless = (name: string): boolean =>
+    isOfCore || harmlessVariables[path]?.includes(name) === true;
   const taken = new Set(links.stars);
   for (const from of links.exports.values()) if (typeof from !== "string") taken.add(from.url);
-  let hasVariables = false;
-  let mayHaveState = changesConstant(source);
+  const ofProcess = usesOfGlobals(source, "process");
+  let mayHaveState = changesConstant(source, isHarmless);
+  // The state of the walk is whether the code only builds something harmless.
   const doubt = (isDoubtful: (node: never) => boolean) =>
-    ((node: AnyNode, state: null, visit: never) => {
-      mayHaveState ||= isDoubtful(node as never);
-      (base[node.type] as (...given: unknown[]) => void)(node, state, visit);
+    ((node: AnyNode, isExcused: boolean, visit: never) => {
+      mayHaveState ||= !isExcused && isDoubtful(node as never);
+      (base[node.type] as (...given: unknown[]) => void)(node, isExcused, visit);
     }) as never;
   // Visits only what runs when the file is evaluated.
-  recursive(source.tree, null, {
+  recursive(source.tree, isOfCore, {
     Function() {},
-    Identifier({ name }) {
-      const from = links.imports.get(name);
+    Identifier(node) {
+      const from = links.imports.get(node.name);
       if (from !== undefined) taken.add(from.url);
+      mayHaveState ||= ofProcess.has(node);
     },
-    VariableDeclaration({ kind, declarations }, state, visit) {
-      hasVariables ||= kind !== "const";
-      for (const { init } of declarations) if (init) visit(init, state);
+    VariableDeclaration({ kind, declarations }, _isExcused, visit) {
+      for (const { id, init } of declarations) {
+        const isExcused = id.type === "Identifier" ? isHarmless(id.name) : isOfCore;
+        mayHaveState ||= kind !== "const" && !isExcused;
+        if (init) visit(init, isExcused);
+      }
     },
-    PropertyDefinition: (node) => void (hasVariables ||= node.static),
-    StaticBlock: () => void (hasVariables = true),
+    PropertyDefinition: (node) => void (mayHaveState ||= node.static),
+    StaticBlock: () => void (mayHaveState = true),
     ExpressionStatement: doubt(() => true),
     AwaitExpression: doubt(() => true),
     TaggedTemplateExpression: doubt(({ tag }) => !buildingMethods.test(methodOf(tag))),
-    CallExpression: doubt(({ callee }) => !buildingMethods.test(methodOf(callee))),
-    NewExpression: doubt(
-      (node: { callee: { name?: string }; arguments: unknown[] }) =>
-        node.arguments.length === 0 || !/^(Set|Map|RegExp)$/.test(node.callee.name ?? ""),
+    CallExpression: doubt(
+      (node: CallExpression) => !buildingMethods.test(methodOf(node.callee)) && !isEmpty(node),
     ),
+    NewExpression: doubt((node: NewExpression) => !isConstantObject(node) && !isEmpty(node)),
   });
-  return hasVariables || (mayHaveState && !isPure) ? null : [...taken];
+  return mayHaveState ? null : [...taken];
+}
+
+/** A table with its contents, a pattern, or an error that is thrown again and again. */
+function isConstantObject({ callee, arguments: given }: NewExpression): boolean {
+  const name = callee.type === "Identifier" ? callee.name : "";
+  return given.length > 0 && /^(Set|Map|RegExp|\w*Error)$/.test(name);
+}
+
+/** `Buffer.alloc(0)` or `new Uint8Array(0)`. */
+function isEmpty({ callee, arguments: [size] }: CallExpression | NewExpression): boolean {
+  const name = callee.type === "Identifier" ? callee.name : methodOf(callee);
+  return /^(alloc|Uint8Array)$/.test(name) && size?.type === "Literal" && size.value === 0;
 }
 
 function methodOf(callee: Expression | Super): string {
@@ -57,9 +81,14 @@ function methodOf(callee: Expression | Super): string {
 }
 
 /** Whether any code of the file changes an object that a name of its top level holds. */
-function changesConstant({ tree, scopes: [top] }: Source): boolean {
+function changesConstant(
+  { tree, scopes: [top] }: Source,
+  isHarmless: (name: string) => boolean,
+): boolean {
   const uses = new Set<unknown>(
-    top.variables.flatMap(({ references }) => references.map(({ identifier }) => identifier)),
+    top.variables
+      .filter(({ name }) => !isHarmless(name))
+      .flatMap(({ references }) => references.map(({ identifier }) => identifier)),
   );
   const isOfTop = (node: AnyNode): boolean =>
     node.type === "MemberExpression" ? isOfTop(node.object) : uses.has(node);
