@@ -278,7 +278,7 @@ export class Faults {
       }
       case "bitrot":
         if (node.store === null || !rot(node)) return false;
-        this.#world.lookedOver(node);
+        this.#world.summaries.lookedOver(node);
         this.#world.rotted = true;
         this.#recordInstant(fault);
         this.#world.disturbed();

@@ -2,7 +2,7 @@
 import type { SavedLineage } from "../../core/lineage/lineage.ts";
 import type { SavedRanges } from "../../core/sequence/ranges.ts";
 import type { SimNode } from "../host/node.ts";
-import type { Image } from "../world/world.ts";
+import type { Image } from "../world/rebuilds.ts";
 import type { Fleet } from "./fleet.ts";
 import type { Handshakes } from "./handshakes.ts";
 import type { Numbers } from "./numbers.ts";
@@ -21,7 +21,7 @@ export function backUp({ world }: Fleet, { handshakes, numbers }: Machines, host
   // Copying a SQLite store makes a checkpoint, and a store in memory must give the same run (SI15).
   host.store?.checkpoint();
   const lineage = handshakes.lineageOf(host).isInCluster ? handshakes.saved.get(host) : undefined;
-  return { ...world.imageOf(host), isBackup: true, lineage, ranges: numbers.backUp(host) };
+  return { ...world.rebuilds.imageOf(host), isBackup: true, lineage, ranges: numbers.backUp(host) };
 }
 
 /** @param host has just started with an empty disk */
@@ -31,7 +31,7 @@ export function restore(
   host: SimNode,
   backup: Backup,
 ): void {
-  world.rebuildFrom(host, backup);
+  world.rebuilds.rebuildFrom(host, backup);
   handshakes.saved.set(host, backup.lineage);
   numbers.restore(host, backup.ranges);
 }

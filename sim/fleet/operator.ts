@@ -95,7 +95,7 @@ export class Operator {
       (one) => one.address === gone && (one.up || fleet.hosts.has(one)),
     );
     if (gone !== undefined && !isInUse && rng.below(3) === 0)
-      fleet.world.reusedAddresses.push(gone);
+      fleet.world.addresses.reused.push(gone);
     const backups = old.map(() => (this.#isUnlucky(5) ? this.#backup : null));
     const added = backups.map((backup) => this.#add(backup));
     // Longer than a node with data waits for its seeds (RD02).
@@ -131,12 +131,12 @@ export class Operator {
     yield 500;
     for (const host of hosts) {
       this.#movedFrom.set(host, [...(this.#movedFrom.get(host) ?? []), host.address]);
-      fleet.world.readdress(host, free.pop() as Address);
+      fleet.world.addresses.move(host, free.pop() as Address);
       // On another machine, it cannot tell itself from an image.
       if (this.#isUnlucky(4)) host.doubt = "moved";
     }
     if (this.#faults.joinerReady && fleet.running.some(isReady) && rng.below(2) === 0) {
-      fleet.world.reusedAddresses.push(...free.slice(0, 1));
+      fleet.world.addresses.reused.push(...free.slice(0, 1));
       this.#add(null);
     }
     for (const id of crashes) {

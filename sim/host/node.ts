@@ -83,7 +83,7 @@ export class SimNode extends Host {
   /** The rest of what a host of a fleet saves with its known peers. */
   #away: Pick<Extract<Event, { type: "start" }>, "absent" | "retired"> = {};
   formerMembers: readonly FormerMember[] = [];
-  // Throttles the node's `state` lines in the trace (`world.ts`).
+  // Throttles the node's `state` lines in the trace (`world/summaries.ts`).
   stateToldUs = -Infinity;
   statePending = false;
   regionTold: string | null = null;

@@ -56,7 +56,8 @@ export class DetectionMeter implements Check {
 
   noticed(observer: SimNode, notice: Notice): void {
     if (notice.type !== "member") return;
-    const member = this.#world.nodes[this.#world.numberByNodeId(notice.about, notice.nodeId)];
+    const member =
+      this.#world.nodes[this.#world.addresses.numberByNodeId(notice.about, notice.nodeId)];
     if (member === undefined || member === observer) return;
     const isDown = notice.state === "down";
     if (isDown)

@@ -11,7 +11,8 @@ import { decodeHost, encodeHost } from "../../core/wire/host-messages.ts";
 import { Reader } from "../../core/wire/reader.ts";
 import { Writer } from "../../core/wire/writer.ts";
 import { type Packet, planeIndex } from "../network/packet.ts";
-import type { Image, SimWorld } from "./world.ts";
+import type { Image } from "./rebuilds.ts";
+import type { SimWorld } from "./world.ts";
 import type { SimNode } from "../host/node.ts";
 
 /** The size of a snapshot part. Far smaller than on real nodes, so that a small snapshot takes many windows. */
@@ -167,7 +168,7 @@ export class Transfers {
   #copy(side: Side, id: number): void {
     this.#later(side, 0, () => {
       const bytes = Uint8Array.from({ length: this.#bytes }, () => this.#rng.below(256));
-      const snapshot = { image: this.#world.imageOf(side.node), bytes };
+      const snapshot = { image: this.#world.rebuilds.imageOf(side.node), bytes };
       const digest = new Writer();
       digest.varint(this.#made.push(snapshot) - 1);
       side.copies.set(id, snapshot);
@@ -182,7 +183,7 @@ export class Transfers {
     const { node, download } = side;
     for (const check of this.#world.checks) check.downloaded?.(node, download, bytes);
     this.#later(side, diskUs, () => {
-      if (this.#world.rebuildFrom(node, image)) return;
+      if (this.#world.rebuilds.rebuildFrom(node, image)) return;
       this.#run(side, (nowMs, _, taking) => side.taker.refuse(nowMs, "its schema differs", taking));
     });
   }

@@ -3,46 +3,41 @@
  * the trace, and reports events to the checks.
  */
 import type { DropReason, OutdatedReason } from "../../core/trace/trace-event.ts";
-import { assert } from "../../core/base/assert.ts";
-import { type Address, address, type NodeId } from "../../core/base/ids.ts";
+import { type Address, address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import { emptySummary, hashOfSummary } from "../../core/crdt/state-summary.ts";
 import type { Notice, Plane, StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import { carryOver } from "../../core/rejoin/carry-over.ts";
 import type { Chunk, Store, Op, StoreSummary } from "../../core/node/store.ts";
 import { Directory } from "../../core/swim/directory.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { ChunkPool } from "../../core/sync/chunk-pool.ts";
-import { equalHashes } from "../../core/wire/wire-hash.ts";
 import type { Check, CheckContext, CheckName } from "../host/check.ts";
 import { History } from "../host/history.ts";
 import { Agreement } from "../measure/agreement.ts";
-import { evCall, evSnapshot, evState } from "../kernel/event-kinds.ts";
+import { evCall } from "../kernel/event-kinds.ts";
 import { type NodeParts, SimNode } from "../host/node.ts";
 import { Processor } from "../host/processor.ts";
 import { alteredOps } from "../store/schema-edits.ts";
 import type { ReplicaProfile } from "../host/replica-config.ts";
 import type { SendEffect } from "../host/sender.ts";
 import { notRun, type Task } from "../host/task.ts";
+import { Addresses } from "./addresses.ts";
+import { networkOf } from "./network-of.ts";
+import { Rebuilds } from "./rebuilds.ts";
+import { Summaries } from "./summaries.ts";
 import { Transfers } from "./transfers.ts";
 import { WallClock } from "../host/wall-clock.ts";
 import type { World } from "../host/world-port.ts";
 import type { Kernel } from "../kernel/kernel.ts";
-import { createLatencyModel, withMatrix } from "../network/latency.ts";
-import { Network, type NetworkPort } from "../network/network.ts";
+import type { Network, NetworkPort } from "../network/network.ts";
 import { type Packet, planeIndex, planes } from "../network/packet.ts";
-import { regionIndex } from "../network/regions.ts";
 import type { DiskFate, NodeSpec, Scenario, StepKind } from "../scenario/scenario.ts";
-import type { Disk, StoreFactory } from "../store/store-factory.ts";
+import type { StoreFactory } from "../store/store-factory.ts";
 import { SqlErrors } from "../measure/sql-errors.ts";
 import type { SimTrace } from "../measure/trace.ts";
 import { Traffic } from "../network/traffic.ts";
 import { silenceEvent } from "../../core/trace/silence-event.ts";
 
-/** A node's `state` line is written to the trace at most this often. */
-const stateEveryUs = 100_000;
-/** How long a snapshot of a small disk takes. */
-const snapshotTakesUs = 100_000;
 /** The most violations kept; more would add no information. */
 const maxViolations = 1000;
 
@@ -74,16 +69,6 @@ export interface NodeStep {
   readonly peer?: number;
 }
 
-/** A copy of a node's disk. */
-export interface Image {
-  /** It is installed by `patina restore`, and may be old. */
-  readonly isBackup?: boolean;
-  readonly of: SimNode;
-  readonly disk: Disk;
-  readonly schema: readonly string[];
-  readonly heads: Readonly<Record<string, number>>;
-}
-
 export class SimWorld implements World, NetworkPort, CheckContext {
   readonly kernel: Kernel;
   readonly network: Network;
@@ -94,6 +79,11 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   readonly history = new History();
   readonly traffic = new Traffic();
   readonly agreement: Agreement;
+  readonly addresses: Addresses;
+  readonly summaries = new Summaries(this);
+  readonly rebuilds: Rebuilds;
+  /** The newest schema files. */
+  schema: readonly string[];
   /** Null if snapshots arrive in one step. */
   readonly transfers: Transfers | null;
   services: World["transfers"] = null;
@@ -132,18 +122,9 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   readonly #reported = new Set<string>();
   readonly #rng: Rng;
   readonly #stores: StoreFactory;
-  #schema: readonly string[];
   readonly #shared = { directory: new Directory(), chunks: new ChunkPool() };
   /** Each node's boot number, −1 while it is down. A flat array, because every message reads two entries. */
   readonly #boots: number[] = [];
-  readonly #addresses: Address[] = [];
-  /** The nodes at each address that more than one node uses. */
-  readonly #sharers = new Map<Address, SimNode[]>();
-  /** The last node that has moved to each address. */
-  readonly #movedTo = new Map<Address, number>();
-  /** Addresses for the next nodes that are added, in place of new ones. */
-  readonly reusedAddresses: Address[] = [];
-  readonly #sharedRng: Rng;
   readonly #leavers: SimNode[] = [];
 
   constructor(
@@ -159,31 +140,14 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.trace = trace;
     this.ranTasks = record ? [] : null;
     this.#stores = stores;
-    this.#schema = scenario.schema;
+    this.rebuilds = new Rebuilds(this, stores);
+    this.schema = scenario.schema;
     this.#rng = rng;
-    this.#sharedRng = rng.fork("shared");
+    this.addresses = new Addresses(this.nodes, rng.fork("shared"));
     const bytes = scenario.collect?.snapshotBytes;
     this.transfers = bytes === undefined ? null : new Transfers(this, bytes, rng.fork("transfers"));
     this.agreement = new Agreement(kernel);
-    const { network } = scenario;
-    const regionOf = (n: number): string => this.nodes[n]?.region ?? "";
-    const base = createLatencyModel(network.latencyMs, (n) => regionIndex(regionOf(n)));
-    const latency = network.latencyMatrix
-      ? withMatrix(base, network.latencyMatrix, regionOf)
-      : base;
-    this.network = new Network(
-      kernel,
-      {
-        loss: network.loss,
-        duplicate: network.duplicate,
-        corrupt: network.corrupt,
-        bytesPerSec: network.bandwidthBytesPerSec ?? 0,
-        quic: network.connections === "quic",
-      },
-      latency,
-      rng.fork("network"),
-      this,
-    );
+    this.network = networkOf(this, rng.fork("network"));
   }
 
   get checks(): readonly Check[] {
@@ -226,7 +190,10 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     const drift = (2 * clockRng.unit() - 1) * driftPpmMax;
     // Two clocks in three are at a bound, where a margin that is too small shows.
     const rate = 1 + (Math.max(-1, Math.min(1, 6 * clockRng.unit() - 3)) * timerDriftPpmMax) / 1e6;
-    const disk = original === null ? this.#stores.disk(n) : this.#imageOf(original, n);
+    const disk =
+      original === null
+        ? this.#stores.disk(n)
+        : this.rebuilds.copyDisk(this.nodes[original] as SimNode, n);
     this.busyUntilUs.push(0);
     const bytesPerSec = spec.bandwidthBytesPerSec ?? this.scenario.network.nodeBandwidthBytesPerSec;
     if (typeof bytesPerSec === "number") this.network.bandwidth.limitNode(n, bytesPerSec);
@@ -238,7 +205,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       spec,
       disk,
       new WallClock(skew, drift, rate),
-      this.#schema,
+      this.schema,
       rng,
     );
     const { cpu } = this.scenario;
@@ -247,11 +214,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       node.processor = new Processor(this.kernel, cpu, this.scenario, neighbour);
     }
     this.nodes.push(node);
-    if (twin !== null) this.#share(node);
-    this.#addresses.push(node.address);
+    this.addresses.add(node, twin !== null);
     this.#boots.push(-1);
-    const reused = this.reusedAddresses.pop();
-    if (reused !== undefined) this.readdress(node, reused);
     return node;
   }
 
@@ -260,25 +224,18 @@ export class SimWorld implements World, NetworkPort, CheckContext {
    * end.
    */
   deploy(node: SimNode, schema: readonly string[]): void {
-    this.#schema = schema;
+    this.schema = schema;
     if (node.schema === schema) return;
     node.schema = schema;
     if (node.replica === null) return;
     node.reload();
-    if (!this.broken) this.lookedOver(node);
+    if (!this.broken) this.summaries.lookedOver(node);
     this.disturbed();
   }
 
   /** Brings the newest schema to all nodes. */
   deployAll(): void {
-    for (const node of this.nodes) if (!this.broken) this.deploy(node, this.#schema);
-  }
-
-  #imageOf(original: number, n: number): Disk {
-    const { disk, clock, sender } = this.nodes[original] as SimNode;
-    const lies = this.scenario.signed === true && sender.recent !== null;
-    if (lies) this.rotted = true;
-    return this.#stores.copy(n, disk, clock.read(this.kernel.nowUs), lies);
+    for (const node of this.nodes) if (!this.broken) this.deploy(node, this.schema);
   }
 
   /** Opens a node's disk and gives it an identity; `begin` must follow. */
@@ -317,18 +274,16 @@ export class SimWorld implements World, NetworkPort, CheckContext {
 
   crash(node: SimNode, fate: DiskFate): void {
     for (const check of this.checks) check.dying?.(node, fate);
-    this.#boots[node.n] = -1;
+    this.markDown(node);
     node.crash(fate);
-    node.statePending = false;
     this.agreement.gone(node);
     this.disturbed();
   }
 
-  /** Gives a node that is down another address, which no running node has. */
-  readdress(node: SimNode, at: Address): void {
-    assert(!node.up, "only a node that is down changes its address");
-    node.address = this.#addresses[node.n] = at;
-    this.#movedTo.set(at, node.n);
+  /** Call when a node's process ends: messages no longer reach it, and its pending `state` line is dropped. */
+  markDown(node: SimNode): void {
+    this.#boots[node.n] = -1;
+    node.statePending = false;
   }
 
   leave(node: SimNode): void {
@@ -386,31 +341,15 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   // Called by the nodes (`World`).
 
   numberOf(at: Address): number {
-    const n = (this.#movedTo.size > 0 ? this.#movedTo.get(at) : undefined) ?? numberIn(at);
-    return this.#addresses[n] === at ? n : -1;
+    return this.addresses.numberOf(at);
   }
 
   addressOf(n: number): Address {
-    return this.#addresses[n] ?? address(`n${n}`);
+    return this.addresses.addressOf(n);
   }
 
   receiverOf(at: Address, from: SimNode): number {
-    const n = this.numberOf(at);
-    if (this.#sharers.size === 0) return n;
-    const up = this.#sharers.get(at)?.filter((node) => node !== from && node.up);
-    if (up === undefined || up.length === 0) return n;
-    return (up[this.#sharedRng.below(up.length)] as SimNode).n;
-  }
-
-  /** The number of the node with this id, among the nodes that share an address. */
-  numberByNodeId(at: Address, nodeId: NodeId): number {
-    const sharers = this.#sharers.get(at);
-    return sharers?.find((node) => node.nodeId === nodeId)?.n ?? this.numberOf(at);
-  }
-
-  #share(node: SimNode): void {
-    const first = this.nodes[this.numberOf(node.address)] as SimNode;
-    this.#sharers.set(node.address, [...(this.#sharers.get(node.address) ?? [first]), node]);
+    return this.addresses.receiverOf(at, from);
   }
 
   sending(node: SimNode, effect: SendEffect): void {
@@ -487,13 +426,13 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     if (this.#checks.length > 0) this.history.record(node.n, this.kernel.nowUs, chunks);
     for (const check of this.checks) check.committed?.(node, chunks, again, ops);
     node.dirtied();
-    this.#updateSummary(node, summary);
+    this.summaries.update(node, summary);
   }
 
   moved(node: SimNode, summary: StoreSummary): void {
     this.#tellRegion(node);
     node.dirtied();
-    this.#updateSummary(node, summary);
+    this.summaries.update(node, summary);
   }
 
   writeFailed(node: SimNode, task?: Task, failure = notRun): void {
@@ -521,7 +460,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
         }
       }
       node.dirtied();
-      this.#updateSummary(node, response.summary);
+      this.summaries.update(node, response.summary);
     } else if (request.type === "keepCollection" && response.type === "keepCollection") {
       this.history.era = Math.max(this.history.era, request.collection.era);
       const event = node.rareEvents.kept(request.collection);
@@ -529,7 +468,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       node.dirtied();
     } else if (response.type === "mergeRows") {
       node.dirtied();
-      this.#updateSummary(node, response.summary);
+      this.summaries.update(node, response.summary);
     }
   }
 
@@ -538,7 +477,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     const t = this.kernel.nowUs;
     switch (notice.type) {
       case "member": {
-        const about = this.numberByNodeId(notice.about, notice.nodeId);
+        const about = this.addresses.numberByNodeId(notice.about, notice.nodeId);
         if (about < 0) return;
         this.trace.member(t, node.n, about, notice.state, notice.incarnation, notice.epoch);
         return;
@@ -546,7 +485,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
       case "silence": {
         const numberOf = (member: Address): number => {
           const known = node.replica?.membership.identityOf(member);
-          return known === undefined ? -1 : this.numberByNodeId(member, known.nodeId);
+          return known === undefined ? -1 : this.addresses.numberByNodeId(member, known.nodeId);
         };
         if (numberOf(notice.about) >= 0)
           this.trace.write(silenceEvent(t, node.n, notice, numberOf));
@@ -575,70 +514,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   ): void {
     const event = node.rareEvents.outdated(why);
     if (event !== null) this.trace.write({ t: this.kernel.nowUs, ...event, n: node.n });
-    if (this.transfers !== null) {
-      this.transfers.needs(node, peers);
-      return;
-    }
-    const atUs = this.kernel.nowUs + snapshotTakesUs;
-    this.kernel.schedule(atUs, evSnapshot, node.n, this.numberOf(peer), node.boot, null);
-  }
-
-  /** Rebuilds a node that was left behind from a snapshot of a peer's disk, if the peer can provide one. */
-  snapshotDue(node: SimNode, peer: SimNode | undefined): void {
-    if (node.life !== "running" || node.leaving || node.blocked) return;
-    if (peer === undefined || peer.life !== "running" || peer.blocked) return;
-    if (this.apart(node.n, peer.n) || this.apart(peer.n, node.n)) return;
-    if (!this.#fits(node, peer.schema) || peer.replica?.giveSnapshot() !== true) return;
-    this.#rebuild(node, this.imageOf(peer, node.n));
-  }
-
-  /** @param forNode the number of the node that is to use it */
-  imageOf(node: SimNode, forNode = node.n): Image {
-    const holdings = node.replica?.ledger.holdings() ?? [];
-    const heads = Object.fromEntries(holdings.map(({ actor, head }) => [actor, head]));
-    return { of: node, disk: this.#imageOf(node.n, forNode), schema: node.schema, heads };
-  }
-
-  /** Rebuilds a node from an image that others may use too. @returns false if the node cannot use it */
-  rebuildFrom(node: SimNode, image: Image): boolean {
-    if (!this.#fits(node, image.schema)) return false;
-    const wallMs = node.clock.read(this.kernel.nowUs);
-    const disk = this.#stores.copy(node.n, image.disk, wallMs);
-    this.#rebuild(node, { ...image, disk });
-    return true;
-  }
-
-  /**
-   * Whether the node can use a snapshot, which may have columns that the node's schema lacks. The newest schema has
-   * them all.
-   */
-  #fits(node: SimNode, schema: readonly string[]): boolean {
-    return node.schema === schema || node.schema === this.#schema;
-  }
-
-  #rebuild(node: SimNode, { of: peer, disk: snapshot, heads, isBackup = false }: Image): void {
-    for (const check of this.checks) check.adopting?.(node, peer);
-    for (const check of this.checks) check.dying?.(node, "lost", true);
-    this.#boots[node.n] = -1;
-    node.adopt(snapshot);
-    node.beganMs = peer.beganMs;
-    // A snapshot from another region lacks the rows of the node's own.
-    const lacksRegion = !node.isComplete && peer.summary.regional !== undefined;
-    node.isComplete = peer.isComplete && !isBackup && !lacksRegion;
-    node.isRestored = isBackup;
-    node.statePending = false;
-    this.agreement.gone(node);
-    const t = this.kernel.nowUs;
-    this.trace.write({ t, k: "crash", n: node.n, disk: "lost" });
-    this.trace.write({ t, k: "snapshot", n: node.n, from: peer.n, heads });
-    this.boot(node);
-    this.trace.write({ t, k: "restart", n: node.n, actor: node.actor });
-    // The rebuild is a repair, whose time counts towards convergence.
-    const { disturbedUs } = this;
-    this.begin(node, this.scenario.fleet === undefined ? [peer.address] : node.seeds, []);
-    this.disturbedUs = disturbedUs;
-    // The snapshot may have brought all that the node will ever get, and then no other event would say what it holds.
-    this.#scheduleState(node);
+    if (this.transfers === null) this.rebuilds.askFor(node, peer);
+    else this.transfers.needs(node, peers);
   }
 
   checkpointed(node: SimNode): void {
@@ -660,9 +537,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
 
   stop(node: SimNode): void {
     for (const check of this.checks) check.dying?.(node, "left");
-    this.#boots[node.n] = -1;
+    this.markDown(node);
     node.stop();
-    node.statePending = false;
   }
 
   report(
@@ -690,62 +566,6 @@ export class SimWorld implements World, NetworkPort, CheckContext {
         : { t, k: "violation", n: node, check, detail, ...calls },
     );
   }
-
-  /** Writes a node's `state` line to the trace. */
-  tellState(node: SimNode): void {
-    node.statePending = false;
-    if (node.replica === null) return;
-    const { nowUs } = this.kernel;
-    node.stateToldUs = nowUs;
-    const { ledger, regional } = node.replica;
-    const ledgers = regional === null ? [ledger] : [ledger, regional.ledger];
-    const waiting = (node.store?.quarantined ?? 0) > 0;
-    this.trace.state(nowUs, node.n, node.summary, { ledgers, waiting });
-  }
-
-  /** Rereads a store's summary, as a real host does periodically, and passes it to the replica. */
-  lookedOver(node: SimNode): void {
-    assert(node.store !== null, "only an open store can be inspected");
-    const summary = node.store.summary();
-    this.#updateSummary(node, summary);
-    node.signal({ type: "committed", chunks: [], summary });
-  }
-
-  #updateSummary(node: SimNode, summary: StoreSummary): void {
-    assert(node.store !== null, "a store that answers is open");
-    const before = node.summary;
-    node.summary = summary;
-    if (!equalSummaries(before, summary)) {
-      this.traffic.stateChanges++;
-      this.agreement.changed(node);
-    }
-    const { regional } = summary;
-    if (regional !== undefined && !equalSummaries(before.regional ?? emptySummary, regional))
-      this.agreement.regionChanged(node);
-    this.#scheduleState(node);
-  }
-
-  /** Always deferred to a later event: by then the replica's ledger has caught up with the store. */
-  #scheduleState(node: SimNode): void {
-    if (node.statePending) return;
-    node.statePending = true;
-    this.kernel.schedule(node.stateToldUs + stateEveryUs, evState, node.n, 0, node.boot, null);
-  }
-}
-
-/** Parses the number in an address such as `n123`; −1 if there is none. */
-function numberIn(at: Address): number {
-  let n = 0;
-  for (let i = 1; i < at.length; i++) {
-    const digit = at.charCodeAt(i) - 48;
-    if (digit < 0 || digit > 9) return -1;
-    n = n * 10 + digit;
-  }
-  return at.length > 1 ? n : -1;
-}
-
-function equalSummaries(a: StoreSummary, b: StoreSummary): boolean {
-  return a === b || equalHashes(hashOfSummary(a), hashOfSummary(b));
 }
 
 /** The source file that an error came from, as a relative path, so the text is the same on every machine. */

@@ -6,7 +6,7 @@ export const simulator: readonly Regression[] = [
     title: "CA09: a node that waits for a dead peer's versions enters itself once it is ready",
     mutant: {
       name: "check-ends-before-catalog-starts",
-      file: "sim/run/run.ts",
+      file: "sim/run/phases.ts",
       find: "live && waits?.isReady !== true",
       replace: "false",
     },
