@@ -121,6 +121,7 @@ export class Replica {
   readonly #sides: Sides = {
     silentCount: () => this.silentCount,
     wasApart: (now, member) => this.#watch?.wasApart(now, member) === true,
+    isNear: (member) => this.membership.regionOf(member) === this.membership.identity.region,
   };
   readonly #authorWatch: AuthorWatch;
   readonly #authors: KnownAuthors;

@@ -17,6 +17,8 @@ export interface Sides {
   silentCount(): number;
   /** Whether the member is, or has just been, on the other side of a partition. */
   wasApart(now: Now, member: Address): boolean;
+  /** Whether the member is in this node's region. */
+  isNear(member: Address): boolean;
 }
 
 /** The most payload bytes that a node broadcasts after one partition. Overflow policy: the others fetch the rest. */
@@ -56,6 +58,8 @@ export class Healing {
   /** Call for each new chunk that was fetched from `peer`. @returns whether to broadcast it */
   forwards(now: Now, peer: Address, { count, payload }: Chunk): boolean {
     if (now.monoMs >= this.#untilMs || !this.#sides.wasApart(now, peer)) return false;
+    // Within a region round trips are so short that the duplicates would cost more than they save.
+    if (this.#sides.isNear(peer)) return false;
     // An abridged version is valid only together with all else that its sender holds (OR04).
     if (count > 1 || isAbridged(payload)) return false;
     this.#bytesLeft -= payload.length + versionCostBytes;

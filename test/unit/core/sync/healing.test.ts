@@ -75,18 +75,23 @@ describe("what is forwarded", () => {
     ({ count, payload: new Uint8Array(bytes).fill(format) }) as never;
   const afterReturn = () => {
     const members = { aliveCount: 3, aliveAt: () => "near" as never };
-    const sides = { silentCount: () => 0, wasApart: (_: unknown, peer: string) => peer === "far" };
+    const sides = {
+      silentCount: () => 0,
+      wasApart: (_: unknown, peer: string) => peer !== "same side",
+      isNear: (peer: string) => peer === "near",
+    };
     const healing = new Healing(8, members, sides, createRng("healing"));
     healing.returned(now);
     return (one: never, peer = "far", monoMs = 0) =>
       healing.forwards({ ...now, monoMs }, peer as never, one);
   };
 
-  test("SY33: only whole versions of one chunk, from the other side, for a short time", () => {
+  test("SY33: only whole versions of one chunk, from another region on the other side, for a short time", () => {
     const forwards = afterReturn();
     expect(forwards(chunk(payloadFormats.named))).toBe(true);
     expect(forwards(chunk(payloadFormats.abridged))).toBe(false);
     expect(forwards(chunk(payloadFormats.named, 100, 2))).toBe(false);
+    expect(forwards(chunk(payloadFormats.named), "same side")).toBe(false);
     expect(forwards(chunk(payloadFormats.named), "near")).toBe(false);
     expect(forwards(chunk(payloadFormats.named), "far", 3000)).toBe(false);
   });
