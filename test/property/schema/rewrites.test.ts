@@ -7,7 +7,15 @@ import { SchemaRefusedError } from "../../../runtime/engine/store/schema/schema-
 import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { deep } from "../../depth.ts";
 import { changeToName } from "../../support/undo-next.ts";
-import { collect, fullState, sync, t0 } from "../../unit/runtime/engine/store/stores.ts";
+import {
+  ask,
+  collect,
+  fullState,
+  sql,
+  storeMaker,
+  sync,
+  t0,
+} from "../../unit/runtime/engine/store/stores.ts";
 import { anyThresholds } from "../arbitraries.ts";
 
 const forms = [
@@ -79,8 +87,8 @@ class Pair implements Disposable {
   }
 
   #files() {
-    const columns = [...this.#columns].flatMap(([name, sql]) =>
-      sql === null ? [] : `, ${name} ${sql}`,
+    const columns = [...this.#columns].flatMap(([name, text]) =>
+      text === null ? [] : `, ${name} ${text}`,
     );
     return [
       {
@@ -135,7 +143,7 @@ class Pair implements Disposable {
   state() {
     return this.stores.map((store) => {
       const { db } = store.engine;
-      const all = (sql: string) => db.prepare(sql).raw().safeIntegers().all();
+      const all = (query: string) => db.prepare(query).raw().safeIntegers().all();
       const saved = all(
         `SELECT name FROM sqlite_schema WHERE name GLOB 'patina_undone_*_late_*' ORDER BY 1`,
       );
@@ -202,3 +210,39 @@ test("SC09: a rewrite gives the same rows, clocks and digests, whether SQLite co
   // Only a table that is merged row by row always gets an aside table.
   expect(copied).toBeGreaterThan(deep(5));
 });
+
+const openStore = storeMaker();
+const searched = `CREATE VIRTUAL TABLE words USING fts5 (body, content = t);
+  CREATE TRIGGER indexing AFTER INSERT ON t BEGIN INSERT INTO words (rowid, body) VALUES (NEW.rowid, NEW.body); END;`;
+
+test.each([
+  ["no", "", "SELECT id FROM t WHERE body = 'two'"],
+  ["a", searched, "SELECT id FROM t WHERE rowid IN (SELECT rowid FROM words('two'))"],
+])(
+  "SC07: dropping a column of a table with %s full-text index fires no trigger, and keeps them all",
+  (_, index, search) => {
+    const files = (more: string) => [
+      {
+        name: "s.sql",
+        text: `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, ${more} body TEXT); CREATE TABLE audit (id TEXT NOT NULL PRIMARY KEY, n INT);
+        CREATE TRIGGER noting AFTER INSERT ON t BEGIN INSERT INTO audit VALUES (NEW.id, 1); END; ${index}`,
+      },
+    ];
+    const store = openStore("a", files("fax TEXT,"));
+    const triggers = () =>
+      store.engine.db
+        .prepare(
+          "SELECT sql FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = 't' ORDER BY name",
+        )
+        .all();
+    sql(store, "INSERT INTO t VALUES ('z', '1', 'one'), ('y', '2', 'two')", "DELETE FROM audit");
+    const before = triggers();
+    store.changeSchema(t0 + 10, files(""), { mayDrop: () => true });
+    expect(store.engine.plans.get("t")).toMatchObject({ columns: ["body"], hasAside: false });
+    expect(triggers()).toEqual(before);
+    sql(store, "INSERT INTO t VALUES ('x', 'three')");
+    expect(ask(store, "SELECT id FROM audit")).toEqual([["x"]]);
+    expect(ask(store, search)).toEqual([["y"]]);
+    expect(store.check()).toEqual([]);
+  },
+);

@@ -3,18 +3,25 @@ import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** Microseconds on the machine of `docs/reference/figures.md`. */
-const costUs = { row: 6, cell: 1, indexEntry: 2, byte: 0.06 };
-/** A conversion also reads the values from the log. A copy also writes, compresses and merges versions. */
-const factors = { converted: 1.7, copied: 3 };
+/**
+ * How the new table is filled. `transferred`: SQLite copies the rows. `merged`: it rejects some, so each is merged. `copied`:
+ * the key or a merge policy changes, which also writes, compresses and merges versions.
+ */
+export type RewriteKind = keyof typeof costsUs;
+
+/** Microseconds on the machine of `docs/reference/figures.md`. A conversion reads the row's value from the log. */
+const costsUs = {
+  transferred: { row: 1.5, cell: 0.15, indexEntry: 1, byte: 0.045, conversion: 10 },
+  merged: { row: 6, cell: 1, indexEntry: 2, byte: 0.06, conversion: 10 },
+  copied: { row: 18, cell: 3, indexEntry: 6, byte: 0.18, conversion: 0 },
+};
 const sampleRows = 1000;
 
-/** @param isCopied whether the key or a merge policy changes */
 export function rewritePauseMs(
   db: Db,
   plan: TablePlan,
   next: TableSchema,
-  isCopied: boolean,
+  kind: RewriteKind,
 ): number {
   const names = [...plan.keyNames, ...plan.dataNames];
   const size = names.map((name) => `ifnull(octet_length(${name}), 0)`).join(" + ");
@@ -30,7 +37,8 @@ export function rewritePauseMs(
       (old) => idOf(old) === idOf(column) && old.affinity !== column.affinity,
     ),
   );
-  const liveUs = names.length * costUs.cell + indexes * costUs.indexEntry + bytes * costUs.byte;
-  const factor = isCopied ? factors.copied : isConverted ? factors.converted : 1;
-  return Math.ceil((factor * (plan.known * costUs.row + plan.sum.rows * liveUs)) / 1000);
+  const cost = costsUs[kind];
+  const storedUs = names.length * cost.cell + indexes * cost.indexEntry + bytes * cost.byte;
+  const liveUs = storedUs + (isConverted ? cost.conversion : 0);
+  return Math.ceil((plan.known * cost.row + plan.sum.rows * liveUs) / 1000);
 }

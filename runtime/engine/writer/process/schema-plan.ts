@@ -60,7 +60,7 @@ export const stateDigits = 6;
 export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]): SchemaPlan {
   refuseChange(store, schema);
   const { steps, rewrites: always, touched: names, statements } = tryOnEmptyCopy(store, schema);
-  const { rewrites, pause } = rewritesOf(store, schema, always);
+  const rewrites = rewritesOf(store, schema, always);
   const backfilled = backfillsOf(store, schema).map(({ table }) => {
     const name = store.engine.byId.get(table)?.schema.name;
     return `table ${name}: rows that are older than a column first get its old default written; other writes go on meanwhile`;
@@ -73,36 +73,48 @@ export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]):
     effects: effects.map(({ kind, table, column, count }) => ({ kind, table, column, count })),
     notes: [...renames, ...notes, ...backfilled, ...uncounted(store, schema)],
     rewrites,
-    ...(rewrites.length > 0 && { pause }),
+    ...(rewrites.length > 0 && { pause: pauseOf(store, schema, rewrites, effects) }),
     touched: names,
     statements,
   };
 }
 
-/** The tables that are rewritten, and about how many seconds that takes. @param always those rewritten even if empty */
+/** The tables that are rewritten. @param always those rewritten even if empty */
 function rewritesOf(
   store: SqliteStore,
   schema: readonly SchemaSource[],
   always: readonly string[],
-) {
+): string[] {
+  const { db, byId } = store.engine;
+  const withNulls = replicatedIn(settled(store, schema).after).filter((table) => {
+    const plan = byId.get(idOf(table));
+    return plan?.schema.columns.some((old) =>
+      losesNulls(db, plan, old, columnById(table, idOf(old)) ?? old),
+    );
+  });
+  return [...new Set([...always, ...withNulls.map(({ name }) => name)])];
+}
+
+/** About how many seconds it takes to rewrite these tables. */
+function pauseOf(
+  store: SqliteStore,
+  schema: readonly SchemaSource[],
+  rewrites: readonly string[],
+  effects: readonly DescribedEffect[],
+): number {
   const { db, byId } = store.engine;
   const { before, after } = settled(store, schema);
   const copied = rebuiltTableNames(store, before, schema);
-  const rewrites = new Set(always);
   let pauseMs = 0;
   for (const table of replicatedIn(after)) {
+    const { name } = table;
     const plan = byId.get(idOf(table));
-    if (plan === undefined) continue;
-    const hasNulls = plan.schema.columns.some((old) =>
-      table.columns.some(
-        (column) => idOf(column) === idOf(old) && losesNulls(db, plan, old, column),
-      ),
-    );
-    if (hasNulls) rewrites.add(table.name);
-    if (rewrites.has(table.name))
-      pauseMs += rewritePauseMs(db, plan, table, copied.has(table.name));
+    if (plan === undefined || !rewrites.includes(name)) continue;
+    const rejects = effects.some((effect) => effect.kind === "aside" && effect.table === name);
+    const kind = copied.has(name) ? "copied" : rejects ? "merged" : "transferred";
+    pauseMs += rewritePauseMs(db, plan, table, kind);
   }
-  return { rewrites: [...rewrites], pause: Number((pauseMs / 1000).toPrecision(2)) };
+  return Number((pauseMs / 1000).toPrecision(2));
 }
 
 /** The backfills that are too large to share the change's transaction. @throws SchemaRefusedError */
