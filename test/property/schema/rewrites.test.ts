@@ -108,7 +108,7 @@ class Pair implements Disposable {
         return store.changeSchema(wallMs, this.#files(), { mayDrop: () => true }).type;
       }
       if ("first" in one)
-        return store.transact(wallMs, (it) => void it.run(statementOf(one), [])).type;
+        return store.transact(wallMs, (open) => void open.run(statementOf(one), [])).type;
       if (one.kind === "undo") {
         const found = store.schemaChanges.undoing.undoable(
           wallMs,
