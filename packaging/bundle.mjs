@@ -103,6 +103,8 @@ async function build(folder, input, addScript, program) {
     treeshake: { moduleSideEffects: "no-external" },
     makeAbsoluteExternalsRelative: false,
     plugins: [scripts(addScript), program && lazyBuiltins, licences, ascii],
+    // Otherwise each module begins with its path, as a comment.
+    experimental: { attachDebugInfo: "none" },
     checks: { moduleLevelDirective: false, ineffectiveDynamicImport: false },
   });
   await built.write({
