@@ -20,8 +20,8 @@ const values = {
   rangeRows: [8, 2, 3],
   /** The longest run of single clocks that is updated in place instead of becoming a span. */
   rewrittenClocks: [1024, 0, 4],
-  /** The most clocks that are read ahead; bounds memory. */
-  clocksAhead: [65_536, 0, 4],
+  /** The most clocks that are read ahead. They take less memory than the captured changes of their rows. */
+  clocksAhead: [8_000_000, 0, 4],
   /** A transaction that changes more clocks writes them directly, and not into its redo record. */
   clocksInLog: [1024, 1, 4, 12],
 

@@ -62,12 +62,12 @@ export class RowChange {
   standsAside = false;
   /** How many captured changes were combined into this one. */
   touches = 0;
+  /** How many of them updated a column. */
+  updates = 0;
   /** Whether any change was captured in the table itself, rather than in its aside table. */
   told = false;
   /** Whether the row in the table is unchanged: an aside row only took its key temporarily. */
   untouched = false;
-  /** The last data column that was updated; the only one if `touches` is 1. */
-  updated = -1;
 
   constructor(key: readonly Value[], keyText: string, rowKey: RowKey, aliveBefore: boolean) {
     this.key = key;
@@ -90,8 +90,7 @@ export class RowChange {
     this.alive = now !== null;
     this.born = this.alive && (!isThere || this.left);
     this.values = now ?? noValues;
-    // A count above 1 keeps this change off the fast paths.
-    this.touches = 2;
+    this.#avoidFastPaths();
   }
 
   /**
@@ -114,8 +113,12 @@ export class RowChange {
       this.values = beside as Value[];
       this.replaced = this.replacedAside;
     }
-    // A count above 1 keeps this change off the fast paths.
+    this.#avoidFastPaths();
+  }
+
+  #avoidFastPaths(): void {
     this.touches = 2;
+    this.updates = 0;
   }
 
   /** Whether the row has the values that it had. Call before the merge, which overwrites `before`. */
@@ -241,7 +244,7 @@ export class RowChanges {
       ? this.#rowidAt(at, kind)
       : encodeKeyText(this.#keyAt(at, kind));
     const count = this.#rowKeys.length;
-    if (count > 0 && (this.#rowKeys[count - 1] as RowKey) >= rowKey) this.#sorted = false;
+    if (count > 0 && (this.#rowKeys[count - 1] as RowKey) > rowKey) this.#sorted = false;
     this.#at.push(at);
     this.#kinds.push(kind);
     this.#rowKeys.push(rowKey);
@@ -300,7 +303,10 @@ export class RowChanges {
   /** Sorts by key, then by capture order. Numbers and bigints compare with each other, texts byte by byte. */
   #order(): Uint32Array {
     const keys = this.#rowKeys;
+    const heads = headsOf(keys);
     return Uint32Array.from(keys.keys()).sort((a, b) => {
+      const ahead = (heads[a] as number) - (heads[b] as number);
+      if (ahead !== 0) return ahead;
       const left = keys[a] as RowKey;
       const right = keys[b] as RowKey;
       return left < right ? -1 : left > right ? 1 : a - b;
@@ -331,6 +337,27 @@ export class RowChanges {
     const args = this.#changes.args[at] as readonly unknown[];
     applyChange(this.#changes.streams[at] as CapturedStream, row, kind, args);
   }
+}
+
+/**
+ * For each key, a number that is not greater than that of any greater key. A text gives its first six bytes after those
+ * that all share. Comparing these spares most reads of the texts, which lie all over the heap.
+ */
+function headsOf(keys: readonly RowKey[]): Float64Array {
+  const [first] = keys;
+  if (typeof first !== "string") return Float64Array.from(keys, Number);
+  let shared = first.length;
+  for (const key of keys as readonly string[]) {
+    let i = 0;
+    while (i < shared && key.charCodeAt(i) === first.charCodeAt(i)) i++;
+    shared = i;
+  }
+  return Float64Array.from(keys as readonly string[], (key) => {
+    let head = 0;
+    for (let i = shared; i < shared + 6; i++)
+      head = head * 256 + (i < key.length ? key.charCodeAt(i) : 0);
+    return head;
+  });
 }
 
 type TouchKind = Exclude<CapturedKind, "rekey"> | "leave" | "arrive";
@@ -457,7 +484,7 @@ function update(plan: TablePlan, row: RowChange, args: readonly unknown[], exact
   const at = 1 + row.key.length;
   if (row.before === noValues) row.before = plan.unknown.slice();
   if (row.values === noValues) row.values = plan.unknown.slice();
-  row.updated = i;
+  row.updates++;
   if (!row.born && row.before[i] === undefined) row.before[i] = read(args[at], affinity, exact);
   row.values[i] = read(args[at + 1], affinity, exact);
 }

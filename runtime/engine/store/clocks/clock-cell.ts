@@ -280,17 +280,18 @@ export function packTombstone(
   return origins.names.numberOf(end, by) || packPlain(shape, end, by.id, [], origins);
 }
 
-/** The clock of a row with one slot, after `by` updated data column `i`. @param ids as for `packPlain`; they are changed */
+/** The clock of a row with one slot, after `by` updated these data columns. @param ids as for `packPlain`; they are changed */
 export function packUpdated(
   shape: ColumnShape,
   life: Life,
   ids: number[],
-  i: number,
+  columns: readonly number[],
   by: LogOrigin,
   origins: Origins,
 ): ClockCell {
-  ids[shape.slots[i] as number] = by.id;
-  const number = ids.length === 1 ? origins.names.numberOf(life, by) : 0;
+  for (const i of columns) ids[shape.slots[i] as number] = by.id;
+  const isWhole = ids.length === columns.length && shape.lastSince < by.id;
+  const number = isWhole ? origins.names.numberOf(life, by) : 0;
   return number || packPlain(shape, life, 0, ids, origins);
 }
 

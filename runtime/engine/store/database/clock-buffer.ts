@@ -15,6 +15,7 @@ import {
   type ClockTable,
 } from "../clocks/clock-ranges.ts";
 import { ClockWriter } from "./clock-table.ts";
+import { PlacedClocks } from "../clocks/placed-clocks.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -33,6 +34,8 @@ export class ClockBuffer {
   readonly #writers = new Map<ClockTable, ClockWriter>();
   /** Clocks of rows that the transaction inserts into the current table, to be stored by rowid. */
   #born: BufferedClock[] = none;
+  /** Clocks of the current table's other rows, if they are written directly and by rowid. */
+  #placed: PlacedClocks | null = null;
   /** Rowids of the current table whose clocks the transaction removes. */
   #forgotten: number[] = none;
   /** The writer used last; the next clock is usually for the same table. */
@@ -68,6 +71,7 @@ export class ClockBuffer {
     this.#changed = none;
     this.#changedCount = 0;
     this.#born = none;
+    this.#placed = null;
     this.#forgotten = none;
     // Clearing a Map allocates a new table even if the Map is empty.
     if (this.#writers.size > 0) this.#writers.clear();
@@ -156,7 +160,7 @@ export class ClockBuffer {
 
   /**
    * Like `put`, for a table with clocks stored by rowid. `rowid`, `forgets`: as in `ClockEntry`. `born`: the
-   * transaction inserts the row, so `placeBorn` must be called later.
+   * transaction inserts the row. Unless `rowid` is 0, `placeBorn` must be called later.
    */
   place(
     plan: TablePlan,
@@ -168,6 +172,10 @@ export class ClockBuffer {
     born: boolean,
   ): void {
     this.#listTombstone(plan, key, rowKey, cell);
+    if (this.#direct && !born && rowid !== 0 && forgets === 0) {
+      (this.#placed ??= new PlacedClocks()).add(rowid, cell);
+      return;
+    }
     const clock = { rowKey, key: copyKey(key), cell, rowid, forgets };
     if (!born || rowid === 0) {
       if (this.#direct) this.#forget(forgets);
@@ -181,6 +189,8 @@ export class ClockBuffer {
    * rowids that those gave up. Consecutive rows are written as spans directly.
    */
   placeBorn(plan: TablePlan): void {
+    this.#placed?.writeTo(this.#writerOf(plan.rowids as ClockTable));
+    this.#placed = null;
     const born = this.#born;
     // A row that was deleted and inserted again also frees a rowid, which an earlier row in this list may have taken.
     if (this.#direct) for (const { forgets } of born) this.#forget(forgets);

@@ -65,6 +65,7 @@ export interface ClocksAhead {
 
 /** Read ahead only if the rowid range is at most this many times the number of rows wanted. */
 const maxSpread = 2;
+const sliceRows = 4096;
 
 /**
  * Prefetches the clocks of the `count` rows that a transaction touched, between rowids `first` and `last`. Null if they
@@ -79,7 +80,23 @@ export function readAhead(
   if (count === 0 || size > count * maxSpread || size > statements.thresholds.clocksAhead)
     return null;
   mark("clocks: read ahead");
-  return { first, cells: readRange(statements, place, first, last) };
+  const cells = filledArray<ClockCell | null>(size, null);
+  let previous: ClockCell | null = null;
+  for (let from = 0; from < size; from += sliceRows) {
+    const some = readRange(
+      statements,
+      place,
+      first + from,
+      Math.min(last, first + from + sliceRows - 1),
+    );
+    for (let i = 0; i < some.length; i++) {
+      const cell = some[i] as ClockCell | null;
+      // Neighbours mostly have equal clocks. One string for them all takes no memory to speak of.
+      if (cell !== previous) previous = cell;
+      cells[from + i] = previous;
+    }
+  }
+  return { first, cells };
 }
 
 /** The rowids of these rows; 0 for a row that is not in the table. */

@@ -9,7 +9,7 @@ import { compareHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { mergeChange } from "../../../../core/crdt/merge.ts";
 import { netChange } from "../../../../core/crdt/net-change.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
-import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
+import type { Value } from "../../../../core/crdt/value.ts";
 import {
   addWholeRow,
   removeRow,
@@ -29,19 +29,19 @@ import {
   lifeIn,
   packCell,
   packTombstone,
-  packUpdated,
-  wholeIds,
 } from "../clocks/clock-cell.ts";
 import { logIdOf, readClockText } from "../clocks/clock-text.ts";
 import { MainLifeRow } from "../clocks/main-life.ts";
 import { firstLife } from "../log/life-names.ts";
-import { endOf, lifeBornIn, nameOfLife } from "../../../../core/crdt/life.ts";
+import { endOf, lifeBornIn } from "../../../../core/crdt/life.ts";
 import { actorsRemedy, actorsText, maxActorsForWrites } from "../../../../core/sync/actor-limit.ts";
 import { type ClocksAhead, readAhead, readClock, readClocks } from "../database/clock-table.ts";
 import type { Engine } from "../database/engine.ts";
 import type { ActorLog } from "../log/actor-table.ts";
 import type { RefChanges, LogOrigin } from "../log/log-origin.ts";
 import type { HistoryRecorder } from "../history/recorder.ts";
+import { writesColumn } from "../history/row-codec.ts";
+import { ClockUpdates } from "./clock-updates.ts";
 import { guardChecks } from "./check-guard.ts";
 import { guardMirror } from "./mirror-guard.ts";
 import { normaliseRow } from "./normalise-row.ts";
@@ -197,6 +197,8 @@ function uniqueValuesBefore(
 
 /** A scratch list for the origin of each column of the current row. */
 const heldColumns: (LogOrigin | null)[] = [];
+/** Another, for the columns that an update writes. */
+const writtenColumns: number[] = [];
 
 class LocalCommit {
   readonly #engine: Engine;
@@ -215,6 +217,8 @@ class LocalCommit {
   dense = false;
   /** The origin of the new version; null until a row with a net effect is found. */
   #origin: LogOrigin | null = null;
+  /** For the columns of the row that was updated last. */
+  #updates: ClockUpdates | null = null;
 
   constructor(
     engine: Engine,
@@ -329,25 +333,18 @@ class LocalCommit {
     }
     const { changes } = this.#engine;
     if (changes.isOn && !pending.looksTheSame) changes.add(plan, pending.rowKey, pending.key);
-    if (pending.touches === 1 && !plan.hasPolicies && !pending.whole) {
-      if (cell === null) {
-        if (this.#insertNew(plan, pending)) return;
-      } else if (typeof cell === "number" && cell > 0 && coversAll(plan, logIdOf(cell))) {
-        if (
-          pending.alive
-            ? this.#updateOne(plan, pending, cell)
-            : this.#deleteWhole(plan, pending, cell)
-        ) {
-          return;
-        }
-      } else if (typeof cell === "string" && pending.aliveBefore && !pending.born) {
-        const { alive } = pending;
-        if (alive ? this.#updateCell(plan, pending, cell) : this.#delete(plan, pending, cell)) {
-          return;
-        }
-      }
-    }
+    if (!plan.hasPolicies && !pending.whole && this.#commitSimple(plan, pending, cell)) return;
     if (!this.#updateMainLife(plan, pending, cell)) this.#merge(plan, pending, cell);
+  }
+
+  /** The fast paths for a row with at most one life, which was only inserted, updated or deleted. @returns false if none applies. */
+  #commitSimple(plan: TablePlan, pending: RowChange, cell: ClockCell | null): boolean {
+    if (cell === null) return pending.touches === 1 && this.#insertNew(plan, pending);
+    if (typeof cell === "object" || !pending.aliveBefore) return false;
+    if (pending.updates === pending.touches) return this.#update(plan, pending, cell);
+    if (pending.alive || pending.touches !== 1) return false;
+    if (typeof cell === "string") return this.#delete(plan, pending, cell);
+    return cell > 0 && coversAll(plan, logIdOf(cell)) && this.#deleteWhole(plan, pending, cell);
   }
 
   /** A fast path for updating a row with several lives. @returns false if it does not apply. */
@@ -397,28 +394,33 @@ class LocalCommit {
     return true;
   }
 
-  /** A fast path for updating one column of a row that one version wrote. */
-  #updateOne(plan: TablePlan, pending: RowChange, cell: number): boolean {
-    const { key, before, values, updated: i } = pending;
-    if (i < 0 || pending.born || !pending.aliveBefore) return false;
-    const value = values[i] as Value;
-    if (pending.assigned === null && valuesEqual(before[i] as Value, value)) return true;
+  /** A fast path for updating a row with one life. @returns false if it does not apply. */
+  #update(plan: TablePlan, pending: RowChange, cell: number | string): boolean {
+    const { key, before, values } = pending;
+    const columns = writtenColumns;
+    emptyList(columns);
+    for (let i = 0; i < values.length; i++) if (writesColumn(pending, i)) columns.push(i);
+    if (columns.length === 0) return true;
+    // Get the version first, since creating it may read other clocks.
     const origin = this.#version();
     const { origins } = this.#engine;
-    const held = origins.get(logIdOf(cell));
-    const life = nameOfLife(origins.names.lifeOf(cell, held));
-    replaceCell(plan.rules, key, i, before[i] as Value, held, value, origin, plan.sum);
-    this.#encoder.addSet(plan.id, key, life, [plan.columns[i] as string], [value]);
-    this.#putClock(
-      plan,
-      pending,
-      packUpdated(plan, life, wholeIds(plan, held.id), i, origin, origins),
-    );
+    if (this.#updates?.isFor(plan, columns) !== true)
+      this.#updates = new ClockUpdates(plan, columns.slice(), origin, origins);
+    const update = this.#updates.of(cell);
+    if (update === null) return false;
+    const written = columns.map((i) => values[i] as Value);
+    for (let k = 0; k < columns.length; k++) {
+      const i = columns[k] as number;
+      const held = origins.get(update.replaced[k] as number);
+      const value = written[k] as Value;
+      replaceCell(plan.rules, key, i, before[i] as Value, held, value, origin, plan.sum);
+    }
+    this.#encoder.addSet(plan.id, key, update.life, this.#updates.names, written);
+    this.#putClock(plan, pending, update.cell);
     return true;
   }
 
   #deleteWhole(plan: TablePlan, pending: RowChange, cell: number): boolean {
-    if (!pending.aliveBefore) return false;
     const { key, before } = pending;
     const origin = this.#version();
     const { origins } = this.#engine;
@@ -435,28 +437,6 @@ class LocalCommit {
     plan.dead++;
     this.#encoder.addSet(plan.id, pending.key, end, [], []);
     this.#putClock(plan, pending, packTombstone(plan, end, origin, this.#engine.origins));
-  }
-
-  /** A fast path for updating one column of a row that several versions wrote. @returns false if it does not apply. */
-  #updateCell(plan: TablePlan, pending: RowChange, cell: string): boolean {
-    const { key, before, values, updated: i } = pending;
-    if (i < 0) return false;
-    const value = values[i] as Value;
-    if (pending.assigned === null && valuesEqual(before[i] as Value, value)) return true;
-    // Get the version first, since creating it may read other clocks.
-    const origin = this.#version();
-    const { origins } = this.#engine;
-    const clock = readClockText(plan, cell);
-    const { sentinel, ids } = clock;
-    const slot = plan.slots[i] as number;
-    const id = ids[slot] ?? 0;
-    if (sentinel !== 0 || id === 0 || ids.length !== plan.slots.length) return false;
-    const held = origins.get(id);
-    const life = nameOfLife(lifeIn(clock, origins));
-    replaceCell(plan.rules, key, i, before[i] as Value, held, value, origin, plan.sum);
-    this.#encoder.addSet(plan.id, key, life, [plan.columns[i] as string], [value]);
-    this.#putClock(plan, pending, packUpdated(plan, life, ids, i, origin, origins));
-    return true;
   }
 
   /** A fast path for deleting a row that several versions wrote. @returns false if it does not apply. */

@@ -264,7 +264,7 @@ export class RowBatch {
     if (compareOrigins(origin, writer) <= 0) return false;
     const [i, value] = [columns[0] as number, change.values[0] as Value];
     replaceCell(rules, key, i, values[i] as Value, writer, value, origin, sum);
-    held.clock = packUpdated(plan, life, wholeIds(plan, writer.id), i, origin, origins);
+    held.clock = packUpdated(plan, life, wholeIds(plan, writer.id), [i], origin, origins);
     held.values = values.with(i, value);
     return true;
   }

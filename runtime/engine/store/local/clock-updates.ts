@@ -1,0 +1,74 @@
+/**
+ * What an update of some columns makes of the clock of a row with one life. The rows of a large update have few
+ * different clocks, so each is worked out once.
+ */
+import { nameOfLife } from "../../../../core/crdt/life.ts";
+import type { Life } from "../../../../core/wire/changes.ts";
+import { type ClockCell, coversAll, lifeIn, packUpdated, wholeIds } from "../clocks/clock-cell.ts";
+import { logIdOf, readClockText } from "../clocks/clock-text.ts";
+import type { LogOrigin, Origins } from "../log/log-origin.ts";
+import type { TablePlan } from "../tables/table-plan.ts";
+
+export interface ClockUpdate {
+  readonly life: Life;
+  /** For each updated column, the log row that wrote it last. */
+  readonly replaced: readonly number[];
+  readonly cell: ClockCell;
+}
+
+const maxKnown = 4096;
+
+export class ClockUpdates {
+  readonly plan: TablePlan;
+  /** The updated data columns, in order. */
+  readonly columns: readonly number[];
+  /** The same columns, as versions name them. */
+  readonly names: readonly string[];
+  readonly #by: LogOrigin;
+  readonly #origins: Origins;
+  readonly #known = new Map<number | string, ClockUpdate | null>();
+
+  constructor(plan: TablePlan, columns: readonly number[], by: LogOrigin, origins: Origins) {
+    this.plan = plan;
+    this.columns = columns;
+    this.names = columns.map((i) => plan.columns[i] as string);
+    this.#by = by;
+    this.#origins = origins;
+  }
+
+  isFor(plan: TablePlan, columns: readonly number[]): boolean {
+    if (plan !== this.plan || columns.length !== this.columns.length) return false;
+    return columns.every((i, k) => i === this.columns[k]);
+  }
+
+  /** @returns null if the row has a column that no version has written. The general path handles that. */
+  of(cell: number | string): ClockUpdate | null {
+    const known = this.#known.get(cell);
+    if (known !== undefined) return known;
+    if (this.#known.size >= maxKnown) this.#known.clear();
+    const update = typeof cell === "number" ? this.#ofNumber(cell) : this.#ofText(cell);
+    this.#known.set(cell, update);
+    return update;
+  }
+
+  #ofNumber(cell: number): ClockUpdate | null {
+    const id = logIdOf(cell);
+    if (cell < 0 || !coversAll(this.plan, id)) return null;
+    const life = this.#origins.names.lifeOf(cell, this.#origins.get(id));
+    return this.#updated(life, wholeIds(this.plan, id));
+  }
+
+  #ofText(cell: string): ClockUpdate | null {
+    const clock = readClockText(this.plan, cell);
+    if (clock.sentinel !== 0 || clock.ids.length !== this.plan.slots.length) return null;
+    return this.#updated(lifeIn(clock, this.#origins), clock.ids);
+  }
+
+  #updated(held: Life, ids: number[]): ClockUpdate | null {
+    const { plan, columns } = this;
+    const replaced = columns.map((i) => ids[plan.slots[i] as number] as number);
+    if (replaced.includes(0)) return null;
+    const life = nameOfLife(held);
+    return { life, replaced, cell: packUpdated(plan, life, ids, columns, this.#by, this.#origins) };
+  }
+}
