@@ -1,6 +1,6 @@
 /** Messages between the main thread and a reader process. Every command but `cancel` and `overlay` gets one answer. */
 import type { Value } from "../../../core/crdt/value.ts";
-import type { Parameters } from "../service/node-service.ts";
+import type { LineForm, Parameters } from "../service/node-service.ts";
 import type { Rehearsal } from "./rehearsal.ts";
 import type { PackedRows, SentRows } from "./sent-rows.ts";
 import type { PlainError, PlainResult } from "../service/result.ts";
@@ -24,6 +24,8 @@ export type ReaderCommand =
       readonly schemaVersion?: number | undefined;
       /** See `QueryRequest`. */
       readonly maxRowBytes?: number | undefined;
+      /** See `QueryRequest`. */
+      readonly lines?: LineForm | undefined;
       /** If set, this runs instead of `sql`. */
       readonly rehearsal?: Rehearsal | undefined;
     }

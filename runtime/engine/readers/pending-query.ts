@@ -58,7 +58,8 @@ export class PendingQuery {
 
   /** @param id identifies this attempt at the query. */
   command(id: number): ReaderCommand {
-    const { sql, original, parameters, schemaVersion, maxRowBytes, rehearsal } = this.request;
+    const { sql, original, parameters, schemaVersion, maxRowBytes, lines, rehearsal } =
+      this.request;
     return {
       type: "query",
       id,
@@ -68,6 +69,7 @@ export class PendingQuery {
       after: this.#sent,
       schemaVersion,
       maxRowBytes,
+      lines,
       rehearsal,
     };
   }
@@ -79,7 +81,8 @@ export class PendingQuery {
       return;
     }
     this.asking = false;
-    this.#batch = unpacked(answer.rows);
+    // Only a caller that has asked for lines gets them.
+    this.#batch = unpacked(answer.rows) as readonly Row[];
     this.#sent = answer.sent;
     this.workedMs += answer.workedMs ?? 0;
     if (answer.sent === null) this.#end();

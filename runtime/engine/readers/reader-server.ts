@@ -5,11 +5,19 @@
  */
 import { beginWork } from "../../base/process/clock.ts";
 import { assert } from "../../../core/base/assert.ts";
+import type { Value } from "../../../core/crdt/value.ts";
 import { backupDatabase } from "../store/copies/backup.ts";
 import { StoreOpenError } from "../store/database/open-database.ts";
 import { fromSqlExact } from "../../base/sqlite/sql-value.ts";
-import { nothingSent, packed, type SentRows, withSent } from "./sent-rows.ts";
-import { ServiceError } from "../service/node-service.ts";
+import {
+  nothingSent,
+  packed,
+  packedAsLines,
+  type PackedRows,
+  type SentRows,
+  withSent,
+} from "./sent-rows.ts";
+import { type LineForm, ServiceError } from "../service/node-service.ts";
 import { type PlainError, plainError } from "../service/result.ts";
 import { sqlFailure } from "../service/sql-failure.ts";
 import {
@@ -24,7 +32,7 @@ import {
   isExplaining,
   notReadonly,
   refuseWrites,
-  sizeOf,
+  sizeOfRow,
   textSizeOf,
 } from "../service/query-rules.ts";
 import { ReadConnection } from "./read-connection.ts";
@@ -43,7 +51,10 @@ interface OpenQuery {
   readonly connection: ReadConnection;
   readonly rows: Iterator<unknown[]>;
   readonly maxRowBytes: number;
+  readonly lines: LineForm | undefined;
   sent: SentRows;
+  /** How many rows were packed. */
+  count: number;
   /** An error that cut the rows short. It is reported after the rows found before it. */
   failure: unknown;
 }
@@ -159,6 +170,7 @@ export class ReaderServer {
       after,
       schemaVersion,
       maxRowBytes = Infinity,
+      lines,
     } = command;
     refuseWrites(sql);
     const connection = this.#idle.pop() ?? this.#connect();
@@ -180,7 +192,8 @@ export class ReaderServer {
           .map(({ name }) => name);
       }
       const rows = statement.raw().safeIntegers().iterate(bound(parameters)) as Iterator<unknown[]>;
-      const open = { connection, rows, maxRowBytes, failure: null, sent: nothingSent(columns) };
+      const sent = nothingSent(columns);
+      const open = { connection, rows, maxRowBytes, lines, failure: null, sent, count: 0 };
       this.#open.set(id, open);
       if (after !== null) skipSentRows(open, after);
       this.#more(id, columns);
@@ -212,7 +225,7 @@ export class ReaderServer {
     if (open.failure !== null) throw open.failure;
     const rows: Row[] = [];
     const done = fill(rows, open);
-    const batch = packed(rows);
+    const batch = pack(rows, open);
     if (done) this.#close(id, open);
     else open.sent = withSent(open.sent, batch);
     const sent = done ? null : open.sent;
@@ -245,9 +258,15 @@ function skipSentRows(open: OpenQuery, { batches, digest }: SentRows): void {
   for (let i = 0; i < batches; i++) {
     const rows: Row[] = [];
     if (open.failure !== null || fill(rows, open)) throw changed;
-    open.sent = withSent(open.sent, packed(rows));
+    open.sent = withSent(open.sent, pack(rows, open));
   }
   if (open.sent.digest !== digest) throw changed;
+}
+
+function pack(rows: readonly Row[], open: OpenQuery): PackedRows {
+  const before = open.count;
+  open.count += rows.length;
+  return open.lines === undefined ? packed(rows) : packedAsLines(rows, before, open.lines);
 }
 
 /** Reads a batch of rows. @returns whether it was the last. @throws SQLite's error if it comes before any row. */
@@ -257,9 +276,10 @@ function fill(rows: Row[], open: OpenQuery): boolean {
     while (rows.length < batchRows && bytes < batchBytes) {
       const next = open.rows.next();
       if (next.done === true) return true;
-      const row = next.value.map(fromSqlExact);
+      const row = next.value as Value[];
+      for (let i = 0; i < row.length; i++) row[i] = fromSqlExact(row[i]);
       if (open.maxRowBytes < Infinity) refuseLonger(row, open.maxRowBytes);
-      for (const value of row) bytes += sizeOf(value);
+      bytes += sizeOfRow(row);
       rows.push(row);
     }
   } catch (error) {

@@ -4,8 +4,13 @@
  */
 import { hash } from "node:crypto";
 import { serialize } from "node:v8";
-import { isReal } from "../../../core/crdt/value.ts";
-import { isJsonValue } from "../../client/wire/value-text.ts";
+import { isReal, type Value } from "../../../core/crdt/value.ts";
+import { Reader } from "../../../core/wire/reader.ts";
+import { readValue, writeValue } from "../../../core/wire/values.ts";
+import { Writer } from "../../../core/wire/writer.ts";
+import { isJsonValue, rowLine } from "../../client/wire/value-text.ts";
+import type { LineForm, RowLines } from "../service/node-service.ts";
+import { sizeOfRow } from "../service/query-rules.ts";
 import type { Row } from "./messages.ts";
 
 export interface SentRows {
@@ -18,24 +23,63 @@ export function nothingSent(columns: readonly string[]): SentRows {
   return { batches: 0, digest: JSON.stringify(columns) };
 }
 
-/** A batch as it travels. JSON takes half the time of V8's format, so it is used if it can distinguish all the values. */
-export type PackedRows = string | readonly Row[];
-
-export function packed(rows: readonly Row[]): PackedRows {
-  return rows.every((row) => row.every(suitsJson)) ? JSON.stringify(rows) : rows;
+/** Rows of one width, with their values as peers write them. */
+interface WrittenRows {
+  readonly width: number;
+  readonly values: Uint8Array;
 }
 
-/** A long text gains nothing, and its escapes could take six times its memory. */
+/** A batch as it travels. JSON is the fastest, but lacks blobs, infinities and the largest integers. */
+export type PackedRows = string | WrittenRows | RowLines | readonly Row[];
+
+/** A long row gains nothing, and as text it could take six times its memory. */
+const longBytes = 65_536;
+
+export function packed(rows: readonly Row[]): PackedRows {
+  if (rows.some((row) => sizeOfRow(row) > longBytes)) return rows;
+  if (rows.every((row) => row.every(suitsJson))) return JSON.stringify(rows);
+  const writer = new Writer(longBytes);
+  for (const row of rows) for (const value of row) writeValue(writer, value);
+  return { width: (rows[0] as Row).length, values: writer.view() };
+}
+
+/**
+ * Like `packed`, for a caller that wants the lines of an HTTP answer.
+ * @param before how many rows of the result come before these
+ */
+export function packedAsLines(rows: readonly Row[], before: number, form: LineForm): PackedRows {
+  const longest = Math.min(longBytes, form.maxRowBytes);
+  let text = "";
+  for (let i = 0; i < rows.length; i++) {
+    const row = rows[i] as Row;
+    if (sizeOfRow(row) > longest) return rows;
+    text += rowLine(before + i + 1, row, form.infinity);
+  }
+  return { length: rows.length, lines: Buffer.from(text) };
+}
+
 function suitsJson(value: Row[0]): boolean {
-  if (typeof value === "string") return value.length < 65_536;
   return isJsonValue(value) || (isReal(value) && Number.isFinite(value.real));
 }
 
-export function unpacked(rows: PackedRows): readonly Row[] {
-  return typeof rows === "string" ? (JSON.parse(rows) as Row[]) : rows;
+export function unpacked(batch: PackedRows): readonly Row[] | RowLines {
+  if (typeof batch === "string") return JSON.parse(batch) as Row[];
+  if (!("width" in batch)) return batch;
+  const rows: Row[] = [];
+  for (const reader = new Reader(batch.values); reader.remaining > 0; ) {
+    const row: Value[] = [];
+    for (let i = 0; i < batch.width; i++) row.push(readValue(reader));
+    rows.push(row);
+  }
+  return rows;
 }
 
-export function withSent({ batches, digest }: SentRows, rows: PackedRows): SentRows {
-  const bytes = typeof rows === "string" ? rows : serialize(rows);
-  return { batches: batches + 1, digest: hash("sha1", digest + hash("sha1", bytes)) };
+export function withSent({ batches, digest }: SentRows, batch: PackedRows): SentRows {
+  return { batches: batches + 1, digest: hash("sha1", digest + hash("sha1", bytesOf(batch))) };
+}
+
+function bytesOf(batch: PackedRows): string | Uint8Array {
+  if (typeof batch === "string") return batch;
+  if ("width" in batch) return batch.values;
+  return "lines" in batch ? batch.lines : serialize(batch);
 }

@@ -34,6 +34,7 @@ import { TokenExpiry } from "./token-expiry.ts";
 import type { TokenUses } from "../rights/token-uses.ts";
 import { LiveService } from "./live-service.ts";
 import {
+  type LineForm,
   type NodeService,
   type PeersWanted,
   type QueryResult,
@@ -152,6 +153,8 @@ export interface ReadRequest {
   readonly maxRowBytes?: number;
   /** See `QueryRequest`. */
   readonly allowIncomplete?: boolean;
+  /** See `QueryRequest`. */
+  readonly lines?: LineForm;
   /** Called only if the answer is not immediate. The signal aborts when the client stops waiting. */
   readonly abandoned: () => AbortSignal;
   /** Called if the statement waits to be inspected. The signal ends that wait with its reason. */
@@ -487,6 +490,7 @@ export class ClientService {
           schemaVersion,
           maxRowBytes,
           allowIncomplete,
+          lines: request.lines,
         });
         const { columns, batches } = await whileHeld(right, asked);
         return { type: "open", columns, batches, right, close } as const;

@@ -351,6 +351,22 @@ export interface QueryRequest extends Statement {
   readonly maxRowBytes?: number;
   /** Reads whatever the node has, even if that is not a complete copy of the cluster's data. */
   readonly allowIncomplete?: boolean;
+  /** If set, any batch may be `RowLines` instead of rows. The caller's thread then neither decodes nor encodes them. */
+  readonly lines?: LineForm | undefined;
+}
+
+export interface LineForm {
+  /** See `rowLine`. */
+  readonly infinity: boolean;
+  /** A batch with a longer row comes as rows. */
+  readonly maxRowBytes: number;
+}
+
+/** Rows as the lines of an HTTP answer, in UTF-8. */
+export interface RowLines {
+  /** The number of rows. */
+  readonly length: number;
+  readonly lines: Uint8Array;
 }
 
 /**

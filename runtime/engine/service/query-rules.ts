@@ -29,6 +29,12 @@ export function sizeOf(value: Value): number {
   return value instanceof Uint8Array ? value.length + 8 : 8;
 }
 
+export function sizeOfRow(row: readonly Value[]): number {
+  let bytes = 0;
+  for (let i = 0; i < row.length; i++) bytes += sizeOf(row[i] as Value);
+  return bytes;
+}
+
 /** The approximate size of a value as JSON, where a blob is a list of numbers. */
 export function textSizeOf(value: Value): number {
   return sizeOf(value) * (value instanceof Uint8Array ? 4 : 1);

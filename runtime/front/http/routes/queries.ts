@@ -7,7 +7,11 @@ import {
   usualMs,
 } from "../../../engine/service/client-service.ts";
 import { whileHeld } from "../../../engine/service/held-rights.ts";
-import { type WholeResult, ServiceError } from "../../../engine/service/node-service.ts";
+import {
+  type RowLines,
+  type WholeResult,
+  ServiceError,
+} from "../../../engine/service/node-service.ts";
 import type { ApiContext } from "../api-context.ts";
 import { type ApiRequest, callerOf, type Exchange } from "../exchange.ts";
 import { wantsFullErrors } from "../server/error-answer.ts";
@@ -15,7 +19,7 @@ import { LineStream, ndjson } from "../streams/line-stream.ts";
 import { joinBatch } from "./query-batch.ts";
 import * as queryStrings from "./query-strings.ts";
 import { minVersionOf, timeoutMsOf } from "./request-options.ts";
-import { sizeOf } from "../../../engine/service/query-rules.ts";
+import { sizeOfRow } from "../../../engine/service/query-rules.ts";
 import { realText, rowLine } from "../../../client/wire/value-text.ts";
 
 type Row = WholeResult["rows"][0];
@@ -42,6 +46,7 @@ export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void
     // `lineOf` has the exact limit. This one keeps a row that is far longer out of this process.
     maxRowBytes: 4 * longestRow(ctx.config),
     allowIncomplete: allow_incomplete,
+    lines: { infinity, maxRowBytes: longestRow(ctx.config) },
     abandoned: () => {
       const gone = new AbortController();
       lines = new LineStream(exchange.response, undefined, () => gone.abort());
@@ -83,8 +88,7 @@ function sendWhole(
 
 /** @throws ServiceError if the row is too large for the node's memory. */
 function lineOf({ config }: ApiContext, number: number, row: Row, infinity: boolean): string {
-  let bytes = 0;
-  for (let i = 0; i < row.length; i++) bytes += sizeOf(row[i] as Row[0]);
+  const bytes = sizeOfRow(row);
   if (bytes <= longestRow(config)) return rowLine(number, row, infinity);
   const megabytes = Math.ceil(bytes / 1024 / 1024);
   const why = `row ${number} is too large for the node's memory limit (${megabytes} MiB)`;
@@ -109,10 +113,14 @@ async function send(
   began: number,
   infinity: boolean,
 ): Promise<void> {
-  const source = batches[Symbol.asyncIterator]();
+  const source: AsyncIterator<readonly Row[] | RowLines> = batches[Symbol.asyncIterator]();
   let rows = 0;
   let begun = false;
   let text = `{"columns":${JSON.stringify(columns)}}\n`;
+  const flush = (): void => {
+    if (text !== "") lines.write(text);
+    text = "";
+  };
   const refuse = (): void => {
     lines.end(errorLine(exchange, right.signal.reason));
     lines.destroyAfter(stalledMs);
@@ -124,19 +132,26 @@ async function send(
     begun = true;
     right.signal.addEventListener("abort", refuse);
     while (next.done !== true) {
-      for (const row of next.value) {
-        text += lineOf(ctx, ++rows, row, infinity);
-        if (text.length < pieceLength) continue;
-        const inStep = lines.write(text);
-        text = "";
-        if (!inStep) await waitForClient(lines);
-        if (lines.closed) return;
+      const batch = next.value;
+      if ("lines" in batch) {
+        // A result of one batch is sent in one write, with its length.
+        if (rows === 0) text += Buffer.from(batch.lines).toString();
+        else {
+          flush();
+          lines.write(batch.lines);
+        }
+        rows += batch.length;
+      } else {
+        for (const row of batch) {
+          text += lineOf(ctx, ++rows, row, infinity);
+          if (text.length < pieceLength) continue;
+          flush();
+          await waitForClient(lines);
+          if (lines.closed) return;
+        }
       }
       const coming = source.next();
-      const timer = setImmediate(() => {
-        if (text !== "") lines.write(text);
-        text = "";
-      });
+      const timer = setImmediate(flush);
       try {
         next = await coming;
       } finally {

@@ -55,7 +55,7 @@ export class LineStream {
   }
 
   /** @returns false when the reader is behind. */
-  write(text: string): boolean {
+  write(text: string | Uint8Array): boolean {
     if (this.#closed) return true;
     if (!this.#response.headersSent) {
       this.#response.writeHead(200, { "content-type": ndjson, ...unbuffered, ...this.#headers });
