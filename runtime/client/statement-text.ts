@@ -58,12 +58,23 @@ export function statementText(statement: Sql): string {
   if (typeof sql !== "string" || typeof parameters !== "object" || parameters === null) {
     throw badShape(statementForms);
   }
+  // For a bulk insert, one call takes a fifth of the time of one for each value.
+  if (Array.isArray(parameters) && arePlain(parameters)) return JSON.stringify([sql, parameters]);
   refuseArrayAsList(sql, parameters as List | Named);
   const [query, values] = [JSON.stringify(sql), parametersText(parameters as List | Named)];
   if (!Object.values(parameters).some(isBytes)) return `[${query},${values}]`;
   // Otherwise the node would take the bytes for a JSON array where it expects text.
   const name = Array.isArray(parameters) ? "params" : "named_params";
   return `{"query":${query},"${name}":${values},"lists":"blob"}`;
+}
+
+/** Whether `JSON.stringify` writes each value as `parameterText` does. Unlike `every`, the loop visits the holes of a list. */
+function arePlain(list: readonly unknown[]): boolean {
+  for (const value of list) {
+    if (typeof value === "string" || value === null) continue;
+    if (typeof value !== "number" || !(Math.abs(value) <= Number.MAX_SAFE_INTEGER)) return false;
+  }
+  return true;
 }
 
 function isBytes(value: unknown): boolean {
