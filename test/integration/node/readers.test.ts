@@ -5,7 +5,11 @@ import { dirname, join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import type { ActorId } from "../../../core/base/ids.ts";
-import type { ServiceError, Statement } from "../../../runtime/engine/service/node-service.ts";
+import type {
+  RowLines,
+  ServiceError,
+  Statement,
+} from "../../../runtime/engine/service/node-service.ts";
 import { InlineReader } from "../../../runtime/engine/readers/inline-reader.ts";
 import { ReaderPool, type ReaderPoolOptions } from "../../../runtime/engine/readers/reader-pool.ts";
 import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
@@ -115,6 +119,24 @@ test("a query resumes in another reader if its own is killed, unless its rows ha
   });
   store.close();
   await expect(other.next()).rejects.toMatchObject({ code: "store_failed" });
+});
+
+test("lines keep their numbers when a query resumes in another reader", async () => {
+  const readers = pool(1);
+  const { batches } = await readers.query({
+    sql: "SELECT k FROM t ORDER BY k",
+    parameters: [],
+    timeoutMs: null,
+    lines: { infinity: false, maxRowBytes: Infinity },
+  });
+  let text = "";
+  for await (const batch of batches as AsyncIterable<unknown>) {
+    if (text === "") expect(await all(readers, endless, 200)).toBe("timeout");
+    text += Buffer.from((batch as RowLines).lines).toString();
+  }
+  expect(readers.kills).toBe(1);
+  const lines = Array.from({ length: rowCount }, (_, k) => `{"row":[${k + 1},[${k}]]}\n`);
+  expect(text).toBe(lines.join(""));
 });
 
 test("queries that are moved from busy readers, and come back, are answered whole", async () => {
