@@ -279,7 +279,8 @@ function fill(rows: Row[], open: OpenQuery): boolean {
       const row = next.value as Value[];
       for (let i = 0; i < row.length; i++) row[i] = fromSqlExact(row[i]);
       if (open.maxRowBytes < Infinity) refuseLonger(row, open.maxRowBytes);
-      bytes += sizeOfRow(row);
+      // In UTF-8 and with escapes, lines are often longer than this estimate.
+      bytes += open.lines === undefined ? sizeOfRow(row) : 2 * textSizeOfRow(row);
       rows.push(row);
     }
   } catch (error) {
@@ -289,8 +290,12 @@ function fill(rows: Row[], open: OpenQuery): boolean {
   return false;
 }
 
+function textSizeOfRow(row: Row): number {
+  return row.reduce<number>((sum, value) => sum + textSizeOf(value), 0);
+}
+
 function refuseLonger(row: Row, limit: number): void {
-  if (row.reduce<number>((sum, value) => sum + textSizeOf(value), 0) <= limit) return;
+  if (textSizeOfRow(row) <= limit) return;
   const why = `a row of the result is over ${Math.floor(limit / 2 ** 20)} MB as JSON`;
   throw new ServiceError("refused", why, {
     hint: hints.queryLongValues,

@@ -34,6 +34,8 @@ export type PackedRows = string | WrittenRows | RowLines | readonly Row[];
 
 /** A long row gains nothing, and as text it could take six times its memory. */
 const longBytes = 65_536;
+/** A client that stops reading holds two batches, which must fit into the memory that is counted for its answer. */
+const maxLinesBytes = 384 * 1024;
 
 export function packed(rows: readonly Row[]): PackedRows {
   if (rows.some((row) => sizeOfRow(row) > longBytes)) return rows;
@@ -55,7 +57,8 @@ export function packedAsLines(rows: readonly Row[], before: number, form: LineFo
     if (sizeOfRow(row) > longest) return rows;
     text += rowLine(before + i + 1, row, form.infinity);
   }
-  return { length: rows.length, lines: Buffer.from(text) };
+  const lines = Buffer.from(text);
+  return lines.length > maxLinesBytes ? rows : { length: rows.length, lines };
 }
 
 function suitsJson(value: Row[0]): boolean {

@@ -43,3 +43,8 @@ test("a batch with a long row comes as rows, so that the caller can refuse that 
   const rows = [["short"], ["x".repeat(100)]];
   expect(unpacked(packedAsLines(rows, 0, { infinity: false, maxRowBytes: 50 }))).toEqual(rows);
 });
+
+test("a batch that escapes would make several times as large comes as rows", () => {
+  const rows = Array.from({ length: 100 }, () => ["\u0001".repeat(1000)]);
+  expect(packedAsLines(rows, 0, { infinity: false, maxRowBytes: Infinity })).toBe(rows);
+});
