@@ -1,6 +1,14 @@
 /** Node positions: on a ring, on the map, or by a force layout based on their traffic. */
-import { forceCollide, forceLink, forceManyBody, forceSimulation, forceX, forceY } from "d3-force";
-import { geoEqualEarth, type GeoProjection } from "d3-geo";
+import {
+  forceCollide,
+  forceLink,
+  forceManyBody,
+  forceSimulation,
+  forceX,
+  forceY,
+  geoEqualEarth,
+  type GeoProjection,
+} from "d3";
 import type { Loaded } from "../../app/loaded.ts";
 import type { Layout } from "../../app/state.ts";
 import { Kind } from "../../model/kinds.ts";

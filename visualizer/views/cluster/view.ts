@@ -1,5 +1,5 @@
 /** The cluster at the cursor: nodes as an observer sees them, partitions as hulls, messages moving. */
-import { polygonHull } from "d3-polygon";
+import { polygonHull } from "d3";
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { fitStart, fitText } from "../../draw/labels.ts";
 import { type LegendItem, lineSign } from "../../draw/legend.ts";
