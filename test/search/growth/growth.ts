@@ -9,7 +9,7 @@ import { conditions, frequent, type Operation, rare } from "./operations.ts";
 const factors: Sizes = { rows: 10, tables: 10, instances: 10, liveQueries: 10, members: 4 };
 /** Leaves room for logarithms, and for the peers of a member, whose number grows faster than that of the members. */
 const tolerance = 2.5;
-/** Less than a millisecond of work, or a few packets. */
+/** Less than a millisecond of work, or a few packets, in a cluster of three. Each member's periodic tasks may add their share. */
 const negligible: Readonly<Record<Unit, number>> = { steps: 3000, blocks: 30_000, bytes: 5000 };
 /** The least of these counts, since a periodic task may fall into any one. */
 const repeats = 3;
@@ -79,10 +79,11 @@ export function findings(small: Measured, large: Measured, dimension: Dimension)
   return [...large].flatMap(([name, { operation, work }]) => {
     const mayGrow = dimension === "members" || operation.growsWith?.includes(dimension) === true;
     const mostRatio = tolerance * (mayGrow ? factors[dimension] : 1);
+    const shares = dimension === "members" ? factors.members : 1;
     return units.flatMap((unit) => {
       const before = small.get(name)?.work[unit].amount ?? 0;
       const { amount, dearest } = work[unit];
-      if (amount <= mostRatio * before + negligible[unit]) return [];
+      if (amount <= mostRatio * before + shares * negligible[unit]) return [];
       const where = dearest === "" ? "" : `, most by ${dearest}`;
       return `${name}: ${factors[dimension]} times the ${dimension} take ${amount} ${unit} instead of ${before}${where}`;
     });

@@ -99,7 +99,8 @@ function lastRowid(db: Db, table: string): number {
 
 /** Each table's row count at its last analysis. */
 function knownRows(statements: StatementCache): ReadonlyMap<string, number> {
-  const has = statements.pluck("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat1'").get();
+  // A query of `sqlite_schema` would read all of it.
+  const has = statements.pluck("SELECT 1 FROM pragma_table_info('sqlite_stat1', 'main')").get();
   if (has === undefined) return new Map();
   const rows = statements
     .get("SELECT tbl, max(CAST(stat AS INTEGER)) FROM sqlite_stat1 GROUP BY tbl")
