@@ -4,6 +4,7 @@
  * chunk that does not fit is dropped before it is marked as pending, so the ledger still shows it as missing and sync
  * fetches it later. After a store failure all pending marks are cleared, and nothing is accepted until the retry.
  */
+import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
 import type { Effect, Now, StoreResponse } from "../node/event.ts";
@@ -68,7 +69,7 @@ export class Inbox {
   #batch: Batch | null = null;
   #lastVia: Via = "sync";
   #retryAtMs = 0;
-  #retryMs: number;
+  readonly #backoff: Backoff;
   #failing = false;
 
   /** @param pool shared by the replicas of the process; null if each keeps its own chunks. */
@@ -77,7 +78,7 @@ export class Inbox {
     this.#ledger = ledger;
     this.#config = config;
     this.#ids = ids;
-    this.#retryMs = config.storeRetryMs;
+    this.#backoff = new Backoff(config.storeRetryMs, config.storeRetryMaxMs);
   }
 
   get size(): number {
@@ -229,7 +230,7 @@ export class Inbox {
       this.#fail(now, batch);
       return null;
     }
-    this.#retryMs = this.#config.storeRetryMs;
+    this.#backoff.reset();
     let held = 0;
     for (const range of batch.overwritten) {
       this.#ledger.get(range.actor)?.setPending(range.from, range.to, false);
@@ -335,8 +336,7 @@ export class Inbox {
 
   #fail(now: Now, batch: Batch): void {
     this.#failing = true;
-    this.#retryAtMs = now.monoMs + this.#retryMs;
-    this.#retryMs = Math.min(this.#retryMs * 2, this.#config.storeRetryMaxMs);
+    this.#retryAtMs = now.monoMs + this.#backoff.next();
     for (const chunks of [batch.chunks, this.#gossip, this.#sync]) {
       for (const { actor, version, index, count } of chunks) {
         this.#ledger.clearPending(actor, version, index, count);

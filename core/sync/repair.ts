@@ -7,6 +7,7 @@
  * equal, and rows are merged only if the receiver holds everything the sender held. So concurrent writes cause neither
  * a false alarm nor rows that are ahead of the ledger.
  */
+import { Backoff } from "../base/backoff.ts";
 import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -64,7 +65,7 @@ export class Repair {
   #session: Session | null = null;
   #nextToken: number;
   #notBeforeMs = 0;
-  #intervalMs: number;
+  readonly #interval: Backoff;
 
   constructor(ledger: Ledger, state: StateView, config: SyncConfig, ids: IdSource, rng: Rng) {
     this.#ledger = ledger;
@@ -72,7 +73,7 @@ export class Repair {
     this.#config = config;
     this.#ids = ids;
     this.#helper = new RepairHelper(ledger, state, ids);
-    this.#intervalMs = config.repairIntervalMs;
+    this.#interval = new Backoff(config.repairIntervalMs, config.repairIntervalMaxMs);
     this.#nextToken = 1 + rng.uint32();
   }
 
@@ -308,10 +309,9 @@ export class Repair {
     const session = this.#session;
     assert(session !== null, "only a repair in progress can be ended");
     this.#session = null;
-    const { repairIntervalMs, repairIntervalMaxMs } = this.#config;
-    if (session.mended > 0) this.#intervalMs = repairIntervalMs;
-    else this.#intervalMs = Math.min(this.#intervalMs * 2, repairIntervalMaxMs);
-    this.#notBeforeMs = now.monoMs + this.#intervalMs;
+    if (session.mended > 0) this.#interval.reset();
+    else this.#interval.double();
+    this.#notBeforeMs = now.monoMs + this.#interval.ms;
   }
 
   #step(session: Session): { token: number; holdings: { hi: number; lo: number } } {

@@ -8,6 +8,7 @@
  * - A QUIC connection whose round-trip estimate is far too high, so that it retransmits far too late. Whichever side
  *   notices starts the move.
  */
+import { backoffMs } from "../../../core/base/backoff.ts";
 import type { Carrier } from "./pipe.ts";
 import { Dial, type DialOwner } from "./dial.ts";
 import { firstMoveMs, lastMoveMs } from "./limits.ts";
@@ -80,5 +81,5 @@ function shouldMove(session: Session): boolean {
 }
 
 function waitMs(failed: number): number {
-  return Math.min(firstMoveMs * 2 ** failed, lastMoveMs);
+  return backoffMs(firstMoveMs, lastMoveMs, failed);
 }

@@ -1,4 +1,5 @@
 /** The state of each peer, keyed by its advertised address, and the aliases under which peers were dialled. */
+import { backoffMs } from "../../../core/base/backoff.ts";
 import type { Address } from "../../../core/base/ids.ts";
 import type { Dial } from "./dial.ts";
 import { maxBackoffMs, minBackoffMs } from "./limits.ts";
@@ -105,7 +106,7 @@ export class Peers {
 }
 
 export function failed(peer: PeerState, nowMs: number, why: string, cause: Cause = "other"): void {
-  peer.retryAtMs = nowMs + Math.min(minBackoffMs * 2 ** peer.failures, maxBackoffMs);
+  peer.retryAtMs = nowMs + backoffMs(minBackoffMs, maxBackoffMs, peer.failures);
   peer.failures = Math.min(peer.failures + 1, 16);
   peer.why = why;
   peer.cause = cause;

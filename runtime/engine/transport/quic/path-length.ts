@@ -2,6 +2,7 @@
  * The packet size of one direction of a connection (RFC 8899). It is QUIC's minimum until a probe of the size agreed in
  * the handshake has been answered, and again whenever the losses suggest a black hole. So data never tests a size.
  */
+import { Backoff } from "../../../../core/base/backoff.ts";
 import { stalledMs } from "../limits.ts";
 import { minInitialBytes } from "./packets.ts";
 
@@ -33,7 +34,7 @@ export class PathLength {
   isBlocked = false;
   #agreed = minInitialBytes;
   #timeouts = 0;
-  #retryMs = firstRetryMs;
+  readonly #backoff = new Backoff(firstRetryMs, lastRetryMs);
   #probeAtMs = 0;
   /** The counts before the current run of heavy losses, and at the last poll. */
   #before: PathCounts = { sentBytes: 0, lost: 0, lostBytes: 0 };
@@ -53,12 +54,11 @@ export class PathLength {
   /** @returns the size of the probe to send now; null if none is due. */
   takeProbe(nowMs: number): number | null {
     if (this.packetBytes >= this.#agreed) {
-      if (nowMs >= this.#probeAtMs + heldMs) this.#retryMs = firstRetryMs;
+      if (nowMs >= this.#probeAtMs + heldMs) this.#backoff.reset();
       return null;
     }
     if (nowMs < this.#probeAtMs) return null;
-    this.#probeAtMs = nowMs + this.#retryMs;
-    this.#retryMs = Math.min(this.#retryMs * 2, lastRetryMs);
+    this.#probeAtMs = nowMs + this.#backoff.next();
     return this.#agreed;
   }
 
