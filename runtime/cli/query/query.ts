@@ -1,5 +1,5 @@
 /** `patina query` and `patina exec`: SQL through a node's API. */
-import { rowText } from "../../client/wire/value-text.ts";
+import { exactRowText } from "../../client/wire/value-text.ts";
 import type { Transacted } from "../../client/client.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
@@ -46,7 +46,8 @@ export async function queryCommand(
     const { columns } = answer;
     if (json === true) {
       const rows: string[] = [];
-      for await (const batch of answer.batches()) for (const row of batch) rows.push(rowText(row));
+      for await (const batch of answer.batches())
+        for (const row of batch) rows.push(exactRowText(row));
       terminal.print(
         `{"columns":${JSON.stringify(columns)},"rows":[${rows.join(",")}],"time":${answer.seconds}}`,
       );
@@ -115,7 +116,7 @@ function failedWait(version: Transacted["version"]): string {
 function answerText({ results, ...more }: Transacted): string {
   const texts = results.map(({ rows, time, ...result }) => {
     if (rows === undefined) return JSON.stringify({ ...result, time });
-    const all = rows.map(rowText).join(",");
+    const all = rows.map(exactRowText).join(",");
     return `${JSON.stringify(result).slice(0, -1)},"rows":[${all}],"time":${time}}`;
   });
   return `{"results":[${texts.join(",")}],${JSON.stringify(more).slice(1)}`;

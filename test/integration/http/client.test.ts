@@ -335,6 +335,7 @@ describe("the command line", () => {
       '{"k":"a","v":1.0}\n{"k":"b,\\"c\\"","v":[0,255]}\n{"k":"d","v":null}\n',
     );
     expect(JSON.parse(await query("--format", "json", sql))).toHaveLength(3);
+    expect(await query("--json", "SELECT 9e999, -9e999")).toContain('"rows":[[1e999,-1e999]]');
     expect(await query("--json", "SELECT ?", "9223372036854775807")).toMatch(
       /^\{"columns":\["\?"\],"rows":\[\[9223372036854775807\]\],"time":/,
     );
