@@ -82,14 +82,28 @@ export class NodeSchema {
   /** @throws ServiceError */
   async plan(schema: readonly SchemaSource[]): Promise<SchemaPlan> {
     const { net, members } = this.#options;
-    const reply = await net.call("planSchema", [...schema, ...this.#options.builtIn]);
+    const whole = [...schema, ...this.#options.builtIn];
+    const reply = await net.call("planSchema", whole);
     if (reply.type === "refused") throw new ServiceError("schema_refused", reply.why);
     const { plan } = reply;
     const { queries: found, silent } = await net.call("askLive", plan.touched);
     const all = members.all();
     const nameOf = (peer: string): string => all.find(({ addr }) => addr === peer)?.name ?? peer;
     const queries = found.map(({ peer, id, sql }) => ({ node: nameOf(peer), id, sql }));
-    return { ...plan, elsewhere: { queries, silent: silent.map(nameOf) } };
+    const notes = [...plan.notes, ...(await this.#absenceNotes(whole))];
+    return { ...plan, notes, elsewhere: { queries, silent: silent.map(nameOf) } };
+  }
+
+  /** Warns of a change that will be refused as long as a member is absent. */
+  async #absenceNotes(schema: readonly SchemaSource[]): Promise<string[]> {
+    const { net, members } = this.#options;
+    if (!members.all().some(({ state }) => state === "down" || state === "left")) return [];
+    const options = { state: null, destructive: true };
+    const { converted } = await net.call("tablesOf", { type: "changeSchema", schema, options });
+    if (converted.length === 0) return [];
+    return [
+      `converts or copies the rows of ${converted.join(", ")}: wait for the absent members, or add --allow-absent`,
+    ];
   }
 
   /** @returns one line per change made @throws ServiceError */

@@ -22,7 +22,7 @@ export interface SchemaReport
 interface AffectedQuery extends Pick<LiveInfo, "id" | "sql"> {
   /** Set if it runs on another node. */
   readonly node?: string;
-  /** Set if the new schema will refuse it. */
+  /** Set if the change will end it. */
   readonly error?: string;
 }
 
@@ -35,17 +35,18 @@ export async function reportOf(
   const names = new Set(touched);
   const live = names.size === 0 ? [] : await node.live.list();
   const { schemaDifferences } = await node.status(true);
-  const away = node.members().filter((member) => member.state === "down");
+  const away = node.members().filter(({ state }) => state === "down" || state === "left");
   return {
     ...plan,
     nodes: [
       ...away.map(
-        ({ name, addr }) => `${name} (${addr}) is down; it applies the change when it returns`,
+        ({ name, addr, state }) =>
+          `${name} (${addr}) is ${state === "left" ? "stopped" : "down"}; it applies the change when it returns`,
       ),
       ...schemaDifferences.map((line) => `schema differs on ${line}`),
       ...(elsewhere?.silent ?? []).map((name) => `${name} did not report its live queries`),
     ],
-    subscriptions: await withErrors(statements, [
+    subscriptions: await withErrors(node.schema().statements, statements, [
       ...live
         .filter(({ sql, listeners }) => listeners > 0 && namesAny(sql, names))
         .map(({ id, sql }) => ({ id, sql })),
@@ -56,24 +57,43 @@ export async function reportOf(
 
 /** Prepares each query against the schema to come. Those that fail are listed first. */
 async function withErrors(
-  statements: readonly string[],
+  current: readonly string[],
+  planned: readonly string[],
   queries: readonly AffectedQuery[],
 ): Promise<AffectedQuery[]> {
   if (queries.length === 0) return [];
-  const inspections = new Inspections(() => statements);
+  const before = new Inspections(() => current);
+  const after = new Inspections(() => planned);
   const slice = new TimeSlice();
   const [failing, others]: [AffectedQuery[], AffectedQuery[]] = [[], []];
   try {
     for (const query of queries) {
-      const { inspection } = await inspections.inspect(query.sql, null);
-      if (inspection.type === "error") failing.push({ ...query, error: inspection.message });
-      else others.push(query);
+      const error = await errorOf(query.sql, before, after);
+      if (error === null) others.push(query);
+      else failing.push({ ...query, error });
       if (slice.isOver) await slice.next();
     }
   } finally {
-    inspections.close();
+    before.close();
+    after.close();
   }
   return [...failing, ...others];
+}
+
+/** Why a subscription will end: its query becomes invalid, or gets other columns, as with `SELECT *`. */
+async function errorOf(
+  sql: string,
+  before: Inspections,
+  after: Inspections,
+): Promise<string | null> {
+  const { inspection, columns } = await after.inspect(sql, null, true);
+  if (inspection.type === "error") return inspection.message;
+  const { columns: former } = await before.inspect(sql, null, true);
+  if (columns === undefined || former === undefined) return null;
+  const names = columns.map(({ name }) => name);
+  const areSame =
+    names.length === former.length && former.every(({ name }, i) => name === names[i]);
+  return areSame ? null : `its columns change to: ${names.join(", ")}`;
 }
 
 /** The plan of a change with the files that apply it, or the statement that failed. */

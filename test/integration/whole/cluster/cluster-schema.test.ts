@@ -48,6 +48,44 @@ test("SC02: a schema applied on one node reaches all, including one that was dow
     });
   }));
 
+test("SC02: a plan names a stopped member, the option that it makes necessary, and the subscriptions that will end", () =>
+  simulated(async () => {
+    const cluster = await plannedCluster({ nodes: 3 });
+    const [one, , three] = await Promise.all([0, 1, 2].map((n) => cluster.start(n)));
+    const client = cluster.client(one!);
+    await client.execute("INSERT INTO kv VALUES ('a', '1')");
+    await cluster.agree();
+    const following = new AbortController();
+    const live = await fetch(`${one!.api}/v1/subscriptions`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify("SELECT * FROM kv"),
+      signal: following.signal,
+    });
+    await live.body?.getReader().read();
+    const retyped = [
+      { name: "s.sql", text: "CREATE TABLE kv (k TEXT PRIMARY KEY NOT NULL, v INTEGER);" },
+    ];
+    const calm = await client.planSchema(retyped);
+    expect(calm).toMatchObject({ nodes: [], subscriptions: [{ sql: "SELECT * FROM kv" }] });
+    expect(JSON.stringify(calm)).not.toMatch(/allow-absent|"error"/);
+
+    await three!.end("SIGTERM");
+    const absent = async () => (await client.planSchema(retyped)).nodes.join();
+    await poll(absent).toMatch(/^n2 .* is stopped/);
+    expect((await client.planSchema(retyped)).notes).toContainEqual(
+      expect.stringMatching(/rows of kv: .*--allow-absent/),
+    );
+    await expect(client.applySchema(retyped, { allowDestructive: true })).rejects.toThrow(
+      "--allow-absent",
+    );
+    expect(await client.planSchema([{ name: "s.sql", text: wide }])).toMatchObject({
+      notes: [],
+      subscriptions: [{ error: "its columns change to: k, v, owner" }],
+    });
+    following.abort();
+  }));
+
 test("SC21: a large table keeps its values under another default, without a rewrite", () =>
   simulated(async () => {
     const cluster = await plannedCluster({ nodes: 2 });
