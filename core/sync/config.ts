@@ -15,8 +15,11 @@ export interface SyncConfig {
   readonly graceVersions: number;
   /** A gap left by versions that overtook others is asked for after this long. */
   readonly gapDelayMs: number;
-  /** A question that is still unanswered this long after its peer was heard is asked again; doubled each time. */
-  readonly askAgainMs: number;
+  /**
+   * A question that is still unanswered this long after its peer was heard is asked again; doubled each time.
+   * Default: `gapDelayMs`.
+   */
+  readonly askAgainMs?: number;
   /** A request times out if the peer sends no data for this long. */
   readonly answerTimeoutMs: number;
   /** The most peers to pull from at the same time. */
@@ -41,9 +44,9 @@ export interface SyncConfig {
   readonly hintIntervalMs: number;
   /**
    * When a partition ends, about this many nodes of each side fetch from the other side at once, and broadcast what they
-   * get. Each of them may send every version to every region.
+   * get. Each of them may send every version to every region. 0 or absent: each node fetches for itself.
    */
-  readonly healingFetchers: number;
+  readonly healingFetchers?: number;
   /** A failing store is asked again after this long, doubled up to the maximum. */
   readonly storeRetryMs: number;
   readonly storeRetryMaxMs: number;

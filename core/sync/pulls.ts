@@ -137,7 +137,8 @@ export class Pulls {
   heard({ monoMs }: Now, peer: Address): void {
     const pull = this.#find(peer);
     if (pull?.awaitsFirstPage !== true || pull.repeatAtMs < Infinity) return;
-    pull.repeatAtMs = monoMs + this.#config.askAgainMs * (1 << pull.repeats);
+    const { gapDelayMs, askAgainMs = gapDelayMs } = this.#config;
+    pull.repeatAtMs = monoMs + askAgainMs * (1 << pull.repeats);
   }
 
   /** The token stays, so a slow answer still counts. */

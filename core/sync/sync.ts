@@ -101,7 +101,7 @@ export class Sync {
     this.#config = config;
     this.#contacts = new Contacts(self, config, rng.fork("contacts"), members);
     this.#healing = new Healing(
-      config.healingFetchers,
+      config.healingFetchers ?? 0,
       members,
       options.sides,
       rng.fork("healing"),

@@ -21,4 +21,6 @@ export const removals: readonly RegExp[] = [
   /^ClusterTest\.(schema|transactions) is optional now$/,
   // The manual shows neither the steps of a rebuild nor the store's thresholds.
   /^Agent\.node\.(accept|refuse)Snapshot|^SqliteStoreOptions\.thresholds\./,
+  // The manual calls the classes within `Run.world` internal.
+  /^Run\.world\.(reusedAddresses|readdress|numberByNodeId|snapshotDue|imageOf|rebuildFrom|tellState|lookedOver) is gone$/,
 ];

@@ -45,7 +45,7 @@ export const spreading: readonly Regression[] = [
     mutant: {
       name: "sync-questions-are-not-repeated",
       file: "core/sync/pulls.ts",
-      find: "pull.repeatAtMs = monoMs + this.#config.askAgainMs * (1 << pull.repeats);",
+      find: "pull.repeatAtMs = monoMs + askAgainMs * (1 << pull.repeats);",
       replace: "",
     },
     symptom: /converges only after [3-5]\d{3}/,
