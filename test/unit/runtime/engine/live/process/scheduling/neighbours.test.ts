@@ -304,7 +304,8 @@ describe("live queries", () => {
     const client = await follow("SELECT n FROM probe");
     const adoptions = vi.spyOn(SubscribedQuery.prototype, "adopt");
     onTestFinished(() => adoptions.mockRestore());
-    store.migrate(Date.now(), [...schema, "CREATE INDEX big_v ON big (v)"]);
+    const indexes = ["CREATE INDEX big_v ON big (v)", "CREATE INDEX probe_n ON probe (n)"];
+    store.migrate(Date.now(), [...schema, ...indexes]);
     write("INSERT INTO probe VALUES (1, 1)");
     while (client.change === 0) await new Promise((resolve) => setImmediate(resolve));
     expect(adoptions.mock.calls.length).toBeLessThan(200);
