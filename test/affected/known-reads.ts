@@ -32,7 +32,7 @@ export const knownReads: Readonly<Record<string, KnownReads>> = {
   "runtime/cli/experiment/experiment-source.ts": nothing,
   "runtime/front/postgres/system-catalogs/catalog.ts": nothing,
   "runtime/lab/os/builtins/fs-sync.ts": nothing,
-  "runtime/lab/os/program/compile.ts": nothing,
+  "runtime/lab/os/program/constant-files.ts": nothing,
   "test/releases/sources.ts": nothing,
   "test/support/whole-cluster.ts": nothing,
   "test/unit/runtime/lab/os/user-programs.test.ts": nothing,
