@@ -2,11 +2,10 @@
  * A node's list of decrees: what the cluster's authority has signed for all members, such as an API token or the key of a
  * name. Each node offers its list to every member until that has the same. See `DESIGN.md`, and rules DE01 to DE06.
  */
-import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
 import { hashText } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
-import { hexOfLanes } from "../crdt/state-hash.ts";
+import { digestOf, Reconciler } from "../reconcile/reconciler.ts";
 import {
   bucketCount,
   type Decree,
@@ -15,9 +14,8 @@ import {
   type Ruling,
 } from "../wire/decree-messages.ts";
 
-const firstPauseMs = 500;
-/** A member may stay out of reach for long, so the pause doubles up to this. */
-const maxPauseMs = 60_000;
+/** A member may stay out of reach for long. */
+const pauseMs = { least: 500, most: 60_000 };
 /** The node that publishes a decree asks all members. The others only fill gaps, and need not hurry. */
 const asksPerTick = 4;
 
@@ -33,37 +31,38 @@ export interface DecreeHost {
   changed(): void;
 }
 
-interface Peer {
-  state: "unasked" | "asked" | "differs" | "equal";
-  dueMs: number;
-  readonly pause: Backoff;
-}
-
 export class Decrees {
   readonly #host: DecreeHost;
-  readonly #list = new Map<string, Decree>();
+  readonly #list: Reconciler<Decree, "awaited" | "equal">;
   /** The subjects whose decrees were signed by a former authority. */
   readonly #unproven = new Set<string>();
-  /** Bounded by the members: `tick` drops all others. */
-  readonly #peers = new Map<Address, Peer>();
   /** The proven decrees, by a hash of their subjects. Only buckets that differ are sent. */
   #buckets: { readonly decrees: readonly Decree[]; readonly digest: string }[] = [];
-  #digest = "";
   #hasDropped = false;
 
   /** @param stored were proven when they were learnt */
   constructor(host: DecreeHost, stored: readonly Decree[]) {
     this.#host = host;
-    for (const decree of stored) this.#list.set(decree.subject, decree);
+    this.#list = new Reconciler(
+      {
+        keyOf: ({ subject }) => subject,
+        supersedes: (decree, known) => this.#supersedes(decree, known),
+        isProven: (decree) => host.isProven(decree),
+        maxInvalidProofs: Infinity,
+        learnt: ({ subject }) => this.#unproven.delete(subject),
+        pauseMs,
+      },
+      stored,
+    );
     this.authoritiesChanged();
   }
 
   get(subject: string): Decree | undefined {
-    return this.#list.get(subject);
+    return this.#list.entries.get(subject);
   }
 
   list(): Decree[] {
-    return [...this.#list.values()];
+    return [...this.#list.entries.values()];
   }
 
   /** Those that no peer would accept until they are signed again. */
@@ -73,7 +72,7 @@ export class Decrees {
 
   authoritiesChanged(): void {
     this.#unproven.clear();
-    for (const decree of this.#list.values())
+    for (const decree of this.list())
       if (!this.#host.isProven(decree)) this.#unproven.add(decree.subject);
     this.#index();
   }
@@ -86,48 +85,47 @@ export class Decrees {
 
   /** Whether the member has reported the same list as this node's. */
   isConfirmedBy(member: Address): boolean {
-    return this.#peers.get(member)?.state === "equal";
+    return this.#list.peers.get(member)?.answer === "equal";
   }
 
   /** Call for each new connection: the peer may have been away, or have lost its list. */
   met(nowMs: number, peer: Address): void {
-    this.#peers.delete(peer);
+    this.#list.peers.delete(peer);
     this.#askIfDue(nowMs, peer);
   }
 
   heard(nowMs: number, from: Address, message: DecreeMessage): void {
     if (message.kind === "decrees") return this.#learn(message.decrees);
     const { digest } = message;
-    const isEqual = digest === this.#digest;
-    const peer = this.#peerAt(from);
+    const isEqual = digest === this.#list.digest;
+    const peer = this.#list.peerAt(from);
     if (message.kind === "ask") {
       const buckets = isEqual ? [] : this.#buckets.map((bucket) => bucket.digest);
       this.#host.send(from, { kind: "answer", digest, buckets });
-      if (isEqual) peer.state = "equal";
-      else if (peer.state === "equal") peer.state = "differs";
+      if (isEqual) peer.answer = "equal";
+      else if (peer.answer === "equal") peer.answer = null;
       this.#askIfDue(nowMs, from);
-    } else if (isEqual && peer.state === "asked") {
-      peer.state = message.buckets.length === 0 ? "equal" : "differs";
-      if (peer.state === "differs") this.#sendDifference(from, message.buckets);
+    } else if (isEqual && peer.answer === "awaited") {
+      peer.answer = message.buckets.length === 0 ? "equal" : null;
+      if (peer.answer === null) this.#sendDifference(from, message.buckets);
     }
   }
 
   /** Call about once a second. */
   tick(nowMs: number): void {
-    if (this.#isSilent && this.#peers.size === 0) return;
+    if (this.#isSilent && this.#list.peers.size === 0) return;
     this.#dropExpired();
     const members = new Set(this.#host.members());
-    for (const address of this.#peers.keys())
-      if (!members.has(address)) this.#peers.delete(address);
+    this.#list.keepPeers((address) => members.has(address));
     const longestDue = [...members]
       .filter((member) => !this.isConfirmedBy(member))
-      .sort((a, b) => this.#peerAt(a).dueMs - this.#peerAt(b).dueMs);
+      .sort((a, b) => this.#list.peerAt(a).dueMs - this.#list.peerAt(b).dueMs);
     for (const member of longestDue.slice(0, asksPerTick)) this.#askIfDue(nowMs, member);
   }
 
   /** A node without decrees has nothing to offer. But its peers must hear that its list is no longer theirs. */
   get #isSilent(): boolean {
-    return this.#list.size === 0 && !this.#hasDropped;
+    return this.#list.entries.size === 0 && !this.#hasDropped;
   }
 
   /** A node whose clock was ahead learns them again from its peers. */
@@ -136,7 +134,7 @@ export class Decrees {
     if (expired.length === 0) return;
     this.#hasDropped = true;
     for (const { subject } of expired) {
-      this.#list.delete(subject);
+      this.#list.entries.delete(subject);
       this.#unproven.delete(subject);
     }
     this.#index();
@@ -144,33 +142,21 @@ export class Decrees {
   }
 
   #learn(decrees: readonly Decree[]): void {
-    let isNews = false;
-    for (const decree of decrees) {
-      if (this.#host.hasExpired?.(decree) === true) continue;
-      if (!this.#isWanted(decree) || !this.#host.isProven(decree)) continue;
-      this.#list.set(decree.subject, decree);
-      this.#unproven.delete(decree.subject);
-      isNews = true;
-    }
-    if (!isNews) return;
+    const lasting = decrees.filter((decree) => this.#host.hasExpired?.(decree) !== true);
+    if (!this.#list.learn(lasting)) return;
     this.#index();
     this.#host.changed();
   }
 
-  #isWanted({ subject, generation, body }: Ruling): boolean {
-    const known = this.#list.get(subject);
-    if (known === undefined) return true;
+  #supersedes({ subject, generation, body }: Ruling, known: Ruling): boolean {
     if (generation !== known.generation) return generation > known.generation;
     return body === known.body ? this.#unproven.has(subject) : body > known.body;
   }
 
   #askIfDue(nowMs: number, to: Address): void {
-    if (this.#isSilent) return;
-    const peer = this.#peerAt(to);
-    if (peer.state === "equal" || nowMs < peer.dueMs) return;
-    peer.state = "asked";
-    peer.dueMs = nowMs + peer.pause.next();
-    this.#host.send(to, { kind: "ask", digest: this.#digest });
+    if (this.#isSilent || this.isConfirmedBy(to) || !this.#list.mayAsk(nowMs, to)) return;
+    this.#list.peerAt(to).answer = "awaited";
+    this.#host.send(to, { kind: "ask", digest: this.#list.digest });
   }
 
   #sendDifference(to: Address, theirs: readonly string[]): void {
@@ -181,36 +167,20 @@ export class Decrees {
       this.#host.send(to, { kind: "decrees", decrees: all.slice(at, at + maxDecreesPerMessage) });
   }
 
-  #peerAt(address: Address): Peer {
-    const peer = this.#peers.get(address) ?? {
-      state: "unasked",
-      dueMs: 0,
-      pause: new Backoff(firstPauseMs, maxPauseMs),
-    };
-    this.#peers.set(address, peer);
-    return peer;
-  }
-
   #index(): void {
-    assert(this.#unproven.size <= this.#list.size, "only listed decrees are unproven");
+    assert(this.#unproven.size <= this.#list.entries.size, "only listed decrees are unproven");
     const buckets = Array.from({ length: bucketCount }, (): Decree[] => []);
-    for (const [subject, decree] of this.#list)
+    for (const [subject, decree] of this.#list.entries)
       if (!this.#unproven.has(subject))
         buckets[(hashText(subject).lo >>> 0) % bucketCount]?.push(decree);
     this.#buckets = buckets.map((decrees) => ({
       decrees,
       digest: digestOf(decrees.map(textOf).sort()),
     }));
-    this.#digest = digestOf(this.#buckets.map(({ digest }) => digest));
-    this.#peers.clear();
+    this.#list.changed(this.#buckets.map(({ digest }) => digest));
   }
 }
 
 function textOf({ subject, generation, body }: Ruling): string {
   return `${subject} ${generation} ${body}`;
-}
-
-function digestOf(lines: readonly string[]): string {
-  const { hi, lo } = hashText(lines.join("\n"));
-  return hexOfLanes(hi, lo);
 }

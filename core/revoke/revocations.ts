@@ -3,13 +3,12 @@
  * and must be rebuilt. It runs beside the replica. See `DESIGN.md`, and rules RV01 to RV08.
  */
 import { assert } from "../base/assert.ts";
-import { hashText } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
-import { hexOfLanes } from "../crdt/state-hash.ts";
 import { isUp } from "../life/copies.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
 import type { Replica } from "../node/replica.ts";
 import type { VersionRange } from "../node/store.ts";
+import { Reconciler } from "../reconcile/reconciler.ts";
 import type { Member } from "../swim/roster.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import {
@@ -22,7 +21,7 @@ import { endable } from "../members/exclusions.ts";
 import type { Absence } from "../members/record.ts";
 import { type NameOf, VoidVersions } from "./void-versions.ts";
 
-const askEveryMs = 500;
+const pauseMs = { least: 500, most: 500 };
 /** Up to this many members, each is asked before it sends data. Among more, few ever send any to this node. */
 const maxAskedEarly = 256;
 /** Those of a former authority are invalid too, so a list is read on. It has the newest first. */
@@ -47,39 +46,45 @@ export interface RevocationHost {
 
 export type Answer = Extract<RevocationMessage, { kind: "answer" }>;
 
-interface Peer {
-  /** After a restart it may have another database. */
-  readonly epoch: number;
-  askedMs: number;
-  /** Its last answer about this node's present list. */
-  answer: Answer | null;
-}
-
 export class Revocations {
   readonly host: RevocationHost;
   /** The void versions that this node holds. */
   taint = new VersionSet();
-  readonly #list = new Map<string, Revocation>();
-  /** Bounded by the members: `tick` drops all others. */
-  readonly #peers = new Map<Address, Peer>();
-  #digest = "";
+  readonly #list: Reconciler<Revocation, Answer>;
   #hasCuts = false;
   #proposal: { readonly cut: Statement; readonly untilMs: number } | null = null;
 
   /** @param stored were proven when they were learnt */
   constructor(host: RevocationHost, stored: readonly Revocation[]) {
     this.host = host;
-    for (const one of stored) this.#list.set(one.name, one);
+    this.#list = new Reconciler<Revocation, Answer>(
+      {
+        keyOf: ({ name }) => name,
+        supersedes,
+        isProven: (one) => host.isProven(one),
+        maxInvalidProofs,
+        learnt: (one) => {
+          if (one.generation > 0 && this.#proposal?.cut.name === one.name) this.#proposal = null;
+          host.learnt(one);
+        },
+        pauseMs,
+        // After a restart a peer may have another database.
+        epochOf: (peer) => host.replica.membership.identityOf(peer)?.epoch,
+      },
+      stored,
+    );
     if (stored.length > 0) this.#changed();
   }
 
   get(name: string): Revocation | undefined {
-    return this.#list.get(name);
+    return this.#list.entries.get(name);
   }
 
   /** Newest first. */
   list(): Revocation[] {
-    return [...this.#list.values()].sort((a, b) => b.atMs - a.atMs || (a.name < b.name ? -1 : 1));
+    return [...this.#list.entries.values()].sort(
+      (a, b) => b.atMs - a.atMs || (a.name < b.name ? -1 : 1),
+    );
   }
 
   /** The other members that are not revoked. */
@@ -105,43 +110,35 @@ export class Revocations {
 
   /** Enforces a cut before it is signed, so that this node stays clean. */
   propose(nowMs: number, cut: Statement): void {
-    assert(this.#list.has(cut.name), "a host's connections are closed before its cut is chosen");
+    assert(
+      this.#list.entries.has(cut.name),
+      "a host's connections are closed before its cut is chosen",
+    );
     this.#proposal = { cut, untilMs: nowMs + proposalMs };
     this.#enforce();
   }
 
   learn(heard: readonly Revocation[]): void {
-    let [invalid, isNews] = [0, false];
-    for (const one of heard) {
-      if (invalid === maxInvalidProofs) break;
-      if (!supersedes(one, this.#list.get(one.name))) continue;
-      if (this.host.isProven(one)) {
-        isNews = true;
-        this.#list.set(one.name, one);
-        if (one.generation > 0 && this.#proposal?.cut.name === one.name) this.#proposal = null;
-        this.host.learnt(one);
-      } else invalid++;
-    }
-    if (isNews) this.#changed();
+    if (this.#list.learn(heard)) this.#changed();
   }
 
   /** Replaces the proofs of a former authority, which new members would not accept. */
   endorse(prove: (statement: Statement) => Uint8Array): void {
     for (const one of this.list().filter((known) => !this.host.isProven(known))) {
       const endorsed = { ...one, proof: prove(one) };
-      this.#list.set(one.name, endorsed);
-      this.#peers.clear();
+      this.#list.entries.set(one.name, endorsed);
+      this.#list.peers.clear();
       this.host.learnt(endorsed);
     }
   }
 
   answerOf(member: Address): Answer | null {
-    return this.#peerAt(member).answer;
+    return this.#list.peerAt(member).answer;
   }
 
   /** @param about a name whose versions the answer should list */
   ask(to: Address, about = ""): void {
-    this.host.send(to, { kind: "ask", digest: this.#digest, about, revocations: [] });
+    this.host.send(to, { kind: "ask", digest: this.#list.digest, about, revocations: [] });
   }
 
   heard(nowMs: number, from: Address, message: RevocationMessage): void {
@@ -149,36 +146,38 @@ export class Revocations {
     if (message.kind === "ask") {
       this.learn(message.revocations);
       const own = this.taint.count === 0 ? "clean" : "tainted";
-      const verdict = digest === this.#digest || message.revocations.length > 0 ? own : "differs";
+      const verdict =
+        digest === this.#list.digest || message.revocations.length > 0 ? own : "differs";
       const { nameOf, replica } = this.host;
       const held = about === "" ? [] : this.held(false).filter((v) => nameOf(v.actor) === about);
       this.host.send(from, { kind: "answer", digest, about, verdict, era: replica.era, held });
-      if (this.#list.size > 0 && verdict !== "differs") this.#admits(nowMs, from);
-    } else if (digest === this.#digest && this.#list.size > 0) {
+      if (this.#list.entries.size > 0 && verdict !== "differs") this.#admits(nowMs, from);
+    } else if (digest === this.#list.digest && this.#list.entries.size > 0) {
       if (message.verdict === "differs")
         return this.host.send(from, { kind: "ask", digest, about, revocations: this.list() });
       const wasClean = this.#isClean(from);
-      this.#peerAt(from).answer = message;
+      this.#list.peerAt(from).answer = message;
       if (!wasClean && this.#isClean(from)) this.host.admitted(from);
     }
   }
 
   /** Call about once a second. */
   tick(nowMs: number): void {
-    if (this.#list.size === 0) return;
+    if (this.#list.entries.size === 0) return;
     if (nowMs >= (this.#proposal?.untilMs ?? Infinity)) {
       this.#proposal = null;
       this.#enforce();
     }
     const { membership } = this.host.replica;
-    for (const address of this.#peers.keys())
-      if (membership.identityOf(address) === undefined) this.#peers.delete(address);
+    this.#list.keepPeers((address) => membership.identityOf(address) !== undefined);
     const up = this.others().filter(isUp);
     if (up.length <= maxAskedEarly) for (const { address } of up) this.#admits(nowMs, address);
     if (this.taint.count > 0) return this.#seekSnapshot(up);
     const isRevoked = (one: Absence): boolean => {
       const listed = membership.memberOf(one.address);
-      return listed === undefined ? this.#list.has(one.name ?? "") : this.#isRevoked(listed);
+      return listed === undefined
+        ? this.#list.entries.has(one.name ?? "")
+        : this.#isRevoked(listed);
     };
     for (const address of endable(this.host.replica, nowMs, isRevoked)) this.host.retire(address);
   }
@@ -198,11 +197,7 @@ export class Revocations {
   /** Whether the member's data is accepted. Asks a member that is not known to be clean. */
   #admits(nowMs: number, from: Address): boolean {
     if (this.#isClean(from)) return this.taint.count === 0;
-    const peer = this.#peerAt(from);
-    if (nowMs - peer.askedMs >= askEveryMs) {
-      peer.askedMs = nowMs;
-      this.ask(from);
-    }
+    if (this.#list.mayAsk(nowMs, from)) this.ask(from);
     return !this.#hasCuts;
   }
 
@@ -211,23 +206,12 @@ export class Revocations {
   }
 
   #isRevoked({ actor, name }: Member): boolean {
-    return this.#list.size > 0 && this.#list.has(this.host.nameOf(actor) ?? name);
-  }
-
-  #peerAt(address: Address): Peer {
-    const epoch = this.host.replica.membership.identityOf(address)?.epoch ?? 0;
-    const known = this.#peers.get(address);
-    if (known?.epoch === epoch) return known;
-    const peer = { epoch, askedMs: -Infinity, answer: null };
-    this.#peers.set(address, peer);
-    return peer;
+    return this.#list.entries.size > 0 && this.#list.entries.has(this.host.nameOf(actor) ?? name);
   }
 
   #changed(): void {
-    const { hi, lo } = hashText(this.list().map(textOf).join("\n"));
-    this.#digest = hexOfLanes(hi, lo);
-    this.#peers.clear();
-    const voided = this.voidUnder(this.#list.values());
+    this.#list.changed(this.list().map(textOf));
+    const voided = this.voidUnder(this.#list.entries.values());
     this.#hasCuts = !voided.isEmpty;
     this.taint = voided.among(this.held(true));
     this.#enforce();
@@ -237,7 +221,7 @@ export class Revocations {
     const proposed = this.#proposal === null ? [] : [this.#proposal.cut];
     this.host.replica.guard({
       admits: (nowMs, from) => this.#admits(nowMs, from),
-      voided: this.voidUnder([...this.#list.values(), ...proposed]),
+      voided: this.voidUnder([...this.#list.entries.values(), ...proposed]),
     });
   }
 }
@@ -247,8 +231,7 @@ function textOf(statement: Statement): string {
 }
 
 /** Of two cuts the earlier holds. Their intersection would not do: no node might be clean under it. */
-function supersedes(one: Statement, known: Statement | undefined): boolean {
-  if (known === undefined) return true;
+function supersedes(one: Statement, known: Statement): boolean {
   if (one.generation !== known.generation) return one.generation > known.generation;
   return one.atMs === known.atMs ? textOf(one) < textOf(known) : one.atMs < known.atMs;
 }

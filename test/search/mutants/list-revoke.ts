@@ -7,8 +7,8 @@ export const revokeMutants: readonly Mutant[] = [
   {
     name: "revoke-proof-not-checked",
     file: "core/revoke/revocations.ts",
-    find: "this.host.isProven(one)",
-    replace: "true",
+    find: "isProven: (one) => host.isProven(one)",
+    replace: "isProven: () => true",
     fault: "any member can revoke",
     ...caught,
   },
