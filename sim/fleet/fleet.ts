@@ -47,8 +47,7 @@ export class Fleet {
   send(from: SimNode, to: Address, kind: string, deliver: (receiver: SimNode) => void): void {
     const bytes = new Uint8Array(64);
     this.#deliveries.set(bytes, deliver);
-    const effect = { type: "send", to, plane: "sync", reliable: true, kind, bytes } as const;
-    from.sender.send(effect, this.world.kernel.nowUs);
+    from.sender.sendOnStream(to, kind, bytes, this.world.kernel.nowUs);
   }
 
   takes(node: SimNode, { bytes }: Packet): boolean {

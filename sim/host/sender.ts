@@ -1,4 +1,5 @@
 /** A node's outgoing messages: hands them to the network, or holds them while the node's I/O is blocked. */
+import type { Address } from "../../core/base/ids.ts";
 import type { Effect } from "../../core/node/event.ts";
 import { planeIndex } from "../network/packet.ts";
 import type { Host } from "./host.ts";
@@ -32,6 +33,16 @@ export class Sender {
     if (this.recent !== null) this.#remember(effect, this.recent);
     if (this.blocked) this.#hold(effect);
     else this.#handOver(effect, departUs);
+  }
+
+  /** For the machines that run beside the replica. By default the message leaves when the present handler finishes. */
+  sendOnStream(
+    to: Address,
+    kind: string,
+    bytes: Uint8Array,
+    departUs = this.#world.busyUntilUs[this.#node.n] as number,
+  ): void {
+    this.send({ type: "send", to, plane: "sync", reliable: true, kind, bytes }, departUs);
   }
 
   unblock(nowUs: number): void {

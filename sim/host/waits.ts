@@ -11,8 +11,9 @@ import { LifeCycle } from "../../core/life/life-cycle.ts";
 import { noRolls } from "../../core/turn/electors.ts";
 import { Reach } from "../../core/turn/reach.ts";
 import { ReplicaView } from "../../core/turn/replica-view.ts";
-import type { WaitEffect, WaitResult } from "../../core/wait/port.ts";
-import { type WaitRequest, Waits } from "../../core/wait/waits.ts";
+import type { WaitResult } from "../../core/wait/port.ts";
+import { WaitDriver } from "../../core/wait/wait-driver.ts";
+import type { WaitRequest } from "../../core/wait/waits.ts";
 import { decodeHost, encodeHost } from "../../core/wire/host-messages.ts";
 import { type Packet, planeIndex } from "../network/packet.ts";
 import type { SimStore } from "../store/store-factory.ts";
@@ -28,8 +29,7 @@ export class NodeWaits {
   readonly #world: World;
   readonly #node: SimNode;
   readonly life: LifeCycle;
-  readonly #waits: Waits;
-  readonly #done = new Map<number, (result: WaitResult) => void>();
+  readonly #waits: WaitDriver;
   #hadCaughtUp = false;
   #steppedMs = 0;
   #timerMs = Infinity;
@@ -51,7 +51,7 @@ export class NodeWaits {
     });
     const view = new ReplicaView(replica, this.life, this.#nowMs);
     this.life.isNewCluster = node.newCluster !== "unset";
-    this.#waits = new Waits({
+    this.#waits = new WaitDriver({
       replica,
       join: this.life,
       // Light nodes run no migrations, so all members are electors.
@@ -62,6 +62,10 @@ export class NodeWaits {
           .waitingVersions()
           .some((one) => one.actor === actor && one.to >= from && one.from <= to),
       rng,
+      nowMs: () => this.#nowMs,
+      send: (to, message) => node.sender.sendOnStream(to, message.kind, encodeHost(message)),
+      setTimer: (token, ms) => this.#soon(Math.ceil(ms * 1000), () => this.#waits.timer(token)),
+      hurry: () => this.#soon(0, () => node.signal({ type: "hurry" })),
     });
   }
 
@@ -104,9 +108,9 @@ export class NodeWaits {
 
   /** Queues the start of a client's wait. `done` is called inside the node's handler. */
   wait(request: WaitRequest, done: (result: WaitResult) => void): void {
-    this.#soon(0, (out) => {
+    this.#soon(0, () => {
       const checks = this.#world.checks.map((check) => check.waiting?.(this.#node, request));
-      this.#done.set(this.#waits.begin(this.#nowMs, request, out), (result) => {
+      this.#waits.wait(request, (result) => {
         for (const check of checks) check?.(result);
         done(result);
       });
@@ -118,7 +122,7 @@ export class NodeWaits {
     if (plane !== planeIndex.sync || (kind !== "askApplied" && kind !== "applied")) return false;
     const message = decodeHost(bytes);
     if (message?.kind !== kind) return false;
-    this.#run((out) => this.#waits.message(this.#nowMs, this.#world.addressOf(from), message, out));
+    this.#run(() => this.#waits.heard(this.#world.addressOf(from), message));
     return true;
   }
 
@@ -130,7 +134,7 @@ export class NodeWaits {
       this.#hadCaughtUp = true;
       for (const check of this.#world.checks) check.caughtUp?.(this.#node);
     }
-    if (this.#waits.forVersions > 0) this.#run((out) => this.#waits.moved(this.#nowMs, null, out));
+    if (this.#waits.machine.forVersions > 0) this.#run(() => this.#waits.moved(null));
   }
 
   #step(): void {
@@ -155,7 +159,7 @@ export class NodeWaits {
     });
   }
 
-  #soon(afterUs: number, work: (out: WaitEffect[]) => void): void {
+  #soon(afterUs: number, work: () => void): void {
     this.#world.after(afterUs / this.#node.clock.rate, () => {
       if (this.#node.waits !== this) return;
       if (!this.#node.submit({ type: "read", run: () => this.#run(work) }))
@@ -163,39 +167,11 @@ export class NodeWaits {
     });
   }
 
-  #run(work: (out: WaitEffect[]) => void): void {
-    const out: WaitEffect[] = [];
+  #run(work: () => void): void {
     try {
-      work(out);
+      work();
     } catch (error) {
       this.#world.broke(this.#node, error);
-      return;
-    }
-    for (const effect of out) this.#runEffect(effect);
-  }
-
-  #runEffect(effect: WaitEffect): void {
-    if (effect.type === "send") {
-      const { to, message } = effect;
-      const { n, sender } = this.#node;
-      const bytes = encodeHost(message);
-      const send = {
-        type: "send",
-        to,
-        plane: "sync",
-        reliable: true,
-        kind: message.kind,
-        bytes,
-      } as const;
-      sender.send(send, this.#world.busyUntilUs[n] as number);
-    } else if (effect.type === "timer") {
-      const afterUs = Math.ceil(effect.delayMs * 1000);
-      this.#soon(afterUs, (out) => this.#waits.timer(this.#nowMs, effect.token, out));
-    } else if (effect.type === "hurry") {
-      this.#soon(0, () => this.#node.signal(effect));
-    } else {
-      this.#done.get(effect.id)?.(effect.result);
-      this.#done.delete(effect.id);
     }
   }
 }

@@ -130,13 +130,9 @@ export class Transfers {
 
   #runEffect(side: Side, effect: SenderEffect | ReceiverEffect): void {
     switch (effect.type) {
-      case "send": {
-        const { to, message } = effect;
-        const send = { to, plane: "sync", reliable: true, kind: message.kind } as const;
-        const departUs = this.#world.busyUntilUs[side.node.n] as number;
-        side.node.sender.send({ type: "send", ...send, bytes: encodeHost(message) }, departUs);
+      case "send":
+        side.node.sender.sendOnStream(effect.to, effect.message.kind, encodeHost(effect.message));
         break;
-      }
       case "copy":
         this.#copy(side, effect.id);
         break;

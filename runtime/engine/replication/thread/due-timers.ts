@@ -10,7 +10,7 @@ export class DueTimers {
   #stopped = false;
 
   /** @param late receives the event loop delay: how late each round of timers ran, in ms */
-  constructor(fire: (token: number) => void, late: (ms: number) => void) {
+  constructor(fire: (token: number) => void, late: (ms: number) => void = () => {}) {
     this.#fire = fire;
     this.#late = late;
   }

@@ -38,7 +38,9 @@ import { QuarantinedVersions } from "./quarantined-versions.ts";
 import { MajorityWatch } from "./majority-watch.ts";
 import type { MajorityCheck } from "../../../../core/wait/majority-checks.ts";
 import { endsWithin } from "../../../base/process/ends-within.ts";
-import { WaitHost } from "./wait-host.ts";
+import { WaitDriver } from "../../../../core/wait/wait-driver.ts";
+import { SystemRng } from "../../../base/process/random.ts";
+import { DueTimers } from "./due-timers.ts";
 import type { PeersWanted } from "../../service/node-service.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { JobReport, RevertJob } from "../../store/revert/jobs.ts";
@@ -118,7 +120,8 @@ export class NetRequests {
   /** @returns why the new certificates were refused; null if they are in use */
   readonly rotate: (tls: TransportTls) => Promise<string | null>;
   /** Runs clients' waits; null until the replica exists. */
-  #waits: WaitHost | null = null;
+  #waits: WaitDriver | null = null;
+  readonly #waitTimers = new DueTimers((token) => this.#waits?.timer(token));
   #turn: TurnHost | null = null;
   #majorityWatch: MajorityWatch | null = null;
   #locks: LockHost | null = null;
@@ -154,12 +157,17 @@ export class NetRequests {
       this.#send(to, { kind: "turn", message }),
     );
     const majority = this.#turn.reach;
-    const isQuarantined = this.quarantined.hasAny.bind(this.quarantined);
-    this.#waits = new WaitHost(
-      { replica: host.replica, join: lifeHost.life, majority, isQuarantined },
-      (to, message) => this.#send(to, message),
-      () => host.handle({ type: "hurry" }),
-    );
+    this.#waits = new WaitDriver({
+      replica: host.replica,
+      join: lifeHost.life,
+      majority,
+      isQuarantined: (actor, from, to) => this.quarantined.hasAny(actor, from, to),
+      rng: new SystemRng(),
+      nowMs: () => performance.now(),
+      send: (to, message) => this.#send(to, message),
+      setTimer: (token, delayMs) => this.#waitTimers.add(performance.now(), token, delayMs),
+      hurry: () => host.handle({ type: "hurry" }),
+    });
     this.#majorityWatch = new MajorityWatch(majority, (lostForMs) =>
       this.#parts.reports.send({ type: "majority", lostForMs }),
     );
@@ -240,7 +248,7 @@ export class NetRequests {
   }
 
   stop(): void {
-    this.#waits?.stop();
+    this.#waitTimers.stop();
     this.#turn?.stop();
     this.#majorityWatch?.stop();
     this.#locks?.stop();
@@ -327,8 +335,16 @@ export class NetRequests {
   }
 
   async waitApplied(author: string, version: number, timeoutMs: number): Promise<boolean> {
-    const actor = author as ActorId;
-    return (await this.#waits?.wait({ actor, version, peers: null, timeoutMs }))?.applied === 1;
+    const request = { actor: author as ActorId, version, peers: null, timeoutMs };
+    return await this.#isMet((waits, done) => waits.wait(request, done));
+  }
+
+  /** For a wait that wants only one confirmation. */
+  #isMet(begin: (waits: WaitDriver, done: (result: WaitResult) => void) => void): Promise<boolean> {
+    return new Promise((resolve) => {
+      if (this.#waits === null) resolve(false);
+      else begin(this.#waits, ({ applied }) => resolve(applied === 1));
+    });
   }
 
   /** Waits until these versions and all earlier ones of their actors are applied. @returns those that are not */
@@ -370,12 +386,8 @@ export class NetRequests {
     if (head === null || this.#waits === null)
       return { wanted: typeof peers === "number" ? peers : 1, applied: 0 };
     const leftMs = Math.max(0, untilMs - performance.now());
-    return await this.#waits.wait({
-      ...head,
-      peers,
-      timeoutMs: leftMs,
-      isOfClient: tables !== undefined,
-    });
+    const request = { ...head, peers, timeoutMs: leftMs, isOfClient: tables !== undefined };
+    return await new Promise((resolve) => this.#waits?.wait(request, resolve));
   }
 
   /**
@@ -392,7 +404,7 @@ export class NetRequests {
   }
 
   async checkMajority(check: MajorityCheck): Promise<boolean> {
-    return (await this.#waits?.checkMajority(check)) ?? false;
+    return await this.#isMet((waits, done) => waits.checkMajority(check, done));
   }
 
   async status(listsAllHeads = false): Promise<NetStatus> {
