@@ -40,7 +40,6 @@ export class KeeperHost {
   readonly keeper: Keeper;
   readonly #world: World;
   readonly #node: SimNode;
-  readonly #boot: number;
   readonly #local: LocalTable;
   #tables: Tables = new Map();
   #own: Registrations = new Map();
@@ -50,7 +49,6 @@ export class KeeperHost {
   constructor(world: World, node: SimNode, local: LocalTable, config: KeeperConfig, rng: Rng) {
     this.#world = world;
     this.#node = node;
-    this.#boot = node.boot;
     this.#local = local;
     const { name, address } = node;
     this.keeper = new Keeper({ name, address, config, rng, view: this.#view() });
@@ -182,11 +180,7 @@ export class KeeperHost {
   }
 
   #soon(afterUs: number, run: () => void): void {
-    this.#world.after(afterUs / this.#node.clock.rate, () => {
-      const node = this.#node;
-      if (node.boot !== this.#boot || !node.up) return;
-      if (!node.submit({ type: "read", run })) this.#soon(againUs, run);
-    });
+    this.#node.queueAfter(afterUs, againUs, run);
   }
 }
 

@@ -5,7 +5,6 @@
 import { assert, unreachable } from "../../core/base/assert.ts";
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import { evLift } from "../kernel/event-kinds.ts";
 import type { SimNode } from "../host/node.ts";
 import { Hostile } from "../world/hostile.ts";
 import { createLatencyModel } from "../network/latency.ts";
@@ -378,7 +377,7 @@ export class Faults {
     this.#active.set(id, { id, fault, fromUs: kernel.nowUs, lift });
     const untilMs =
       fault.kind === "hostile" ? fault.toMs : "untilMs" in fault ? fault.untilMs : null;
-    if (untilMs != null) kernel.schedule(untilMs * 1000, evLift, id, 0, 0, null);
+    if (untilMs != null) kernel.callAt(untilMs * 1000, () => this.lift(id));
     this.#count(fault.kind);
     this.#traceFault("fault", id, fault);
     this.#world.disturbed();

@@ -139,6 +139,24 @@ export abstract class Host {
     return true;
   }
 
+  /** Calls `work` in an event of its own, unless this process has ended by then. */
+  after(us: number, work: () => void): void {
+    const { boot } = this;
+    this.#kernel.callAt(this.#kernel.nowUs + us, () => {
+      if (this.boot === boot && this.up) work();
+    });
+  }
+
+  /**
+   * A timer for the machines that run beside the replica: `run` takes its turn in the event loop.
+   * @param againUs the delay before a full queue is tried again
+   */
+  queueAfter(us: number, againUs: number, run: () => void): void {
+    this.after(us / this.clock.rate, () => {
+      if (!this.submit({ type: "read", run })) this.queueAfter(againUs, againUs, run);
+    });
+  }
+
   /** Pays for sending a message that is ready at `readyUs`. @returns when it leaves */
   departure(to: number, readyUs: number): number {
     if (this.processor === null) return readyUs;

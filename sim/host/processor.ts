@@ -4,7 +4,6 @@
  * and one that does the work of starting.
  */
 import type { StoreRequest } from "../../core/node/event.ts";
-import { evCall } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Packet } from "../network/packet.ts";
 import type { CpuCosts, CpuSpec, Scenario } from "../scenario/scenario.ts";
@@ -56,7 +55,7 @@ export class Processor {
       const us = Math.min(sliceUs, start.leftUs);
       start.leftUs -= us;
       if (us === 0) this.#start = null;
-      else this.#kernel.schedule(this.#kernel.nowUs + this.#use(us), evCall, 0, 0, 0, slice);
+      else this.#kernel.callAt(this.#kernel.nowUs + this.#use(us), slice);
     };
     slice();
   }

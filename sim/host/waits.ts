@@ -147,7 +147,7 @@ export class NodeWaits {
     const [done, result] = [this.#handedOver, life.handedOver];
     if (done !== null && result !== null) {
       this.#handedOver = null;
-      this.#world.after(0, () => this.#node.waits === this && done(result.unconfirmed));
+      this.#node.after(0, () => done(result.unconfirmed));
     }
     // A ready node has events often enough.
     if (this.isReady || life.dueMs >= this.#timerMs) return;
@@ -160,11 +160,7 @@ export class NodeWaits {
   }
 
   #soon(afterUs: number, work: () => void): void {
-    this.#world.after(afterUs / this.#node.clock.rate, () => {
-      if (this.#node.waits !== this) return;
-      if (!this.#node.submit({ type: "read", run: () => this.#run(work) }))
-        this.#soon(againUs, work);
-    });
+    this.#node.queueAfter(afterUs, againUs, () => this.#run(work));
   }
 
   #run(work: () => void): void {

@@ -14,23 +14,5 @@ export const evRtt = 5;
 export const evCheckpoint = 6;
 /** a: node. Time to write a delayed `state` line to the trace. */
 export const evState = 7;
-/** a: index of the workload. */
-export const evWorkload = 8;
-/** a: index of the planned fault. */
-export const evFault = 9;
-/** a: index of the nemesis. */
-export const evNemesis = 10;
-/** Time for the checks to sample the replicas. */
-export const evSample = 11;
-/** a: index of the hostile peer. */
-export const evHostile = 12;
-/** a: id of the fault. A fault with a planned end time ends. */
-export const evLift = 13;
-/** a: node, c: boot. A leave that takes too long is cut short. */
-export const evLeaveOver = 14;
-/** Time to look for tombstones that can be collected. */
-export const evCollect = 15;
-/** a: node, b: the node whose disk it takes a snapshot of, c: boot. */
-export const evSnapshot = 16;
 /** ref: a function to call. */
 export const evCall = 32;

@@ -4,6 +4,7 @@
  * allocates nothing.
  */
 import { assert } from "../../core/base/assert.ts";
+import { evCall } from "./event-kinds.ts";
 
 const initialCapacity = 1024;
 
@@ -60,6 +61,11 @@ export class Kernel {
     this.#refs[slot] = ref;
     const time = atUs <= this.nowUs ? this.nowUs : Math.ceil(atUs);
     this.#siftUp(this.#size++, time, this.#order++, slot);
+  }
+
+  /** Schedules a call of `work`. Only the most frequent events have kinds of their own, which save the closure. */
+  callAt(atUs: number, work: () => void): void {
+    this.schedule(atUs, evCall, 0, 0, 0, work);
   }
 
   /**

@@ -234,10 +234,7 @@ export class Calls {
 
   /** Runs `work` in a later event, if the node's process is still the same. */
   #later({ node, call }: Pending, afterUs: number, work: () => void): void {
-    const { boot } = node;
-    this.#world.after(afterUs, () => {
-      if (node.boot === boot && node.up) this.#code.attempt(call.client, work);
-    });
+    node.after(afterUs, () => this.#code.attempt(call.client, work));
   }
 
   #arrive(pending: Pending, answer: Answer): void {

@@ -4,7 +4,6 @@
  * these equally, and a message that is discarded takes no more time. Datagrams go ahead of streams, as in QUIC.
  */
 import { LaneBacklog } from "../../core/node/lane-backlog.ts";
-import { evCall } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { pairOf } from "./links.ts";
 import { type Packet, packetBytes, planes } from "./packet.ts";
@@ -135,7 +134,7 @@ class SendQueue {
 
   #stepAt(us: number): void {
     this.#dueUs = us;
-    this.#kernel.schedule(us, evCall, 0, 0, 0, this.#step);
+    this.#kernel.callAt(us, this.#step);
   }
 
   /** Hands on the messages that the last slice completed, and begins the next slice. */

@@ -8,7 +8,7 @@
 import type { DropReason } from "../../core/trace/trace-event.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Rng } from "../../core/base/rng.ts";
-import { evArrive, evCall, evRtt, evUnreachable } from "../kernel/event-kinds.ts";
+import { evArrive, evRtt, evUnreachable } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { Bandwidth } from "./bandwidth.ts";
 import { type CutReason, Cuts } from "./cuts.ts";
@@ -95,7 +95,7 @@ export class Network {
       left: (packet) => this.#travel(packet, kernel.nowUs),
       backlog: (packet, ended) => {
         const atUs = kernel.nowUs + this.#typicalUs(packet.from, packet.to);
-        kernel.schedule(atUs, evCall, 0, 0, 0, () => port.backlog?.(packet, ended));
+        kernel.callAt(atUs, () => port.backlog?.(packet, ended));
       },
     });
   }

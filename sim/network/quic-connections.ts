@@ -4,7 +4,6 @@
  * too, waits for a new handshake. Only pairs of nodes that have lost a packet to a cut have any state.
  */
 import { backoffMs } from "../../core/base/backoff.ts";
-import { evCall } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { CutReason } from "./cuts.ts";
 import { pairOf } from "./links.ts";
@@ -172,6 +171,6 @@ export class QuicConnections {
   }
 
   #after(us: number, action: () => void): void {
-    this.#kernel.schedule(this.#kernel.nowUs + us, evCall, 0, 0, 0, action);
+    this.#kernel.callAt(this.#kernel.nowUs + us, action);
   }
 }

@@ -2,7 +2,6 @@
  * Retransmits the stream messages that a link fault has lost. Such a fault begins and ends, so each attempt meets the
  * loss of its own time. Later messages of the stream wait at the receiver.
  */
-import { evCall } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Packet } from "./packet.ts";
 
@@ -81,7 +80,7 @@ export class Retransmissions {
   }
 
   #at(us: number, work: () => void): void {
-    this.#kernel.schedule(us, evCall, 0, 0, 0, work);
+    this.#kernel.callAt(us, work);
   }
 }
 

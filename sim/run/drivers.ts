@@ -1,7 +1,7 @@
 /** Drives the first phase of a run: workloads, planned faults and the nemesis. */
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
-import { evCollect, evFault, evNemesis, evWorkload } from "../kernel/event-kinds.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Task } from "../host/task.ts";
@@ -18,8 +18,8 @@ export class Drivers {
   readonly #faults: Faults;
   readonly #tables: readonly TableSchema[];
   readonly #nemeses = new Map<number, Nemesis>();
-  readonly #workRngs: Rng[] = [];
-  readonly #pools = new Map<number, readonly SimNode[]>();
+  readonly #rng: Rng;
+  readonly #pools = new Map<Workload, readonly SimNode[]>();
   #poolsFor = 0;
   #edits = 0;
   readonly #nextEditId = (): number => ++this.#edits;
@@ -27,45 +27,40 @@ export class Drivers {
   constructor(world: SimWorld, faults: Faults, rng: Rng) {
     this.#world = world;
     this.#faults = faults;
+    this.#rng = rng;
     const { scenario } = world;
     this.#tables = tablesOf(scenario.schema);
     scenario.faults.forEach((fault, i) => {
       if (fault.kind !== "random") return;
       this.#nemeses.set(i, new Nemesis(fault, world, faults, rng.fork(`nemesis/${i}`)));
     });
-    scenario.workload.forEach((_, i) => this.#workRngs.push(rng.fork(`workload/${i}`)));
   }
 
   /** Schedules the scenario's faults, workloads and tombstone collection in the kernel. */
   plan(): void {
     const { scenario, kernel } = this.#world;
     scenario.faults.forEach((fault, i) => {
-      if (fault.kind === "random") kernel.schedule(fault.fromMs * 1000, evNemesis, i, 0, 0, null);
-      else kernel.schedule(fault.atMs * 1000, evFault, i, 0, 0, null);
+      if (fault.kind !== "random") kernel.callAt(fault.atMs * 1000, () => this.#faultDue(fault));
+      else this.#planNemesis(this.#nemeses.get(i) as Nemesis, fault.fromMs);
     });
     this.#planCollect();
     scenario.workload.forEach((work, i) => {
-      const atUs =
-        work.kind === "random"
-          ? work.fromMs * 1000 + randomGapUs(work, this.#workRngs[i] as Rng)
-          : work.atMs * 1000;
-      kernel.schedule(atUs, evWorkload, i, 0, 0, null);
+      if (work.kind === "random") this.#planRandomWork(work, this.#rng.fork(`workload/${i}`));
+      else kernel.callAt(work.atMs * 1000, () => this.#submitPlanned(work));
     });
   }
 
-  /** Signals every running node to collect tombstones, and schedules the next round. */
-  collectDue(): void {
-    if (this.stopped) return;
-    for (const node of this.#world.nodes) {
-      if (node.replica !== null && node.life === "running") node.signal({ type: "collect" });
-    }
-    this.#planCollect();
-  }
-
+  /** Each round signals every running node to collect tombstones. */
   #planCollect(): void {
-    const { scenario, kernel } = this.#world;
-    const everyMs = scenario.collect?.everyMs ?? 0;
-    if (everyMs > 0) kernel.schedule(kernel.nowUs + everyMs * 1000, evCollect, 0, 0, 0, null);
+    const everyMs = this.#world.scenario.collect?.everyMs ?? 0;
+    if (everyMs <= 0) return;
+    this.#world.after(everyMs * 1000, () => {
+      if (this.stopped) return;
+      for (const node of this.#world.nodes) {
+        if (node.replica !== null && node.life === "running") node.signal({ type: "collect" });
+      }
+      this.#planCollect();
+    });
   }
 
   stop(): void {
@@ -73,32 +68,25 @@ export class Drivers {
     for (const nemesis of this.#nemeses.values()) nemesis.finish();
   }
 
-  faultDue(index: number): void {
+  #faultDue(fault: Fault): void {
     const { kernel, scenario } = this.#world;
     const isLate = kernel.nowUs <= (scenario.lateUntilMs ?? 0) * 1000;
-    if (!this.stopped || isLate) this.#faults.carryOut(scenario.faults[index] as Fault);
+    if (!this.stopped || isLate) this.#faults.carryOut(fault);
   }
 
-  nemesisDue(index: number): void {
-    if (this.stopped) return;
-    const nemesis = this.#nemeses.get(index) as Nemesis;
+  #planNemesis(nemesis: Nemesis, atMs: number): void {
     const { toMs, everyMs } = nemesis.plan;
     const { kernel } = this.#world;
-    const nowMs = kernel.nowUs / 1000;
-    if (nowMs >= toMs) {
-      nemesis.finish();
-      return;
-    }
-    nemesis.act();
-    kernel.schedule(Math.min(nowMs + everyMs, toMs) * 1000, evNemesis, index, 0, 0, null);
+    kernel.callAt(atMs * 1000, () => {
+      if (this.stopped) return;
+      const nowMs = kernel.nowUs / 1000;
+      if (nowMs >= toMs) return nemesis.finish();
+      nemesis.act();
+      this.#planNemesis(nemesis, Math.min(nowMs + everyMs, toMs));
+    });
   }
 
-  workloadDue(index: number): void {
-    const work = this.#world.scenario.workload[index] as Workload;
-    if (work.kind === "random") {
-      if (!this.stopped) this.#randomWork(work, index);
-      return;
-    }
+  #submitPlanned(work: Exclude<Workload, RandomWorkload>): void {
     const task: Task =
       work.kind === "ops"
         ? { type: "ops", ops: expandOps(work.ops), planned: true }
@@ -106,34 +94,37 @@ export class Drivers {
     this.#submit(this.#world.nodes[work.node] as SimNode, task);
   }
 
-  #randomWork(work: RandomWorkload, index: number): void {
-    const rng = this.#workRngs[index] as Rng;
-    const table = this.#tables.find(({ name }) => name === work.table) as TableSchema;
+  #planRandomWork(work: RandomWorkload, rng: Rng): void {
     const { kernel } = this.#world;
-    const nextUs = kernel.nowUs + randomGapUs(work, rng);
-    if (nextUs <= work.toMs * 1000) kernel.schedule(nextUs, evWorkload, index, 0, 0, null);
+    const due = (): void => {
+      if (this.stopped) return;
+      const nextUs = kernel.nowUs + randomGapUs(work, rng);
+      if (nextUs <= work.toMs * 1000) kernel.callAt(nextUs, due);
+      this.#submitRandom(work, rng);
+    };
+    kernel.callAt(work.fromMs * 1000 + randomGapUs(work, rng), due);
+  }
+
+  #submitRandom(work: RandomWorkload, rng: Rng): void {
+    const table = this.#tables.find(({ name }) => name === work.table) as TableSchema;
     const draw = rng.unit();
     const ops = randomOps(work, table, rng);
-    const node = pickReadyNode(this.#poolOf(work, index), draw);
+    const node = pickReadyNode(this.#poolOf(work), draw);
     if (node === undefined) return;
     const edited = withEdits(ops, table, node.store, rng, this.#nextEditId);
     this.#submit(node, { type: "ops", ops: edited, planned: false });
   }
 
   /** The nodes that a workload may write on. Cached until a node is added. */
-  #poolOf(work: RandomWorkload, index: number): readonly SimNode[] {
+  #poolOf(work: RandomWorkload): readonly SimNode[] {
     const { nodes } = this.#world;
-    if (work.nodes === null) return nodes;
+    const numbers = work.nodes;
+    if (numbers === null) return nodes;
     if (this.#poolsFor !== nodes.length) {
       this.#poolsFor = nodes.length;
       this.#pools.clear();
     }
-    let pool = this.#pools.get(index);
-    if (pool === undefined) {
-      pool = work.nodes.flatMap((n) => nodes[n] ?? []);
-      this.#pools.set(index, pool);
-    }
-    return pool;
+    return getOrAdd(this.#pools, work, () => numbers.flatMap((n) => nodes[n] ?? []));
   }
 
   #submit(node: SimNode, task: Task): void {

@@ -10,7 +10,6 @@ import {
   whyNotIdle,
 } from "../check/quiescence.ts";
 import { leaveWithinUs } from "../faults/faults.ts";
-import * as ev from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { SimWorld } from "../world/world.ts";
 import { isCalm } from "./calm.ts";
@@ -98,15 +97,7 @@ export class Phases {
     this.#world.sides = sidesOf(this.#world, staying);
     this.#deadlineUs = this.#kernel.nowUs + this.#world.scenario.expect.convergeWithinMs * 1000;
     for (const node of this.#world.nodes) {
-      if (!node.leaving) continue;
-      this.#kernel.schedule(
-        this.#kernel.nowUs + leaveWithinUs,
-        ev.evLeaveOver,
-        node.n,
-        0,
-        node.boot,
-        null,
-      );
+      if (node.leaving) node.after(leaveWithinUs, () => node.leaving && this.#world.stop(node));
     }
   }
 

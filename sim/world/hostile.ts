@@ -4,7 +4,6 @@
  */
 import type { Rng } from "../../core/base/rng.ts";
 import { messageKinds } from "../../core/wire/kinds.ts";
-import { evHostile } from "../kernel/event-kinds.ts";
 import type { SimWorld } from "./world.ts";
 import type { SimNode } from "../host/node.ts";
 
@@ -36,7 +35,7 @@ export class Hostile {
   }
 
   /** Sends one forged message and schedules the next. */
-  strike(): void {
+  #strike(): void {
     if (this.#stopped) return;
     this.#schedule();
     const node = this.#node;
@@ -58,8 +57,7 @@ export class Hostile {
   }
 
   #schedule(): void {
-    const atUs = this.#world.kernel.nowUs + this.#gapUs * (0.5 + this.#rng.unit());
-    this.#world.kernel.schedule(atUs, evHostile, this.#node.n, 0, this.#node.boot, this);
+    this.#node.after(this.#gapUs * (0.5 + this.#rng.unit()), () => this.#strike());
   }
 
   #forge(plane: number): Uint8Array {

@@ -1,7 +1,6 @@
 /** Copies the disks of nodes, and rebuilds nodes from such copies. */
 import type { Address } from "../../core/base/ids.ts";
 import type { SimNode } from "../host/node.ts";
-import { evSnapshot } from "../kernel/event-kinds.ts";
 import type { Disk, StoreFactory } from "../store/store-factory.ts";
 import type { SimWorld } from "./world.ts";
 
@@ -34,15 +33,15 @@ export class Rebuilds {
     return this.#stores.copy(forNode, disk, clock.read(this.#world.kernel.nowUs), lies);
   }
 
-  /** Asks for a snapshot that arrives in one step, in `snapshotDue`. */
+  /** Asks for a snapshot that arrives in one step. */
   askFor(node: SimNode, peer: Address): void {
-    const { kernel, addresses } = this.#world;
-    const atUs = kernel.nowUs + snapshotTakesUs;
-    kernel.schedule(atUs, evSnapshot, node.n, addresses.numberOf(peer), node.boot, null);
+    const { nodes, addresses } = this.#world;
+    const n = addresses.numberOf(peer);
+    node.after(snapshotTakesUs, () => this.#snapshotDue(node, nodes[n]));
   }
 
   /** Rebuilds a node that was left behind from a snapshot of a peer's disk, if the peer can provide one. */
-  snapshotDue(node: SimNode, peer: SimNode | undefined): void {
+  #snapshotDue(node: SimNode, peer: SimNode | undefined): void {
     if (node.life !== "running" || node.leaving || node.blocked) return;
     if (peer === undefined || peer.life !== "running" || peer.blocked) return;
     if (this.#world.apart(node.n, peer.n) || this.#world.apart(peer.n, node.n)) return;

@@ -14,7 +14,6 @@ import { ChunkPool } from "../../core/sync/chunk-pool.ts";
 import type { Check, CheckContext, CheckName } from "../host/check.ts";
 import { History } from "../host/history.ts";
 import { Agreement } from "../measure/agreement.ts";
-import { evCall } from "../kernel/event-kinds.ts";
 import { type NodeParts, SimNode } from "../host/node.ts";
 import { Processor } from "../host/processor.ts";
 import { alteredOps } from "../store/schema-edits.ts";
@@ -169,7 +168,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
 
   /** Calls `work` in an event of its own. */
   after(us: number, work: () => void): void {
-    this.kernel.schedule(this.kernel.nowUs + us, evCall, 0, 0, 0, work);
+    this.kernel.callAt(this.kernel.nowUs + us, work);
   }
 
   apart(a: number, b: number): boolean {

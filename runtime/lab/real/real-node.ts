@@ -1,6 +1,5 @@
 /** Gives a `NodeMachine` a real network, disk and clock, and records what it is given. */
 import { randomInt } from "node:crypto";
-import { evCall } from "../../../sim/kernel/event-kinds.ts";
 import { Kernel } from "../../../sim/kernel/kernel.ts";
 import { unreachableAfterUs } from "../../../sim/network/network.ts";
 import type { ClusterPort } from "../../../sim/protocol/port.ts";
@@ -116,7 +115,7 @@ export class RealNode {
   }
 
   #after(us: number, work: () => void): void {
-    this.#kernel.schedule(processUs() + us, evCall, 0, 0, 0, work);
+    this.#kernel.callAt(processUs() + us, work);
     this.#alarm.ring();
   }
 
@@ -157,7 +156,7 @@ export class RealNode {
   #carryOut({ timers, reports }: Output, endUs: number): void {
     for (const { token, delayMs } of timers) {
       const fire = (): void => this.#step({ type: "timer", token });
-      this.#kernel.schedule(endUs + delayMs * 1000, evCall, 0, 0, 0, fire);
+      this.#kernel.callAt(endUs + delayMs * 1000, fire);
     }
     for (const report of reports) {
       if (report.type === "failed") this.#isBroken = true;

@@ -215,7 +215,7 @@ export class SwimLab {
   }
 
   at(ms: number, action: () => void): void {
-    this.kernel.schedule(ms * 1000, evCall, 0, 0, 0, action);
+    this.kernel.callAt(ms * 1000, action);
   }
 
   runUntil(ms: number): void {

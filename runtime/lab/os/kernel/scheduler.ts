@@ -1,6 +1,5 @@
 /** The virtual time that all simulated machines share. */
 import { crc32 } from "node:zlib";
-import { evCall } from "../../../../sim/kernel/event-kinds.ts";
 import { Kernel } from "../../../../sim/kernel/kernel.ts";
 import { withTurns } from "./turns.ts";
 
@@ -32,7 +31,7 @@ export class Scheduler {
 
   /** `work` belongs to the system. Code of a program must go through `Thread.post`. */
   at(us: number, work: () => void): void {
-    this.#kernel.schedule(us, evCall, 0, 0, 0, work);
+    this.#kernel.callAt(us, work);
   }
 
   /** Handles events up to `untilUs`, or until `isOver` holds after one of them. */

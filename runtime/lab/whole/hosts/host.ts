@@ -210,12 +210,6 @@ export class WholeHost {
     return (await this.status()).problems;
   }
 
-  /** Why the node's store makes no progress; undefined if it does. */
-  async stallCause(): Promise<string | undefined> {
-    const members = await (await this.client()).members();
-    return members.find(({ name, stall }) => name === this.name && stall)?.stall?.cause;
-  }
-
   dig(name: string): Promise<DnsAnswer> {
     return dig(this.machine, ports.dns, name);
   }

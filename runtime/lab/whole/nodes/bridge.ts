@@ -2,7 +2,6 @@
  * Keeps the simulated machines in step with a run's world, and passes work between the two. The machines have their own
  * queue of events, because their cluster is formed before the run's time begins.
  */
-import { evCall } from "../../../../sim/kernel/event-kinds.ts";
 import type { SimWorld } from "../../../../sim/world/world.ts";
 import type { Simulation } from "../../os/simulation.ts";
 
@@ -38,7 +37,7 @@ export class Bridge {
   /** Has `work` done in an event of the world, at the machines' present time. */
   inWorld(work: () => void): void {
     this.#isWorldDue = true;
-    this.world.kernel.schedule(this.#nowUs, evCall, 0, 0, 0, work);
+    this.world.kernel.callAt(this.#nowUs, work);
   }
 
   /** Starts `work` on the outside thread. */
