@@ -9,6 +9,7 @@
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
+import type { Lineage } from "../lineage/lineage.ts";
 import type { Event } from "../node/event.ts";
 import type { Replica } from "../node/replica.ts";
 import { Whereabouts } from "../swim/whereabouts.ts";
@@ -76,10 +77,10 @@ export class LifeCycle {
   foundedWithout: readonly Address[] | null = null;
   /** The same, if the node went on from a backup. They may have joined the cluster since it was made (SQ12). */
   restoredWithout: readonly Address[] = [];
-  /** Set by the host: see `Lineage.isBound`. */
+  /** See `Lineage.isBound`. */
   isBound = false;
   /**
-   * Set by the host: the database is in no cluster, and the seeds are not configured, but are members that the node
+   * The database is in no cluster, and the seeds are not configured, but are members that the node
    * remembers. So a cluster exists, and neither this node nor a seed of it may found another (RD07).
    */
   hasLostDatabase = false;
@@ -175,6 +176,12 @@ export class LifeCycle {
   /** The members of its last run that the node has not seen since. */
   unmet(nowMs: number): Address[] {
     return this.join.unmet(nowMs);
+  }
+
+  /** Call before each step. @param hasOnlyContacts whether remembered members stand in for configured seeds */
+  noteLineage({ isBound, isInCluster }: Lineage, hasOnlyContacts: boolean): void {
+    this.isBound = isBound;
+    this.hasLostDatabase = hasOnlyContacts && !isInCluster;
   }
 
   /** Call when the node has yielded to the peer's cluster (LN07). What it took for all the data was not. */

@@ -93,11 +93,7 @@ export class Handshakes implements Check {
     const boots = (this.#processes[node.n] ??= []);
     const own = (boots[node.boot] ??= this.#start(node));
     if (isReady(node)) own.lineage.ready();
-    if (node.waits !== null) {
-      const { life } = node.waits;
-      life.isBound = own.lineage.isBound;
-      life.hasLostDatabase = node.contacts !== undefined && !own.lineage.isInCluster;
-    }
+    node.waits?.life.noteLineage(own.lineage, node.contacts !== undefined);
     return own;
   }
 

@@ -268,9 +268,8 @@ export class LifeHost {
     const { net, host, expiresMs, admission } = this.#options;
     const nowMs = performance.now();
     life.seeds = this.#watch.list(net.gossip.addr);
-    life.isBound = admission.lineage?.isBound === true;
-    life.hasLostDatabase =
-      net.gossip.bootstrapsByContacts === true && admission.lineage?.isInCluster === false;
+    if (admission.lineage !== null)
+      life.noteLineage(admission.lineage, net.gossip.bootstrapsByContacts === true);
     life.faults.certificate =
       Date.now() > expiresMs()
         ? expiredMessage
