@@ -3,6 +3,7 @@
  * wrote the same cells in a living slot, and a slot's causal length never decreases (rule 5 of the merge). Also checks
  * that no author uses a stamp twice.
  */
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import { compareHlc, formatHlc, type Hlc } from "../../core/clock/hlc.ts";
 import type { Chunk } from "../../core/node/store.ts";
@@ -74,11 +75,7 @@ export class CausalOrder implements Check {
   }
 
   #checkStampUnused(node: SimNode, version: VersionRecord): void {
-    let used = this.#stamps.get(version.actor);
-    if (used === undefined) {
-      used = [];
-      this.#stamps.set(version.actor, used);
-    }
+    const used = getOrAdd(this.#stamps, version.actor, () => []);
     if (addStamp(used, version.hlc)) return;
     const stamp = formatHlc(version.hlc);
     this.#context.report(

@@ -1,4 +1,5 @@
 /** Every version committed in a run, with its full content: the reference that nodes are checked against. */
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";
@@ -64,11 +65,7 @@ export class History {
     const first = chunks[0];
     assert(first !== undefined, "a version has a chunk");
     const { actor, version, hlc } = first;
-    let versions = this.#byActor.get(actor);
-    if (versions === undefined) {
-      versions = [];
-      this.#byActor.set(actor, versions);
-    }
+    const versions = getOrAdd(this.#byActor, actor, () => []);
     const earlier = versions[version];
     if (earlier !== undefined) return earlier;
     const endsLives = isCensus(first.payload);
@@ -115,14 +112,9 @@ export class History {
     return changesOf(chunks).map((change) => this.#rowOf(change));
   }
 
-  #rowOf(row: RowChange): WrittenRow {
-    const name = rowName(row.table, row.key);
-    let found = this.#rows.get(name);
-    if (found === undefined) {
-      found = { name, table: row.table, key: row.key, slots: new Map() };
-      this.#rows.set(name, found);
-    }
-    return found;
+  #rowOf({ table, key }: RowChange): WrittenRow {
+    const name = rowName(table, key);
+    return getOrAdd(this.#rows, name, () => ({ name, table, key, slots: new Map() }));
   }
 }
 

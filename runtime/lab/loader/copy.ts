@@ -3,9 +3,10 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { CommonJsBody, Getters, ModuleBody } from "./compile.ts";
 import type { Binding } from "./links.ts";
-import { cached, isJson, type Namespace, type Program } from "./program.ts";
+import { isJson, type Namespace, type Program } from "./program.ts";
 import { exposePrivateFields } from "./snapshot.ts";
 import { type Declaration, Variables } from "./variables.ts";
 
@@ -52,7 +53,7 @@ export class Copy {
   }
 
   #file(url: string): FileCopy {
-    return cached(this.#files, url, () => {
+    return getOrAdd(this.#files, url, () => {
       if (this.#borrowed?.urls.has(url)) return this.#borrowed.from.#evaluated(url);
       if (!this.#program.isCopied(url)) return this.#native(url);
       return this.#variables.loading(url, () =>
@@ -129,7 +130,9 @@ export class Copy {
     const read = (name: string): unknown => {
       const whole = required();
       if (name === "default" || name === "module.exports") return whole;
-      return cached(named, name, () => Object(whole)[name]);
+      // An import keeps its first value, even if that is undefined.
+      if (!named.has(name)) named.set(name, Object(whole)[name]);
+      return named.get(name);
     };
     return {
       evaluate: once(() => {
@@ -194,7 +197,7 @@ export class Copy {
       symbol(description?: string): symbol {
         const key = variables.nextKey(`symbol ${description}`);
         const make = (): symbol => Symbol(description);
-        return key === null ? make() : cached(program.symbols, key, make);
+        return key === null ? make() : getOrAdd(program.symbols, key, make);
       },
       declare: (id: number, list: () => Declaration[]) => variables.declare(list, { url, id }),
       touch: variables.touch,

@@ -5,6 +5,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { isModuleNamespaceObject } from "node:util/types";
 import type { AnyNode } from "acorn";
 import { simple } from "acorn-walk";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { isUsersFile } from "../../../sim/protocol/user-code.ts";
 import { ownEntry } from "../../engine/config/user-module.ts";
 import { compile, type CompiledFile } from "./compile.ts";
@@ -120,7 +121,7 @@ export class Program {
 
   /** @throws as Node.js does if there is no such file or package */
   resolve(parent: string, specifier: string, how: "import" | "require"): string {
-    return cached(this.#resolved, `${how} ${parent} ${specifier}`, () => {
+    return getOrAdd(this.#resolved, `${how} ${parent} ${specifier}`, () => {
       if (how === "import") return resolveImport(parent, specifier).url;
       const found = ownEntry(specifier) ?? createRequire(parent).resolve(specifier);
       return isAbsolute(found) ? pathToFileURL(found).href : found;
@@ -128,16 +129,16 @@ export class Program {
   }
 
   file(url: string): CompiledFile {
-    return cached(this.files, url, () => compile(readSource(url), () => this.#isWatched));
+    return getOrAdd(this.files, url, () => compile(readSource(url), () => this.#isWatched));
   }
 
   json(url: string): unknown {
-    return JSON.parse(cached(this.#json, url, () => readText(url)));
+    return JSON.parse(getOrAdd(this.#json, url, () => readText(url)));
   }
 
   /** A file or package as Node.js has loaded it. */
   native(url: string): Namespace {
-    return cached(this.#natives, url, () => {
+    return getOrAdd(this.#natives, url, () => {
       const exported = this.requireNative(url) as Namespace;
       return isModuleNamespaceObject(exported) ? exported : { ...exported, default: exported };
     });
@@ -165,7 +166,7 @@ export class Program {
   /** Whether a function or class was written outside the copied files, and is not built into JavaScript. */
   isForeign(code: Function): boolean {
     const text = Function.prototype.toString.call(code);
-    return cached(this.#foreign, text, () => {
+    return getOrAdd(this.#foreign, text, () => {
       const isOwn = [...this.files.values()].some((file) => file.code.includes(text));
       return !isOwn && !text.endsWith("{ [native code] }");
     });
@@ -178,7 +179,7 @@ export class Program {
 
   /** For each export of an ES module, in the order of its namespace, the variable that it stands for. */
   exportsOf(url: string): ReadonlyMap<string, Binding> {
-    return cached(this.#exports, url, () => {
+    return getOrAdd(this.#exports, url, () => {
       const bindings = new Map<string, Binding>();
       for (const name of this.#exportedNames(url, new Set()).sort()) {
         const [first, ...others] = this.#origins({ url, name }, new Set());
@@ -221,11 +222,6 @@ export function isJson(url: string): boolean {
 
 function extensionOf(url: string): string {
   return extname(new URL(url).pathname);
-}
-
-export function cached<Key, Value>(cache: Map<Key, Value>, key: Key, make: () => Value): Value {
-  if (!cache.has(key)) cache.set(key, make());
-  return cache.get(key) as Value;
 }
 
 type Request = readonly [specifier: string, how: "declaration" | "import" | "require"];

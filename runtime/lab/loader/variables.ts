@@ -1,6 +1,6 @@
 /** The state of one copy: the variables that were made while its files loaded, at the top level or in closures. */
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { defaultVariable } from "./links.ts";
-import { cached } from "./program.ts";
 import { exposingBoundValues } from "./snapshot.ts";
 
 export type Declaration = readonly [name: string, read: () => unknown, isAssigned: boolean];
@@ -79,7 +79,7 @@ export class Variables {
     if (url === null) return null;
     const key = this.nextKey(scope ? `${scope.url} ${scope.id}` : "exports", maxClosuresOfScope);
     if (key === null) return null;
-    if (scope) cached(this.entered, scope.url, () => new Set()).add(scope.id);
+    if (scope) getOrAdd(this.entered, scope.url, () => new Set()).add(scope.id);
     const variables = list().map(([name, read, isAssigned]) => ({
       key: `${key} ${name}`,
       name: name === defaultVariable ? "default" : name,

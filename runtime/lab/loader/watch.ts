@@ -3,7 +3,7 @@
  * that runs a module's properties, clients and other functions outside the nodes.
  */
 import { types } from "node:util";
-import { cached } from "./program.ts";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { Snapshot } from "./snapshot.ts";
 import { pairClasses } from "./twins.ts";
 import { type Variable, Variables } from "./variables.ts";
@@ -139,7 +139,11 @@ export class Watch {
   }
 
   #familyOf({ key }: Variable): Family {
-    return cached(this.#families, key, () => ({ nodes: [], isShown: false, credit: firstCredit }));
+    return getOrAdd(this.#families, key, () => ({
+      nodes: [],
+      isShown: false,
+      credit: firstCredit,
+    }));
   }
 
   #addOfObserver(variable: Variable): void {
@@ -161,7 +165,7 @@ export class Watch {
     });
     if (this.#keepsNodes) family.nodes.push({ variable, snapshot, hasChanged: false });
     for (const [object, { path }] of snapshot.objects) {
-      if (this.#keepsNodes) cached(this.#nodesObjects, object, () => []).push(family);
+      if (this.#keepsNodes) getOrAdd(this.#nodesObjects, object, () => []).push(family);
       if (!isClass(object) || this.#pairedPrototypes.has(object.prototype)) continue;
       const original = this.#observersClasses.get(variable.key + path);
       if (original === undefined) continue;

@@ -2,8 +2,8 @@
 import { createRequire, isBuiltin } from "node:module";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { ownEntry } from "../../../engine/config/user-module.ts";
-import { cached } from "../../loader/program.ts";
 import { copiedPackages, packageOf, sharedModules } from "../builtins/modules.ts";
 import { compile, type Compiled } from "./compile.ts";
 
@@ -13,7 +13,7 @@ export const ofThread: RegExp = /^(node:)?(process|worker_threads|module)$/;
 const files = new Map<string, ProgramFile>();
 
 export function fileAt(url: string): ProgramFile {
-  return cached(files, url, () => new ProgramFile(url));
+  return getOrAdd(files, url, () => new ProgramFile(url));
 }
 
 export class ProgramFile {

@@ -4,7 +4,7 @@
  */
 import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
-import { cached } from "../../loader/program.ts";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { globals } from "../builtins/globals.ts";
 import { packageOf, replacedModules, sharedModules } from "../builtins/modules.ts";
 import { processOf } from "../builtins/process.ts";
@@ -185,7 +185,7 @@ export class ThreadModules {
     if (name in this.#own || name in replacedModules)
       return this.#own[name] ?? replacedModules[name];
     if (!sharedModules.has(packageOf(name)) && !name.endsWith(".json")) notSimulated(specifier)();
-    return cached(sharedValues, `${parent} ${name}`, () => createRequire(parent)(specifier));
+    return getOrAdd(sharedValues, `${parent} ${name}`, () => createRequire(parent)(specifier));
   }
 }
 

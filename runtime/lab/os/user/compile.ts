@@ -6,11 +6,11 @@ import { fileURLToPath } from "node:url";
 import { runInThisContext } from "node:vm";
 import type { AnyNode } from "acorn";
 import { ancestor } from "acorn-walk";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { Any } from "../../../../sim/protocol/api.ts";
 import { type Getters, redirectExpressions } from "../../loader/compile.ts";
 import { Edits } from "../../loader/edits.ts";
 import { type Binding, defaultVariable, Links } from "../../loader/links.ts";
-import { cached } from "../../loader/program.ts";
 import {
   hasTopLevelAwait,
   readSource,
@@ -155,7 +155,7 @@ let compilerHash: string | undefined;
 
 /** @throws SyntaxError, which names the file */
 export function compileFile(url: string): CommonJsFile | ModuleFile {
-  return cached(files, url, () => {
+  return getOrAdd(files, url, () => {
     const [text, path] = [replacedTexts.get(url) ?? readText(url), fileURLToPath(url)];
     const { format = "" } = resolveImport(url, url);
     if (!format.startsWith("module") && !path.endsWith("ts") && !mayNeedChange(text)) {

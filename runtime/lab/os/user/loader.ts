@@ -1,9 +1,10 @@
 /** The files that one process has loaded: ES modules, CommonJS and JSON, linked and evaluated as Node.js does. */
 import { dirname, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { Getters } from "../../loader/compile.ts";
 import type { Binding } from "../../loader/links.ts";
-import { cached, isJson } from "../../loader/program.ts";
+import { isJson } from "../../loader/program.ts";
 import { readText } from "../../loader/source.ts";
 import { compileFile, type CommonJsFile, type FileHost, type ModuleFile } from "./compile.ts";
 import { packageFolderOf, resolve } from "./resolve.ts";
@@ -91,7 +92,7 @@ export class Loader {
   #instance(url: string): Instance | null {
     const file = url.startsWith("node:") || isJson(url) ? null : compileFile(url);
     if (file?.format !== "module") return null;
-    return cached(this.#instances, url, () => {
+    return getOrAdd(this.#instances, url, () => {
       const [imports, locals] = [Object.create(null), Object.create(null)];
       const host = {
         ...this.#hostOf(url),
@@ -164,7 +165,7 @@ export class Loader {
   }
 
   #namespace(url: string): Members {
-    return cached(this.#namespaces, url, () => {
+    return getOrAdd(this.#namespaces, url, () => {
       const getters = new Map<string, Getter | undefined>();
       if (this.#instance(url) === null) {
         const exports = this.#require(url) as Members;

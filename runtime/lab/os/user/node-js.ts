@@ -1,8 +1,8 @@
 /** Node.js for one process of a user's program: its globals, its modules, and how it begins and ends. */
 import { isBuiltin } from "node:module";
 import { inspect } from "node:util";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { ambient, type Sources } from "../../../../sim/protocol/ambient.ts";
-import { cached } from "../../loader/program.ts";
 import { costs } from "../kernel/costs.ts";
 import type { EventLoop, Thread } from "../kernel/thread.ts";
 import { nextTick } from "../kernel/turns.ts";
@@ -54,7 +54,7 @@ export class NodeJs implements EventLoop {
   /** The process's own copy of a built-in module. @throws if it is not simulated */
   readonly builtin = (specifier: string): Members => {
     const name = specifier.replace(/^node:/, "");
-    return cached(this.#modules, name, () => makeModule(name, this)) as Members;
+    return getOrAdd(this.#modules, name, () => makeModule(name, this)) as Members;
   };
 
   start(): void {

@@ -3,8 +3,8 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
 import { dirname, extname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { programFolder } from "../../../base/program-folder.ts";
-import { cached } from "../../loader/program.ts";
 import { resolveImport } from "../../loader/source.ts";
 import { refusal } from "../kernel/errors.ts";
 
@@ -21,7 +21,7 @@ const packageFolders = new Map<string, string | null>();
 export function resolve(parent: string, specifier: string, how: "import" | "require"): string {
   if (isBuiltin(specifier) || specifier === sqlitePackage)
     return specifier.replace(/^(node:)?/, "node:");
-  const url = cached(found, `${how} ${parent} ${specifier}`, () => {
+  const url = getOrAdd(found, `${how} ${parent} ${specifier}`, () => {
     // These lead to the running Patina, so that a program in any folder can import them.
     const entry = /^patina\/(client|drizzle|kysely)$/.exec(specifier)?.[1];
     const file = `packaging/exports/${entry}${extname(import.meta.filename)}`;
@@ -55,7 +55,7 @@ export function resolveMain(script: URL): string {
 
 /** The nearest folder, from this one upwards, that has a `package.json`. */
 export function packageFolderOf(folder: string): string | null {
-  return cached(packageFolders, folder, () => {
+  return getOrAdd(packageFolders, folder, () => {
     if (existsSync(join(folder, "package.json"))) return folder;
     return dirname(folder) === folder ? null : packageFolderOf(dirname(folder));
   });

@@ -2,12 +2,12 @@
  * Makes the run's trace from what each node's network thread reports to its main thread. These are the events of the live
  * trace. They are always asked for, so that a run is the same with and without a trace file.
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { silenceEvent } from "../../../../core/trace/silence-event.ts";
 import { Packet, planeIndex } from "../../../../sim/network/packet.ts";
 import type { LiveEvent, LiveState } from "../../../engine/observe/live-trace.ts";
 import type { NetCommand, NetReport } from "../../../engine/replication/net-messages.ts";
-import { cached } from "../../loader/program.ts";
 import type { Thread } from "../../os/kernel/thread.ts";
 import type { Bridge } from "./bridge.ts";
 import type { HostedNode } from "./hosted-node.ts";
@@ -118,7 +118,7 @@ export class Reports {
   }
 
   #alike(from: number, to: number, { msg, bytes }: Message): Packet[] {
-    return cached(this.#inFlight, `${from} ${to} ${msg} ${bytes}`, () => []);
+    return getOrAdd(this.#inFlight, `${from} ${to} ${msg} ${bytes}`, () => []);
   }
 
   #sent(from: number, to: number, { plane, msg, bytes }: Message): Packet {
