@@ -22,6 +22,7 @@ import type {
   ValueOrigin,
 } from "./wire/node-status.ts";
 import type { HistoryAnswer } from "./wire/history.ts";
+import type { Integer } from "./wire/json-types.ts";
 import { type Parameter, parameterText } from "./parameter-text.ts";
 import { errorFrom, ofRead, parseResponse } from "./patina-error.ts";
 import { type AskedRows, type Asking, askedRows, QueryRows } from "./query-rows.ts";
@@ -114,7 +115,7 @@ export interface TransactOptions extends ValueOptions {
 
 /** The result of one statement of a transaction. `time` is in seconds. */
 export interface StatementAnswer {
-  readonly rows_affected: number;
+  readonly rows_affected: Integer;
   /** Column names of a RETURNING clause or a SELECT. Absent, like `rows`, if the statement gives no rows. */
   readonly columns?: readonly string[];
   readonly rows?: readonly (readonly Value[])[];
@@ -124,9 +125,9 @@ export interface StatementAnswer {
 /** Identifies a write. Pass it as `minVersion` to read that write. */
 interface Written {
   /** The committed version; null if no replicated table changed. */
-  readonly version: number | null;
+  readonly version: Integer | null;
   readonly actor_id: string;
-  readonly peers?: { readonly wanted: number; readonly applied: number };
+  readonly peers?: { readonly wanted: Integer; readonly applied: Integer };
 }
 
 /** A committed transaction, with the result of each statement. */

@@ -1,9 +1,10 @@
 /** The bodies of `POST /v1/decrees`. */
+import type { Integer } from "./json-types.ts";
 
 /** A statement of the cluster's authority, such as an API token. */
 export interface SignedDecree {
   readonly subject: string;
-  readonly generation: number;
+  readonly generation: Integer;
   readonly body: string;
   /** The signature and the signer's certificates, in base64. */
   readonly proof: string;

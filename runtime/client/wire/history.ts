@@ -1,5 +1,6 @@
 /** The answer of `GET /v1/history`. */
 import type { Value } from "../../../core/crdt/value.ts";
+import type { Integer, IsoTime } from "./json-types.ts";
 
 /** Recent transactions, and how much of them the members could tell. */
 export interface HistoryAnswer {
@@ -8,7 +9,7 @@ export interface HistoryAnswer {
   /** Whether older transactions match too. To get them, ask again with the last one's `id` as `before`. */
   readonly more: boolean;
   /** The time from which on every member that answered has its history, apart from `gaps`. */
-  readonly reaches_back_to: string;
+  readonly reaches_back_to: IsoTime;
   /** Whether every member answered, and has the history of all that it wrote in the period. */
   readonly complete: boolean;
   /** The members that were asked. */
@@ -21,11 +22,11 @@ export interface HistoryMember {
   /** Why it did not answer; null if it did. */
   readonly error: string | null;
   /** Null if it did not answer. */
-  readonly reaches_back_to: string | null;
+  readonly reaches_back_to: IsoTime | null;
   /** Whether it answered, and has the history of all that it wrote in the period. */
   readonly complete: boolean;
   /** Periods in which it wrote transactions that it could not record, as before a power loss. */
-  readonly gaps: readonly { readonly from: string; readonly to: string }[];
+  readonly gaps: readonly { readonly from: IsoTime; readonly to: IsoTime }[];
 }
 
 /** A committed transaction, as the node that ran it has recorded it. */
@@ -34,8 +35,8 @@ export interface HistoryTransaction {
   readonly id: string;
   readonly node: string;
   readonly actor_id: string;
-  readonly version: number;
-  readonly time: string;
+  readonly version: Integer;
+  readonly time: IsoTime;
   /** The name of the API token; null if the client needed none, or the node itself wrote. */
   readonly token: string | null;
   /** Null if the reader may not see them. */
@@ -52,15 +53,15 @@ export interface HistoryStatement {
   /** Those of its first run. */
   readonly parameters: readonly Value[] | Readonly<Record<string, Value>>;
   /** How often it ran in a row. */
-  readonly times: number;
+  readonly times: Integer;
 }
 
 /** What a recorded transaction did to one table. A replaced row counts as updated. */
 export interface HistoryTable {
   readonly table: string;
-  readonly inserted: number;
-  readonly updated: number;
-  readonly deleted: number;
+  readonly inserted: Integer;
+  readonly updated: Integer;
+  readonly deleted: Integer;
   /** False if the table has no history, or the transaction was too large for all its rows to be recorded. */
   readonly recorded: boolean;
 }

@@ -1,7 +1,7 @@
 /** What the node and the client share of `/v1/locks/`. */
+import type { Integer } from "./json-types.ts";
 
-export const lockActions = ["open", "acquire", "renew", "release"] as const;
-export type LockAction = (typeof lockActions)[number];
+export type LockAction = "open" | "acquire" | "renew" | "release";
 
 /** In seconds. The TTL is also the lock delay, of which a recovery outwaits a minute. */
 export const lockTtl = { least: 2, usual: 15, most: 60 } as const;
@@ -10,6 +10,6 @@ export const lockTtl = { least: 2, usual: 15, most: 60 } as const;
 export const maxLockWrites = 32;
 
 export type LockState =
-  | { readonly state: "held"; readonly token: number }
+  | { readonly state: "held"; readonly token: Integer }
   /** `holder` is the value of the key, if that is held and the token may read it. */
   | { readonly state: "waiting" | "lost"; readonly holder?: string };

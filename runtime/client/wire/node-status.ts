@@ -1,4 +1,5 @@
 /** Types for what a node reports about itself and the other members. */
+import type { Integer, IsoTime } from "./json-types.ts";
 
 /** A member of the cluster, as the node that answered sees it. */
 export interface Member {
@@ -6,7 +7,7 @@ export interface Member {
   readonly actor_id: string;
   readonly addr: string;
   readonly state: "alive" | "suspect" | "down" | "left";
-  readonly incarnation: number;
+  readonly incarnation: Integer;
   readonly region: string;
   readonly rtt_ms: number | null;
   /** Present while the member should get no requests, although it is alive or suspect. */
@@ -32,14 +33,14 @@ export interface AbsentMember {
   readonly addr: string;
   readonly state: "down" | "left";
   /** The time for which the node itself was stopped does not count. */
-  readonly since: string;
+  readonly since: IsoTime;
   /** When each wait ends at the latest; null if there is none. */
   readonly waits: {
     /** Of writes with `wait=decided`. */
-    readonly decisions: string | null;
-    readonly purges: string | null;
+    readonly decisions: IsoTime | null;
+    readonly purges: IsoTime | null;
     /** Of migrations that need every member. */
-    readonly migrations: string | null;
+    readonly migrations: IsoTime | null;
   };
 }
 
@@ -88,7 +89,7 @@ export interface Status {
   /** Why the node switched to a new actor; null if it did not. */
   readonly fresh_author: string | null;
   readonly node_id: string;
-  readonly cluster_id: number;
+  readonly cluster_id: Integer;
   readonly region: string;
   readonly addr: string;
   readonly uptime_seconds: number;
@@ -112,7 +113,7 @@ export interface Status {
   readonly canaries: readonly {
     readonly table: string;
     readonly first: readonly string[];
-    readonly held: number;
+    readonly held: Integer;
     /** Seconds that each version is held back. If absent, versions are held until released. */
     readonly after?: number;
   }[];
@@ -121,70 +122,70 @@ export interface Status {
   readonly sequences: readonly {
     readonly name: string;
     /** This node gives no lower number. */
-    readonly next: number;
+    readonly next: Integer;
     /** How many numbers it has without the help of other nodes. */
-    readonly left: number;
+    readonly left: Integer;
     /** The highest number that any node may have given. */
-    readonly last: number;
+    readonly last: Integer;
   }[];
   /** Null on a node without `[catalog]`. */
   readonly catalog: {
     /** The cluster's service instances by state. */
-    readonly instances: Readonly<Record<"passing" | "warning" | "critical", number>>;
+    readonly instances: Readonly<Record<"passing" | "warning" | "critical", Integer>>;
     /** The node's own health checks by status. */
-    readonly checks: Readonly<Record<"passing" | "warning" | "critical", number>>;
+    readonly checks: Readonly<Record<"passing" | "warning" | "critical", Integer>>;
     /** Why the catalog cannot be read or written; null if it can. */
     readonly failure: string | null;
   } | null;
-  readonly members: Readonly<Record<Member["state"], number>>;
+  readonly members: Readonly<Record<Member["state"], Integer>>;
   readonly lag: readonly {
     readonly actor_id: string;
     readonly p50: number;
     readonly p99: number;
-    readonly versions_behind: number;
+    readonly versions_behind: Integer;
   }[];
   readonly p99_lag: number;
-  readonly gaps: number;
-  readonly heads: Readonly<Record<string, number>>;
+  readonly gaps: Integer;
+  readonly heads: Readonly<Record<string, Integer>>;
   /** The nodes of the actors in `db` and `asked`, and with `allHeads` in `heads`, as far as they are known. */
   readonly actor_names?: Readonly<Record<string, string>>;
   /** With `askMembers`: the last versions that each member says it has written, or why it gave no answer. */
   readonly asked?: readonly {
     readonly name: string;
-    readonly heads: Readonly<Record<string, number>>;
+    readonly heads: Readonly<Record<string, Integer>>;
     readonly reason: string | null;
   }[];
   readonly queues: readonly {
     readonly name: string;
-    readonly size: number;
+    readonly size: Integer;
     readonly max: number;
   }[];
-  readonly queue_size: number;
+  readonly queue_size: Integer;
   readonly db: {
-    readonly bytes: number;
-    readonly wal_bytes: number;
-    readonly rows: number;
-    readonly conflicts: number;
+    readonly bytes: Integer;
+    readonly wal_bytes: Integer;
+    readonly rows: Integer;
+    readonly conflicts: Integer;
     /** Entries of `patina_left_out`: writes that could not be applied. */
-    readonly left_out: number;
+    readonly left_out: Integer;
     /** Versions that have arrived and wait for an earlier write, by author, the longest wait first. */
     readonly waiting: readonly {
       readonly actor_id: string;
-      readonly versions: number;
+      readonly versions: Integer;
       readonly cause: "version" | "row" | "schema" | "migration";
       /** Such as "version 7" or "table seats". */
       readonly waits_for: string;
       /** In ms since 1970. */
       readonly since_ms: number;
     }[];
-    readonly quarantined: number;
+    readonly quarantined: Integer;
     /** What the schema lacks to apply the quarantined versions. */
     readonly quarantined_for: readonly string[];
     /** How many of the quarantined versions failed to merge, and the first 20. */
-    readonly failed: number;
+    readonly failed: Integer;
     readonly failed_versions: readonly {
       readonly actor: string;
-      readonly version: number;
+      readonly version: Integer;
       readonly why: string;
     }[];
     readonly state_hash: string;
@@ -209,7 +210,7 @@ export interface TableList {
     readonly writable: boolean;
     readonly without_rowid: boolean;
     /** How many rows stand aside. */
-    readonly aside: number;
+    readonly aside: Integer;
     readonly columns: readonly {
       readonly name: string;
       /** As declared. */
@@ -218,7 +219,7 @@ export interface TableList {
       /** As SQL. */
       readonly default: string | null;
       /** The position in the primary key, from 1; else 0. */
-      readonly key: number;
+      readonly key: Integer;
       readonly generated: boolean;
       /** Present for a column that SET can only add to, or reset with `counter_reset`. */
       readonly counter?: true;
@@ -239,9 +240,9 @@ export interface ValueOrigin {
   /** Null if no known member has this actor any more. */
   readonly node: string | null;
   readonly actor_id: string;
-  readonly version: number | null;
+  readonly version: Integer | null;
   /** ISO 8601, by the writing node's clock. */
-  readonly written_at: string;
+  readonly written_at: IsoTime;
 }
 
 /** A schema file. */
@@ -263,7 +264,7 @@ export interface SchemaPlan {
     readonly kind: "dropped" | "replaced" | "filled" | "aside";
     readonly table: string;
     readonly column: string | null;
-    readonly count: number;
+    readonly count: Integer;
   }[];
   /** Warnings that do not require `allowDestructive`. */
   readonly notes: readonly string[];
@@ -291,10 +292,10 @@ export interface Followed {
   readonly sql: string;
   /** Whether the node tracks the order of its rows. */
   readonly positions: boolean;
-  readonly listeners: number;
-  readonly rows: number;
+  readonly listeners: Integer;
+  readonly rows: Integer;
   /** The number of its last change. */
-  readonly change_id: number;
+  readonly change_id: Integer;
   /** How long a change has waited to be processed, in seconds. */
   readonly lag: number;
   /** CPU use over the last minute; 1 is a full core. */
@@ -311,13 +312,13 @@ export interface Followed {
 export interface AgreementStatus {
   /** Null if the cluster has no group. */
   readonly group: {
-    readonly id: number;
+    readonly id: Integer;
     readonly prefixes: readonly string[];
     /** `state` is leader, follower, joining, waiting, unreachable or lost. */
     readonly voters: readonly Readonly<Record<"name" | "addr" | "id" | "state", string>>[];
     /** Null without a leader. `spare_voters` is how many more voters may fail. */
     readonly state: Readonly<
-      Record<"spare_voters" | "term" | "index" | "keys" | "sessions" | "bytes", number>
+      Record<"spare_voters" | "term" | "index" | "keys" | "sessions" | "bytes", Integer>
     > | null;
   } | null;
   /** What the operator should know or do, one line each. */

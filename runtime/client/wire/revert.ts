@@ -1,6 +1,7 @@
 /** The answer of `POST /v1/revert`. */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { HistoryChange } from "./history.ts";
+import type { Integer, IsoTime } from "./json-types.ts";
 
 /** What a revert would do, or has done. The lists of rows end at the request's limit; `tables` counts all. */
 export interface RevertAnswer {
@@ -9,7 +10,7 @@ export interface RevertAnswer {
   /** The transactions that it reverts, by the node that wrote them. */
   readonly selected: readonly RevertSelection[];
   /** The end of the period; null if transactions were named. Send it again to apply the plan to the same transactions. */
-  readonly until: string | null;
+  readonly until: IsoTime | null;
   readonly tables: readonly RevertTable[];
   readonly changes: readonly HistoryChange[];
   readonly increments: readonly RevertIncrement[];
@@ -23,22 +24,22 @@ export interface RevertAnswer {
 /** The reverted transactions of one node. */
 export interface RevertSelection {
   readonly node: string;
-  readonly transactions: number;
+  readonly transactions: Integer;
   /** The times of the first and the last. */
-  readonly from: string;
-  readonly to: string;
+  readonly from: IsoTime;
+  readonly to: IsoTime;
 }
 
 /** How many rows of a table a revert changes. */
 export interface RevertTable {
   readonly table: string;
-  readonly inserted: number;
-  readonly updated: number;
-  readonly deleted: number;
+  readonly inserted: Integer;
+  readonly updated: Integer;
+  readonly deleted: Integer;
   /** How many counters it adds to. */
-  readonly counters: number;
+  readonly counters: Integer;
   /** How many cells or whole rows it leaves as they are. */
-  readonly kept: number;
+  readonly kept: Integer;
 }
 
 /** What a revert adds to a counter. */

@@ -1,4 +1,5 @@
 /** The answer of `GET /v1/tokens/uses`. */
+import type { IsoTime } from "./json-types.ts";
 
 /** When each API token was last used, on any member. */
 export interface TokenUseList {
@@ -6,8 +7,7 @@ export interface TokenUseList {
   readonly uses: readonly {
     readonly name: string;
     readonly hash: string;
-    /** In ISO 8601. */
-    readonly last_used: string;
+    readonly last_used: IsoTime;
     /** The member on which it was used then. */
     readonly node: string;
   }[];

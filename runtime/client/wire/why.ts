@@ -1,4 +1,5 @@
 /** The answers of `POST /v1/why`: why members lack a row or differ in it, and why they do not offer an instance. */
+import type { Integer } from "./json-types.ts";
 
 /** Each but the last is also the code of a problem. Later releases may add more. */
 export type RowCause =
@@ -71,12 +72,12 @@ export interface ServiceDiagnosis {
   /** Whether there are instances, and each member that has answered offers them all. */
   readonly offered: boolean;
   /** How many members have answered. */
-  readonly answered: number;
+  readonly answered: Integer;
   readonly instances: readonly {
     readonly node: string;
     readonly id: string;
     /** How many members offer it. */
-    readonly offered_by: number;
+    readonly offered_by: Integer;
     readonly findings: readonly (Finding<ServiceCause> & { readonly members: readonly string[] })[];
   }[];
   readonly unanswered: readonly Unanswered[];

@@ -1,18 +1,20 @@
 /** The catalog's part of the main API: `POST /v1/services/…`, and its status. */
+import { getDotPath, safeParse } from "valibot";
 import { ConfigError } from "../config/config-error.ts";
 import type { Principal } from "../rights/authenticator.ts";
-import {
-  type CatalogCommand,
-  type CatalogStatus,
-  maxMaintenanceWaitSeconds,
-  type StateCounts,
+import type {
+  CatalogAction,
+  CatalogCommand,
+  CatalogStatus,
+  StateCounts,
 } from "../service/catalog-service.ts";
 import { ServiceError, type Statement } from "../service/node-service.ts";
+import { catalogBodies, type CatalogBody } from "./api-bodies.ts";
 import type { Catalog } from "./catalog.ts";
 import { Consumers } from "./consumers.ts";
 import { Fields } from "./definitions/fields.ts";
 import { parseFiles } from "./definitions/files.ts";
-import { maxNotesLength, parseService } from "./definitions/parse.ts";
+import { parseService } from "./definitions/parse.ts";
 import { whyNoHost, whyNotInDns } from "./dns-names.ts";
 import {
   awaitMaintenance,
@@ -26,13 +28,10 @@ import {
 import { serviceView } from "./offers.ts";
 import { mirrorCheckId } from "./mirror-watch.ts";
 import type { Definitions } from "./own/definitions.ts";
-import { isStatus } from "./records.ts";
 import { requireRead, requireRegister, requireWrite } from "./rights.ts";
 import { NodeTallies } from "./state/node-tallies.ts";
 import { countInstances } from "./state/state-counts.ts";
 import { removeInstance } from "./statements.ts";
-
-const maxConsumerNameLength = 512;
 
 export class CatalogApi {
   readonly #catalog: Catalog;
@@ -81,23 +80,23 @@ export class CatalogApi {
 
   /** Resolves when the change is committed. @returns one line per change made @throws ServiceError */
   async change(principal: Principal, { action, body }: CatalogCommand): Promise<string[]> {
-    const fields = new Fields(JSON.parse(body), action);
+    const read = <Action extends CatalogAction>(name: Action) => parseBody(name, body);
     if (action === "heartbeat")
-      return await this.#catalog.report(() => this.#heartbeat(principal, fields));
-    if (action === "confirm") return this.#confirm(principal, fields);
-    if (action === "maintenance") return await this.#maintenance(principal, fields);
+      return await this.#catalog.report(() => this.#heartbeat(principal, read(action)));
+    if (action === "confirm") return this.#confirm(principal, read(action));
+    if (action === "maintenance") return await this.#maintenance(principal, read(action));
     const removals: Statement[] = [];
     const change = {
-      register: () => this.#register(principal, fields),
-      deregister: () => this.#deregister(principal, fields, removals),
+      register: () => this.#register(principal, read("register")),
+      deregister: () => this.#deregister(principal, read("deregister"), removals),
     }[action];
     const changes = await this.#catalog.change(change);
     await this.#catalog.write(removals, { token: principal.name });
     return changes;
   }
 
-  #register(principal: Principal, fields: Fields): string[] {
-    const definitions = definitionsOf(fields);
+  #register(principal: Principal, body: CatalogBody<"register">): string[] {
+    const definitions = definitionsOf(body);
     requireRegister(principal, definitions);
     const { registry } = this.#catalog;
     for (const { id, address } of definitions.instances) {
@@ -116,13 +115,16 @@ export class CatalogApi {
   }
 
   /** @param removals takes the statements for an instance that is not registered here */
-  #deregister(principal: Principal, fields: Fields, removals: Statement[]): string[] {
+  #deregister(
+    principal: Principal,
+    body: CatalogBody<"deregister">,
+    removals: Statement[],
+  ): string[] {
     const { registry, state } = this.#catalog;
-    const [id, node] = [idOf(fields), fields.text("node") || registry.self.name];
-    const kind = fields.flag("check") ? "check" : "instance";
-    fields.finish();
+    const [id, node] = [body.id, body.node || registry.self.name];
+    const kind = body.check ? "check" : "instance";
     if (kind === "check" && node !== registry.self.name)
-      fields.fail("a check can be deregistered only at its own node");
+      throw badBody("deregister", "a check can be deregistered only at its own node");
     requireWrite(principal, kind === "check" ? "catalog_checks" : "catalog_instances");
     const own = (kind === "check" ? registry.checks : registry.instances).get(id);
     if (node === registry.self.name && own !== undefined) {
@@ -137,16 +139,11 @@ export class CatalogApi {
     return [`removed ${id} from ${node}`];
   }
 
-  async #maintenance(principal: Principal, fields: Fields): Promise<string[]> {
+  async #maintenance(principal: Principal, body: CatalogBody<"maintenance">): Promise<string[]> {
     const catalog = this.#catalog;
     const self = catalog.registry.self.name;
-    const [instance, reason] = [fields.text("id"), fields.text("reason")];
-    const [node, isEnabled] = [fields.text("node") || self, fields.flag("enable")];
-    const waitSeconds = fields.integer("wait", 0, maxMaintenanceWaitSeconds);
-    fields.finish();
-    if (fields.value("enable") === undefined) fields.fail("enable is required: true or false");
-    if (reason.length > maxNotesLength)
-      fields.fail(`reason may have at most ${maxNotesLength} characters`);
+    const { id: instance, enable: isEnabled, reason, wait: waitSeconds } = body;
+    const node = body.node || self;
     requireWrite(principal, "catalog_checks");
     const wish = { node, instance, isEnabled, reason };
     if (node === self) {
@@ -175,20 +172,12 @@ export class CatalogApi {
       throw noInstance(node, instance);
   }
 
-  #confirm(principal: Principal, fields: Fields): string[] {
-    const [id, name, changes] = [idOf(fields), fields.text("name"), fields.texts("changes")];
-    fields.finish();
-    if (name === "" || Math.max(id.length, name.length) > maxConsumerNameLength)
-      fields.fail(`id and name must have from 1 to ${maxConsumerNameLength} characters`);
+  #confirm(principal: Principal, { id, name, changes }: CatalogBody<"confirm">): string[] {
     requireRead(principal, "catalog_checks");
     return this.#consumers.confirm(id, name, changes);
   }
 
-  #heartbeat(principal: Principal, fields: Fields): string[] {
-    const [id, output] = [idOf(fields), fields.text("output")];
-    const status = fields.text("status") || "passing";
-    fields.finish();
-    if (!isStatus(status)) fields.fail('status must be "passing", "warning" or "critical"');
+  #heartbeat(principal: Principal, { id, status, output }: CatalogBody<"heartbeat">): string[] {
     requireWrite(principal, "catalog_checks");
     const { registry, checks, mirrorWatch } = this.#catalog;
     if (id === mirrorCheckId && !registry.checks.has(id)) {
@@ -202,23 +191,34 @@ export class CatalogApi {
   }
 }
 
-function definitionsOf(fields: Fields): Definitions {
-  const service = fields.value("service");
-  const files = fields.objects("files", "file").map((file) => {
-    return { name: file.text("name"), text: file.text("text") };
-  });
+/** Its keys are read like those of a Consul definition: in any letter case, and with null for absent. */
+function parseBody<Action extends CatalogAction>(
+  action: Action,
+  json: string,
+): CatalogBody<Action> {
+  const schema = catalogBodies[action];
+  const fields = new Fields(JSON.parse(json), action);
+  const entries = Object.keys(schema.entries).map((name) => [name, fields.value(name)] as const);
   fields.finish();
-  if ((service === undefined) === (files.length === 0)) fields.fail("give either service or files");
+  const given = Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+  const { success, output, issues } = safeParse(schema, given, { abortEarly: true });
+  if (success) return output;
+  throw badBody(action, `${getDotPath(issues[0])} ${issues[0].message}`);
+}
+
+function badBody(action: CatalogAction, message: string): ServiceError {
+  return new ServiceError("bad_parameter", `${action}: ${message}`);
+}
+
+function definitionsOf({ service, files }: CatalogBody<"register">): Definitions {
+  if ((service === undefined) === (files.length === 0))
+    throw badBody("register", "give either service or files");
   if (service !== undefined) return parseService(service);
   try {
     return parseFiles(files);
   } catch (error) {
     throw error instanceof ConfigError ? new ServiceError("bad_parameter", error.message) : error;
   }
-}
-
-function idOf(fields: Fields): string {
-  return fields.text("id") || fields.fail("id is required");
 }
 
 function noInstance(node: string, id: string): ServiceError {

@@ -1,17 +1,12 @@
 /** What the HTTP API knows of the service catalog. The catalog runs in the main process, so all of this is serializable. */
 
-export const catalogActions = [
-  "register",
-  "deregister",
-  "maintenance",
-  "heartbeat",
-  "confirm",
-] as const;
+export type CatalogAction = "register" | "deregister" | "maintenance" | "heartbeat" | "confirm";
 
 export const maxMaintenanceWaitSeconds = 240;
+export const maxNotesLength = 4096;
 
 export interface CatalogCommand {
-  readonly action: (typeof catalogActions)[number];
+  readonly action: CatalogAction;
   /** Valid JSON; the catalog checks its fields. */
   readonly body: string;
 }

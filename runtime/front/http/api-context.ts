@@ -46,4 +46,7 @@ export interface OpenStream {
 }
 
 /** Returns what is to be sent as JSON, or a promise of that, unless it takes the response over. */
-export type Handler = (ctx: ApiContext, exchange: Exchange) => unknown;
+export type Handler<Answer = unknown> = (
+  ctx: ApiContext,
+  exchange: Exchange,
+) => Answer | Promise<Answer>;

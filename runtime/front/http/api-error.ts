@@ -87,6 +87,7 @@ export interface ErrorBody {
   readonly error: string;
   readonly code: ErrorCode;
   readonly hint?: string;
+  /** SQLite's own code. */
   readonly sqlite?: string;
   /** Present if the request has certainly not run, although the code would leave that open. */
   readonly may_have_run?: false;

@@ -1,5 +1,6 @@
 /** What the API has beyond Corrosion's: waiting, keys, limits, health. */
 import { connect as connectTcp } from "node:net";
+import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { json, lines, overHttp1, overHttp2, posted, server } from "./served.ts";
 import { open, until } from "./open-stream.ts";
@@ -428,6 +429,28 @@ describe("health", () => {
       },
       required: [],
     });
+  });
+
+  test("the answers are as openapi.json describes them", async () => {
+    const served = await start();
+    const document = json(await overHttp1(served, { path: "/v1/openapi.json" }));
+    const ajv = new Ajv2020({ strict: false, validateFormats: false }).addSchema(document, "api");
+    const gets = ["status", "members", "members/absent", "health", "tables", "schema"];
+    for (const [status, request] of [
+      ...gets.map((name) => ["200", { method: "GET", path: `/v1/${name}` }] as const),
+      ["200", posted("/v1/transactions", ["INSERT INTO kv VALUES ('a', 1) RETURNING x'01', 0.5"])],
+      ["200", posted("/v1/table_stats", { tables: ["kv", "none"] })],
+      ["4XX", posted("/v1/transactions", ["INSERT INTO none VALUES (1)"])],
+      ["4XX", posted("/v1/transactions", {})],
+      ["4XX", posted("/v1/table_stats", {})],
+    ] as const) {
+      const answer = await overHttp1(served, request);
+      const operation = `${request.path.replaceAll("/", "~1")}/${request.method?.toLowerCase()}`;
+      const response = `api#/paths/${operation}/responses/${status}/content/application~1json/schema`;
+      ajv.validate(response, json(answer));
+      expect(ajv.errors, answer.text).toBeNull();
+      expect(ajv.validate(response, "text"), request.path).toBe(false);
+    }
   });
 
   test("openapi.json names every route", async () => {

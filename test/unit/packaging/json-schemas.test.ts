@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Ajv } from "ajv";
 import { parse } from "smol-toml";
 import { describe, expect, test } from "vitest";
+import { answerSchemas, answerSchemasPath } from "../../../packaging/json-schemas/answers.ts";
 import { configSchema } from "../../../packaging/json-schemas/config.ts";
 import { scenarioSchema } from "../../../packaging/json-schemas/scenario.ts";
 import { configSchemaLine, jsonSchemaPath } from "../../../runtime/cli/config/json-schemas.ts";
@@ -29,6 +30,10 @@ test.each([
   ["scenario", scenarioSchema],
 ])("docs/schemas/%s.json is current; if not, run npm run docs:schemas", (name, schema) => {
   expect(JSON.parse(readFileSync(jsonSchemaPath(name), "utf8"))).toEqual(schema);
+});
+
+test("the schemas of the API's answers are current; if not, run npm run docs:schemas", () => {
+  expect(JSON.parse(readFileSync(answerSchemasPath, "utf8"))).toEqual(answerSchemas());
 });
 
 describe("configuration", () => {

@@ -1,5 +1,6 @@
 /** Consul's definitions of services and checks, from a request's body or from a file. */
 import { validateHeaderName, validateHeaderValue } from "../../../base/process/node-http.ts";
+import { maxNotesLength } from "../../service/catalog-service.ts";
 import { isUnspecified } from "../../transport/address.ts";
 import type { CheckDefinition, Definitions, Probe } from "../own/definitions.ts";
 import { type InstanceDefinition, isStatus } from "../records.ts";
@@ -16,7 +17,6 @@ const maxMetaPairs = 64;
 const maxChecks = 256;
 /** Every node stores an instance, and sends it in every answer about its service. */
 export const maxInstanceBytes = 128 * 1024;
-export const maxNotesLength = 4096;
 export const minIntervalMs = 1000;
 const minRemoveAfterMs = 60_000;
 

@@ -4,12 +4,13 @@
  */
 import type { ApiContext } from "../api-context.ts";
 import { type ApiRequest, callerOf } from "../exchange.ts";
+import type { Answers } from "../routes/answers.ts";
 import * as queryStrings from "../routes/query-strings.ts";
 
 export async function textParameters(
   ctx: ApiContext,
   request: ApiRequest,
-): Promise<{ readonly text: readonly number[] }> {
+): Promise<Answers["TextParameters"]> {
   const statement = await ctx.statements.one(request);
   if (!queryStrings.inspection.read(request).allow_incomplete) await ctx.service.whenReadable();
   return { text: await ctx.service.textParameters(callerOf(request), statement) };

@@ -1,6 +1,7 @@
 /** `GET` and `POST /v1/agreement`: the group's status, and an operator's orders. */
 import * as v from "valibot";
 import { limits } from "../../../../core/agreement/config.ts";
+import type { AgreementStatus } from "../../../client/wire/node-status.ts";
 import type { ApiContext } from "../api-context.ts";
 import { jsonBody } from "../body/json-body.ts";
 import { callerOf, type Exchange } from "../exchange.ts";
@@ -36,7 +37,10 @@ export const orderBody = v.variant("order", [
   }),
 ]);
 
-export async function agreement({ service }: ApiContext, exchange: Exchange): Promise<unknown> {
+export async function agreement(
+  { service }: ApiContext,
+  exchange: Exchange,
+): Promise<AgreementStatus> {
   const order = exchange.request.method === "POST" ? jsonBody(exchange, orderBody) : null;
   if (order !== null) service.permissions.access(callerOf(exchange), "admin");
   const slot = service.slots.take("voters");

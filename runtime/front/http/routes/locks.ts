@@ -23,6 +23,7 @@ import type { ApiContext } from "../api-context.ts";
 import { type ApiError, HttpError } from "../api-error.ts";
 import { jsonBody } from "../body/json-body.ts";
 import { callerOf, type Exchange } from "../exchange.ts";
+import type { Answers } from "./answers.ts";
 
 /** The end of a lock delay changes no key, so no read can block for it. */
 const delayRetryMs = 250;
@@ -115,7 +116,12 @@ export async function locks(
  * A session lasts for twice its `ttlMs`, which is the lock's TTL. The second TTL is a lock delay, so that the holder has
  * time to stop also if somebody destroys the session.
  */
-async function open(ask: Ask, owner: Principal, node: string, ttlMs: number): Promise<object> {
+async function open(
+  ask: Ask,
+  owner: Principal,
+  node: string,
+  ttlMs: number,
+): Promise<Answers["LockSession"]> {
   // Consul's API expects these beside the owner.
   const details = { Name: "", TTL: `${ttlMs / 1000}s`, NodeChecks: [], ServiceChecks: null };
   const session = {

@@ -1,14 +1,14 @@
 /** The routes with which an operator changes the schema, the membership or the node. */
 import { isAbsolute } from "node:path";
 import * as v from "valibot";
-import type { AbsentMember, SchemaPlan } from "../../../client/wire/node-status.ts";
 import { signedDecrees } from "../../../engine/config/decree-file.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import { failureIn } from "../../../engine/service/operator-command.ts";
-import type { ApiContext, Handler } from "../api-context.ts";
+import type { ApiContext } from "../api-context.ts";
 import { statusOf } from "../api-error.ts";
 import { jsonBody } from "../body/json-body.ts";
 import { answer, type ApiRequest, callerOf } from "../exchange.ts";
+import type { Answering, Answers } from "./answers.ts";
 import * as queryStrings from "./query-strings.ts";
 
 export const schemaBody = v.object({
@@ -94,7 +94,7 @@ export const leaveBody = v.object({ force: v.optional(v.boolean(), false) });
 
 export const backupBody = v.object({ path: v.pipe(v.string(), v.minLength(1)) });
 
-export const backup: Handler = async (ctx, request) => {
+export const backup: Answering<"Backup"> = async (ctx, request) => {
   const { path } = jsonBody(request, backupBody);
   if (!isAbsolute(path)) {
     throw new ServiceError(
@@ -106,22 +106,22 @@ export const backup: Handler = async (ctx, request) => {
   return { path };
 };
 
-export const reload: Handler = async (ctx, request) => ({
+export const reload: Answering<"Changes"> = async (ctx, request) => ({
   changes: await ctx.service.reload(callerOf(request)),
 });
 
-export const schemaOf: Handler = async (ctx, request) => {
+export const schemaOf: Answering<"Schema"> = async (ctx, request) => {
   if (!queryStrings.inspection.read(request).allow_incomplete) await ctx.service.whenReadable();
   return { statements: ctx.service.node.schema().statements };
 };
 
-export const plan: Handler = async (ctx, request) => {
+export const plan: Answering<"SchemaPlan"> = async (ctx, request) => {
   const { files } = jsonBody(request, schemaBody);
   const { state, ...report } = await ctx.service.planSchema(callerOf(request), files);
-  return { plan: state, ...report } satisfies SchemaPlan;
+  return { plan: state, ...report };
 };
 
-export const draft: Handler = async (ctx, request) => {
+export const draft: Answering<"SchemaDraft"> = async (ctx, request) => {
   const found = await ctx.service.planScript(callerOf(request), jsonBody(request, draftBody).sql);
   if ("error" in found)
     return answer(
@@ -130,10 +130,10 @@ export const draft: Handler = async (ctx, request) => {
       JSON.stringify(found),
     );
   const { state, ...report } = found;
-  return { plan: state, ...report } satisfies SchemaPlan;
+  return { plan: state, ...report };
 };
 
-export const apply: Handler = async (ctx, request) => {
+export const apply: Answering<"Changes"> = async (ctx, request) => {
   const body = jsonBody(request, schemaBody);
   const options = {
     state: body.plan ?? null,
@@ -143,7 +143,7 @@ export const apply: Handler = async (ctx, request) => {
   return await operate(ctx, request, { type: "changeSchema", schema: body.files, options });
 };
 
-export const undo: Handler = async (ctx, request) => {
+export const undo: Answering<"Changes"> = async (ctx, request) => {
   const body = jsonBody(request, undoBody);
   const options = {
     destructive: body.allow_destructive ?? false,
@@ -154,14 +154,15 @@ export const undo: Handler = async (ctx, request) => {
   return await operate(ctx, request, { type: "undoSchema", options });
 };
 
-export const adopt: Handler = (ctx, request) => operate(ctx, request, { type: "adoptRows" });
+export const adopt: Answering<"Changes"> = (ctx, request) =>
+  operate(ctx, request, { type: "adoptRows" });
 
-export const terminate: Handler = async (ctx, request) => {
+export const terminate: Answering<"Changes"> = async (ctx, request) => {
   const { session } = jsonBody(request, terminateBody);
   return { changes: [await ctx.service.terminateSession(callerOf(request), session)] };
 };
 
-export const canary: Handler = async (ctx, request) => {
+export const canary: Answering<"Changes"> = async (ctx, request) => {
   const { order, tables, first = null, after = null } = jsonBody(request, canaryBody);
   return await operate(ctx, request, {
     type: "orderCanary",
@@ -172,7 +173,7 @@ export const canary: Handler = async (ctx, request) => {
 /** The settings allow waits that end after any date. */
 const lastMs = Date.UTC(9999, 11, 31);
 
-export const absent: Handler = async (ctx): Promise<AbsentMember[]> => {
+export const absent: Answering<"AbsentMembers"> = async (ctx) => {
   const members = await ctx.service.node.awaitedMembers();
   const nowMs = Date.now();
   const time = (afterMs: number): string =>
@@ -191,25 +192,25 @@ export const absent: Handler = async (ctx): Promise<AbsentMember[]> => {
   }));
 };
 
-export const forget: Handler = async (ctx, request) => {
+export const forget: Answering<"Forgotten"> = async (ctx, request) => {
   const { name, force } = jsonBody(request, forgetBody);
   return { forgotten: await ctx.service.forgetMember(callerOf(request), name, force) };
 };
 
-export const purge: Handler = (ctx, request) =>
+export const purge: Answering<"Purge"> = (ctx, request) =>
   ctx.service.purge(callerOf(request), jsonBody(request, purgeBody).timeout * 1000);
 
-export const revoke: Handler = (ctx, request) =>
+export const revoke: Answering<"Revocation"> = (ctx, request) =>
   ctx.service.revokeMember(callerOf(request), jsonBody(request, revokeBody));
 
-export const decrees: Handler = (ctx, request) =>
+export const decrees: Answering<"Decrees"> = (ctx, request) =>
   ctx.service.decrees(callerOf(request), jsonBody(request, decreesBody).decrees);
 
-export const leave: Handler = async (ctx, request) => ({
+export const leave: Answering<"Changes"> = async (ctx, request) => ({
   changes: await ctx.service.leave(callerOf(request), jsonBody(request, leaveBody).force),
 });
 
-export const applyLeftOut: Handler = async (ctx, request) => {
+export const applyLeftOut: Answering<"LeftOut"> = async (ctx, request) => {
   const body = jsonBody(request, leftOutBody);
   const options = {
     recreated: body.allow_recreated,
@@ -220,12 +221,13 @@ export const applyLeftOut: Handler = async (ctx, request) => {
   return { failed: (await ctx.service.operate(callerOf(request), command)).map(failureIn) };
 };
 
-export const retry: Handler = (ctx, request) => operate(ctx, request, { type: "retryVersions" });
+export const retry: Answering<"Changes"> = (ctx, request) =>
+  operate(ctx, request, { type: "retryVersions" });
 
 async function operate(
   { service }: ApiContext,
   request: ApiRequest,
   command: Parameters<typeof service.operate>[1],
-): Promise<object> {
+): Promise<Answers["Changes"]> {
   return { changes: await service.operate(callerOf(request), command) };
 }

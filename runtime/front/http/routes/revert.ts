@@ -4,9 +4,9 @@ import { shellWord } from "../../../../core/base/shell-word.ts";
 import { exactJson } from "../../../client/wire/exact-json.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { RevertRequest } from "../../../engine/service/revert/questions.ts";
-import type { Handler } from "../api-context.ts";
 import { jsonBody } from "../body/json-body.ts";
 import { answer, callerOf } from "../exchange.ts";
+import type { Answering } from "./answers.ts";
 
 const described = <Schema extends v.GenericSchema>(schema: Schema, text: string) =>
   v.pipe(v.nullish(schema), v.description(text));
@@ -33,7 +33,7 @@ export const revertBody = v.strictObject({
 
 type Body = v.InferOutput<typeof revertBody>;
 
-export const revert: Handler = async ({ service }, request) => {
+export const revert: Answering<"Revert"> = async ({ service }, request) => {
   const body = jsonBody(request, revertBody);
   const target = targetOf(body);
   const done = await service.revert(callerOf(request), {

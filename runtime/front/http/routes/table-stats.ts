@@ -4,15 +4,14 @@ import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { ApiContext } from "../api-context.ts";
 import { type ApiRequest, callerOf } from "../exchange.ts";
 import { jsonBody } from "../body/json-body.ts";
+import type { Answers } from "./answers.ts";
 
 export const tableStatsBody = object({ tables: pipe(array(string()), maxLength(10_000)) });
 
-interface TableStats {
-  readonly total_row_count: number;
-  readonly invalid_tables: readonly string[];
-}
-
-export async function tableStats(ctx: ApiContext, request: ApiRequest): Promise<TableStats> {
+export async function tableStats(
+  ctx: ApiContext,
+  request: ApiRequest,
+): Promise<Answers["TableStats"]> {
   const { tables } = jsonBody(request, tableStatsBody);
   await ctx.service.whenReadable();
   const known = new Set(ctx.service.node.schema().tables);

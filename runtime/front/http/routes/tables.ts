@@ -1,19 +1,19 @@
 /** `GET /v1/tables` and `POST /v1/origins`: what a token may read, and who wrote a row's values. */
 import { array, unknown } from "valibot";
 import type { Value } from "../../../../core/crdt/value.ts";
-import type { TableList, ValueOrigin } from "../../../client/wire/node-status.ts";
 import type { ApiContext } from "../api-context.ts";
 import { HttpError } from "../api-error.ts";
 import { jsonOf } from "../body/json-body.ts";
 import { parseStatement } from "../body/statement-text.ts";
 import { type ApiRequest, callerOf } from "../exchange.ts";
+import type { Answers } from "./answers.ts";
 import * as queryStrings from "./query-strings.ts";
 import { bodyText } from "./request-options.ts";
 
 /** Keys are parsed on the thread that serves requests. */
 const maxKeyLength = 2 ** 20;
 
-export async function tables(ctx: ApiContext, request: ApiRequest): Promise<TableList> {
+export async function tables(ctx: ApiContext, request: ApiRequest): Promise<Answers["Tables"]> {
   const caller = callerOf(request);
   const listed = await ctx.service.tables(
     caller,
@@ -23,10 +23,7 @@ export async function tables(ctx: ApiContext, request: ApiRequest): Promise<Tabl
   return { token: { name, admin, reads_all: admin || read.has("*") }, tables: listed };
 }
 
-export async function origins(
-  ctx: ApiContext,
-  request: ApiRequest,
-): Promise<{ origins: ValueOrigin[] }> {
+export async function origins(ctx: ApiContext, request: ApiRequest): Promise<Answers["Origins"]> {
   const { table } = queryStrings.origins.read(request);
   const found = await ctx.service.origins(callerOf(request), table, keyIn(request));
   const names = await ctx.service.node.actorNames(found.map(({ actorId }) => actorId));

@@ -61,6 +61,14 @@ test.each<[CatalogCommand["action"], unknown, string]>([
   ["maintenance", { id: "web" }, "enable is required"],
   ["maintenance", { enable: true, reason: "\ud800" }, "valid Unicode"],
   ["maintenance", { enable: false, id: "db" }, "no such service instance"],
+  [
+    "maintenance",
+    { enable: true, wait: 241 },
+    "maintenance: wait must be an integer from 0 to 240",
+  ],
+  ["maintenance", { Enable: "yes", id: null }, "enable must be true or false"],
+  ["deregister", { id: "" }, "id is required"],
+  ["confirm", { id: "a" }, "name is required"],
   ["heartbeat", { id: "web", status: "fine" }, "status must be"],
 ])("%s %j is refused, and changes nothing", async (action, body, message) => {
   const { change, catalog } = await opened();
