@@ -5,6 +5,7 @@
  */
 import { hashText } from "../base/hash.ts";
 import { isObject } from "../base/is-object.ts";
+import { unlessThrown } from "../base/unless-thrown.ts";
 import type { Increments, LeftOut, LeftOutSource } from "../node/left-out.ts";
 import type { Op } from "../node/store.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
@@ -128,12 +129,8 @@ export function opOfApplied(id: string, records: readonly Applied[]): Op {
 
 /** The records in such a row. A peer may have written any text. */
 export function appliedIn(text: string): Applied[] {
-  try {
-    const records: unknown = JSON.parse(text);
-    return Array.isArray(records) ? records.filter(isApplied) : [];
-  } catch {
-    return [];
-  }
+  const records = unlessThrown((): unknown => JSON.parse(text), null);
+  return Array.isArray(records) ? records.filter(isApplied) : [];
 }
 
 function isApplied(record: unknown): record is Applied {

@@ -2,6 +2,7 @@
  * The API's error codes (docs/reference/http.md), plus two from the client: `unreachable` if no node answered, and `unknown` for
  * an error without a code, such as Corrosion's or a proxy's refusal of the request.
  */
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 export type ErrorCode =
   | "bad_http"
   | "bad_json"
@@ -100,11 +101,7 @@ export function brokenOff(message: string): PatinaError {
 }
 
 function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return unlessThrown((): unknown => JSON.parse(text), undefined);
 }
 
 /** Statuses with which a proxy refuses the request itself, so that another attempt would fare no better. */

@@ -2,6 +2,7 @@
  * Notices when the database or its log is deleted, moved or replaced under a running node. SQLite would go on
  * committing to the file that it has open, which the next start does not find (sqlite.org/howtocorrupt.html).
  */
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import { fileIdentity, isCopy } from "../engine/store/file/file-identity.ts";
 import { logSuffixes } from "../engine/store/file/kept-log.ts";
 
@@ -31,9 +32,5 @@ function isGone(file: string, identity: string): boolean {
 
 /** A failing disk or a closed folder does not prove that the file is gone. */
 function identityIfKnown(file: string): string | null {
-  try {
-    return fileIdentity(file);
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => fileIdentity(file), null);
 }

@@ -3,6 +3,7 @@
  * the outcome of the last reload.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import { commandLineOf } from "../base/process/process-table.ts";
 import { processExists } from "../base/process/exists.ts";
 import { workingFileMode } from "../engine/store/file/private-files.ts";
@@ -32,12 +33,7 @@ export function runningPid(dbPath: string): number | null {
 
 /** The pid in the file, which a killed node leaves behind. */
 export function notedPid(dbPath: string): number | null {
-  let pid: number;
-  try {
-    pid = Number.parseInt(readFileSync(pidPath(dbPath), "utf8"), 10);
-  } catch {
-    return null;
-  }
+  const pid = unlessThrown(() => Number.parseInt(readFileSync(pidPath(dbPath), "utf8"), 10), 0);
   return Number.isSafeInteger(pid) && pid > 0 ? pid : null;
 }
 

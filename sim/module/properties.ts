@@ -1,4 +1,5 @@
 /** Evaluates a module's `always`, `eventually`, `finally` and `sometimes`. */
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import type { Finding } from "../history/operation.ts";
 import { ScenarioError, show } from "../scenario/json-reader.ts";
 import type { SimWorld } from "../world/world.ts";
@@ -79,11 +80,7 @@ export class Properties {
     const holds = ([name, property]: [string, (sim: Sim) => unknown]): boolean | undefined =>
       this.#code.attempt(`finally.${name}`, () => {
         // As in `unsettled`, it may throw until the end.
-        try {
-          return this.#finding(property(this.#sim)) === null;
-        } catch {
-          return false;
-        }
+        return unlessThrown(() => this.#finding(property(this.#sim)) === null, false);
       });
     const isSettled = this.#sim.live.every(({ n }) => this.unsettled(n) === null);
     return isSettled && Object.entries(this.#finally).every(holds);

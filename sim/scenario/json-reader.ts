@@ -3,6 +3,7 @@
  * it. `parse.ts` turns that into an error result, so the exception never leaves this folder.
  */
 import { nearest } from "../../core/base/nearest.ts";
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 
 /** A scenario, a module or the options of a run are invalid. */
 export class ScenarioError extends Error {
@@ -27,11 +28,7 @@ export function show(value: unknown): string {
 function jsonOf(value: unknown): string | undefined {
   if (typeof value === "number") return String(value);
   if (value instanceof Promise) return "a promise";
-  try {
-    return JSON.stringify(value);
-  } catch {
-    return undefined;
-  }
+  return unlessThrown(() => JSON.stringify(value), undefined);
 }
 
 /** Reads an object, rejecting any key not in `keys`. */

@@ -1,14 +1,11 @@
 /** What a tab remembers across reloads. Nodes behind one proxy share an origin, so the keys include the path. */
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 
 const keyOf = (name: string): string => `patina ${location.pathname} ${name}`;
 
 /** @returns "" if nothing is stored. */
 export function recall(name: string): string {
-  try {
-    return sessionStorage.getItem(keyOf(name)) ?? "";
-  } catch {
-    return "";
-  }
+  return unlessThrown(() => sessionStorage.getItem(keyOf(name)) ?? "", "");
 }
 
 export function forgetAll(): void {

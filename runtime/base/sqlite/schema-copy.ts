@@ -1,5 +1,6 @@
 /** A schema in an empty database in memory, where SQLite can answer questions about it. */
 import Database from "better-sqlite3";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import type { Db } from "./db.ts";
 import { addPgFunctions } from "./pg-values/functions.ts";
 import { allColumnsOf, type Column, type Readable } from "./table-info.ts";
@@ -54,11 +55,7 @@ export function createEach(copy: Connection, statements: readonly string[]): boo
 
 /** None for a view that reads a table without a stand-in. */
 export function knownColumns(copy: Readable, relation: string): Column[] {
-  try {
-    return allColumnsOf(copy, relation);
-  } catch {
-    return [];
-  }
+  return unlessThrown(() => allColumnsOf(copy, relation), []);
 }
 
 export function isOwn(statement: string): boolean {

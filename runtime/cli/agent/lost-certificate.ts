@@ -1,6 +1,7 @@
 /** A member whose certificate is missing or damaged gets another, and keeps its database and settings. */
-import { createPublicKey, type KeyObject } from "node:crypto";
+import { createPublicKey } from "node:crypto";
 import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import type { NodeConfig, TlsFiles } from "../../engine/config/node-config.ts";
 import { askIssuer } from "../../engine/joining/ask-issuer.ts";
 import { welcomeSchema } from "../../engine/joining/messages.ts";
@@ -51,12 +52,8 @@ export async function certifyOwnKey(
   const { certFile, keyFile } = config.gossip.tls as TlsFiles;
   const authority = ownAuthority(config);
   if (authority === null) return false;
-  let publicKey: KeyObject;
-  try {
-    publicKey = createPublicKey(readFileSync(keyFile));
-  } catch {
-    return false;
-  }
+  const publicKey = unlessThrown(() => createPublicKey(readFileSync(keyFile)), null);
+  if (publicKey === null) return false;
   const cert = await issueCertificate(authority, {
     name: config.name,
     cluster: clusterNameIn(config.db.path) ?? cluster,

@@ -4,6 +4,7 @@
  */
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import { hasProc } from "../../base/process/process-table.ts";
 import { isAddress } from "../../engine/config/backup-place.ts";
 import { runningPid } from "../../node/pid-file.ts";
@@ -74,11 +75,7 @@ function isBackupTarget(file: string, flags: BackupFlags): boolean {
 
 /** Null if the path is not a readable folder. */
 function entriesOf(path: string): readonly string[] | null {
-  try {
-    return readdirSync(path);
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => readdirSync(path), null);
 }
 
 interface NodeHere {

@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, realpathSync, type Stats, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { runningPid } from "../../node/pid-file.ts";
 
@@ -43,11 +44,7 @@ export function otherNodeUser({ config, files, settings }: LoadedConfig): NodeUs
 }
 
 export function statIfPossible(path: string): Stats | null {
-  try {
-    return statSync(path);
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => statSync(path), null);
 }
 
 /** From proc_pid_status(5), since a service manager can give a process groups that its user lacks. */

@@ -5,6 +5,7 @@
  * A journal has two names (hard links): one from the file's path, which finds it after the file was corrected, and one
  * from the file's first bytes, which finds it for a copy. A run locks both names.
  */
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import { isRecent } from "../../../core/clock/stored-time.ts";
 import { createHash, randomUUID } from "node:crypto";
 import {
@@ -151,12 +152,8 @@ export class Journal {
   }
 
   #read(): void {
-    let text: string;
-    try {
-      text = readFileSync(this.#path, "utf8");
-    } catch {
-      return;
-    }
+    const text = unlessThrown(() => readFileSync(this.#path, "utf8"), null);
+    if (text === null) return;
     for (const json of text.split("\n")) {
       let line: Line;
       try {

@@ -2,8 +2,9 @@
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
-import { type SchemaObject, storedObjects } from "../../../core/schema/schema-source.ts";
+import { storedObjects } from "../../../core/schema/schema-source.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import { catalogIn, catalogNames, withoutCatalog } from "../../engine/catalog/schema.ts";
 import { freePorts, isFree } from "../../lab/cluster/free-ports.ts";
@@ -30,12 +31,8 @@ const firstDatabase = join(devFolder, "n1.db");
 
 /** A name of the catalog that the project uses itself, in its schema file or its data. */
 export function takenName(schema: string): string | undefined {
-  let stored: readonly SchemaObject[] = [];
-  try {
-    stored = storedObjects(storedSchema(firstDatabase));
-  } catch {
-    // The node creates a missing file, and reports a damaged one.
-  }
+  // The node creates a missing file, and reports a damaged one.
+  const stored = unlessThrown(() => storedObjects(storedSchema(firstDatabase)), []);
   if (catalogIn(stored).length > 0) return undefined;
   const own = [...stored, ...withoutCatalog(storedObjects([schema]))];
   return own.find(({ name }) => catalogNames().has(foldCase(name)))?.name;

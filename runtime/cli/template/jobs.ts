@@ -1,6 +1,7 @@
 /** Reads the arguments of `patina template`. */
 import { realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import { systemReason, usageError } from "../common/exit-codes.ts";
 
 /** `SRC:DST[:COMMAND]`. */
@@ -110,9 +111,5 @@ function checkPaths({ source, target }: Spec): void {
 
 /** The path with symlinks resolved, if the file exists. */
 export function realPath(path: string): string {
-  try {
-    return realpathSync(path);
-  } catch {
-    return resolve(path);
-  }
+  return unlessThrown(() => realpathSync(path), resolve(path));
 }

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import { type ReloadOutcome, runningPid } from "../../node/pid-file.ts";
 import { addressRefusal } from "../../engine/transport/credentials.ts";
 import {
@@ -177,12 +178,8 @@ function configuredNode(
     throw usageError(`${config}: no [gossip.tls] section, so there are no files to replace`);
   }
   const { caFile: ca, certFile: cert, keyFile: key } = gossip.tls;
-  let there: string | null = null;
-  try {
-    there = readCertificate(readFileSync(cert)).name;
-  } catch {
-    // The certificate is missing or broken, so it should be replaced anyway.
-  }
+  // A certificate that is missing or broken should be replaced anyway.
+  const there = unlessThrown(() => readCertificate(readFileSync(cert)).name, null);
   if (there !== null && there !== flags.name) {
     throw usageError(`${config} is the configuration of the node ${there}, not of ${flags.name}`);
   }

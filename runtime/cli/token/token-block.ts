@@ -1,5 +1,6 @@
 /** Removes an `[[api.tokens]]` block from a configuration file, and keeps the rest of its layout and comments. */
 import { parse } from "smol-toml";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 
 /** The lists of tokens under `[api]`. */
 const lists = ["tokens", "host_tokens"];
@@ -44,11 +45,7 @@ function commentsAbove(lines: readonly string[], at: number): number {
 }
 
 function nameIn(block: string): unknown {
-  try {
-    return Object.values((parse(block) as Tokens).api ?? {})[0]?.[0]?.name;
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => Object.values((parse(block) as Tokens).api ?? {})[0]?.[0]?.name, null);
 }
 
 /** Whether both texts parse as TOML and differ only by the tokens with that name. */

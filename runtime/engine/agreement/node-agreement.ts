@@ -1,6 +1,7 @@
 /** Agreement on the main thread: learns the group from the catalog, and writes the mirror while this node leads. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, failure, isForNode, type Result } from "../../../core/agreement/commands.ts";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import type { Head } from "../../../core/wire/turn-messages.ts";
 import { checkpointKey, groupKey, parseCheckpoint } from "../../../core/agreement/checkpoint.ts";
 import { concernsHolders } from "../../../core/agreement/holders.ts";
@@ -123,11 +124,7 @@ export class NodeAgreement extends AgreementCaller {
   /** Undefined if the table cannot be read. The catalog reports that, and then that any key may have changed. */
   #read<T>(work: (reader: TableReader) => T): T | undefined {
     const reader = this.catalog?.state.file.reader;
-    try {
-      return reader?.snapshot(() => work(reader));
-    } catch {
-      return undefined;
-    }
+    return unlessThrown(() => reader?.snapshot(() => work(reader)), undefined);
   }
 
   take(output: HostOutput): void {

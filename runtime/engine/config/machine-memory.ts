@@ -6,17 +6,14 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { posix } from "node:path";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 
 export function machineMemory(): number {
   return Math.min(totalmem(), process.constrainedMemory() || Infinity, cgroupLimit(textOrEmpty));
 }
 
 function textOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  return unlessThrown(() => readFileSync(path, "utf8"), "");
 }
 
 /**

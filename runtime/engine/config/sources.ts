@@ -5,6 +5,7 @@ import { isObject } from "../../../core/base/is-object.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { nearest } from "../../../core/base/nearest.ts";
 import { oddSignIn } from "../../../core/base/confusables.ts";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import { type ConfigErrors, ConfigError } from "./config-error.ts";
 import { NotTextError, readText } from "./read-text.ts";
 import { sections, type Setting, settings } from "./settings.ts";
@@ -130,11 +131,7 @@ function fromText({ form }: Setting, text: string): unknown {
         .map((part) => part.trim())
         .filter((part) => part !== "");
     case "tables":
-      try {
-        return JSON.parse(text) as unknown;
-      } catch {
-        return text;
-      }
+      return unlessThrown(() => JSON.parse(text) as unknown, text);
     case "text":
       return text;
   }

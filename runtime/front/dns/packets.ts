@@ -4,6 +4,7 @@
  */
 import { isIP, isIPv4 } from "node:net";
 import dnsPacket, { type Answer, type OptAnswer } from "dns-packet";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 
 export const rcodes = {
   ok: 0,
@@ -120,7 +121,8 @@ export function ipOf(hex: string): string {
 /** Null if the message gets no reply: it has no header, or is itself a reply. */
 export function readQuery(message: Buffer, isTcp: boolean): Query | null {
   if (message.length < headerBytes || (message.readUInt8(2) & 0x80) !== 0) return null;
-  const packet = decoded(message);
+  const packet =
+    message.length > maxQueryBytes ? null : unlessThrown(() => dnsPacket.decode(message), null);
   const options = (packet?.additionals ?? []).filter((one): one is OptAnswer => one.type === "OPT");
   const [edns] = options;
   const hasEdns = edns !== undefined;
@@ -152,14 +154,6 @@ export function readQuery(message: Buffer, isTcp: boolean): Query | null {
     maxReplyBytes: isTcp ? maxTcpBytes : offered,
     rcode: (edns?.ednsVersion ?? 0) > 0 ? rcodes.badVersion : isServed ? rcodes.ok : rcodes.refused,
   };
-}
-
-function decoded(message: Buffer): dnsPacket.Packet | null {
-  try {
-    return message.length > maxQueryBytes ? null : dnsPacket.decode(message);
-  } catch {
-    return null;
-  }
 }
 
 const scratch = Buffer.allocUnsafe(maxTcpBytes);

@@ -4,6 +4,7 @@
  * mentioned otherwise. The bytecode is reliable, because it opens what it reads (sqlite.org/opcode.html).
  */
 import type { DatabaseSync } from "node:sqlite";
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { eachPart } from "../../../../core/sql/sql-text.ts";
@@ -142,11 +143,7 @@ export class OpenedTables {
   }
 
   #programOf(sql: string): Program | null {
-    try {
-      return explain(this.#copy, sql)();
-    } catch {
-      return null;
-    }
+    return unlessThrown(() => explain(this.#copy, sql)(), null);
   }
 }
 

@@ -1,6 +1,7 @@
 /** Runs `core/catalog`'s machine: it restores this node's rows, obeys removals, and reaps dead nodes. */
 import { unreachable } from "../../../../core/base/assert.ts";
 import type { Address } from "../../../../core/base/ids.ts";
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import { defaultKeeperConfig } from "../../../../core/catalog/config.ts";
 import { Keeper, type KeeperEvent } from "../../../../core/catalog/keeper.ts";
 import type { CatalogView, KeeperEffect, Step } from "../../../../core/catalog/view.ts";
@@ -106,11 +107,7 @@ export class KeeperHost {
   /** Null if the tables cannot be read. Once they can, the state reports that every node has changed. */
   #read<T>(work: (reader: TableReader) => T): T | null {
     const { reader } = this.#options;
-    try {
-      return reader.snapshot(() => work(reader));
-    } catch {
-      return null;
-    }
+    return unlessThrown(() => reader.snapshot(() => work(reader)), null);
   }
 
   #isRemoved(registration: string): boolean {

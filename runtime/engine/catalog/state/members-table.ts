@@ -1,5 +1,6 @@
 /** Keeps the local table `catalog_members` equal to the members in memory, for the view `catalog_health`. */
 import { isDeepStrictEqual } from "node:util";
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import type { OverlaidTable } from "../../readers/overlay.ts";
 import type { Logger } from "../../observe/logger.ts";
 import type { MemberInfo, NodeService, Statement } from "../../service/node-service.ts";
@@ -66,12 +67,8 @@ export class MembersTable {
   }
 
   #findLate(): void {
-    let addrs: string[] = [];
-    try {
-      addrs = this.#differing();
-    } catch {
-      // The write fails too, and says why.
-    }
+    // If the read fails, the write fails too, and says why.
+    const addrs = unlessThrown(() => this.#differing(), []);
     const rows = addrs
       .flatMap((addr) => this.#members.get(addr) ?? [])
       .map((member) => ({ addr: member.addr, name: member.name, state: stateOf(member) }));

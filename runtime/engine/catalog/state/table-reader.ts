@@ -1,6 +1,7 @@
 /** Reads rows of the catalog's tables. SQL and peers can write them, so what does not fit is left out and logged. */
 import Database from "better-sqlite3";
 import { memoize } from "../../../../core/base/memoize.ts";
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import { compareText } from "../../../../core/crdt/value-order.ts";
 import type { Logger } from "../../observe/logger.ts";
 import { ReadConnection } from "../../readers/read-connection.ts";
@@ -382,12 +383,8 @@ function validItems<T>(
 }
 
 function parsed(text: string): object | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" ? value : null;
-  } catch {
-    return null;
-  }
+  const value = unlessThrown((): unknown => JSON.parse(text), null);
+  return typeof value === "object" ? value : null;
 }
 
 function isAddress(value: unknown): value is { Address: string; Port: number } {

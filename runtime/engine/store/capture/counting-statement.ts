@@ -6,6 +6,7 @@
  * the initial value. Nodes that insert the row at once then get the sum that they would get one after the other.
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { isCount } from "../../../../core/crdt/policies.ts";
 import type { Token } from "../../../../core/sql/sql-tokens.ts";
@@ -98,7 +99,10 @@ export class CountingStatement {
     const columns = [...plan.keyNames, ...plan.dataNames].map((column) => `? AS ${column}`);
     const text = `WITH r AS (SELECT ${columns.join()}), excluded AS (SELECT ${columns.join()})
       SELECT (SELECT CAST((${sql}) AS INTEGER) FROM r) FROM excluded`;
-    const select = unlessRefused(() => this.#db.prepare(text).pluck().safeIntegers() as Statement);
+    const select = unlessThrown(
+      () => this.#db.prepare(text).pluck().safeIntegers() as Statement,
+      null,
+    );
     return { select, parameters };
   }
 
@@ -136,14 +140,6 @@ function evaluate(
 ): unknown {
   const given = parameters as Readonly<Record<number | string, Value>>;
   const bound = [...row, ...row, ...probe.parameters.map((name) => given[name] ?? null)];
-  return unlessRefused(() => probe.select?.get(bound.map(toSqlExact)));
-}
-
-/** The statement never evaluated the expression for this row, so an error in that must not fail it. */
-function unlessRefused<T>(work: () => T): T | null {
-  try {
-    return work();
-  } catch {
-    return null;
-  }
+  // The statement never evaluated the expression for this row, so an error in that must not fail it.
+  return unlessThrown(() => probe.select?.get(bound.map(toSqlExact)), null);
 }

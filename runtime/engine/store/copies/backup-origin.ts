@@ -1,4 +1,5 @@
 /** A backup's metadata: one row in a table that only backups have. Releases that do not know the table ignore it. */
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import { takeApart } from "../../../../core/schema/schema-text.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -76,9 +77,5 @@ function originOf(db: Db): BackupOrigin | null {
   const there = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_backup'").get();
   if (there === undefined) return null;
   const about = db.prepare("SELECT about FROM patina_backup").pluck().get();
-  try {
-    return JSON.parse(about as string) as BackupOrigin;
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => JSON.parse(about as string) as BackupOrigin, null);
 }

@@ -5,6 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import type { ActorId, NodeId } from "../../../../core/base/ids.ts";
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import type { Engine } from "./engine.ts";
 import { isCopy, isSameDevice } from "../file/file-identity.ts";
 import { StoreOpenError } from "./open-database.ts";
@@ -83,9 +84,5 @@ export function renew(engine: Engine, renewal: Renewal, options: RenewalOptions)
 
 /** An id that changes with each boot of the operating system; "" if unavailable. */
 export function readBootId(): string {
-  try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
-  } catch {
-    return "";
-  }
+  return unlessThrown(() => readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim(), "");
 }

@@ -1,5 +1,6 @@
 /** Finds the route of a request. */
 import { parse } from "node:querystring";
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { Access } from "../../../engine/service/permissions.ts";
 import type { Handler } from "../api-context.ts";
@@ -92,9 +93,5 @@ function decodePath(path: string): string {
 
 /** A value such as `LIKE '%ab%'`, which its sender has not encoded, is taken as it is. */
 function decodeIfValid(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+  return unlessThrown(() => decodeURIComponent(text), text);
 }

@@ -1,4 +1,5 @@
 /** One program on one host, under a supervisor such as systemd. */
+import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import type { ProgramExit, ProgramLine, ProgramOptions } from "../../../../sim/module/programs.ts";
 import type { ExitStatus, Process, ProcessOptions } from "../../os/kernel/process.ts";
 import type { Bridge } from "../nodes/bridge.ts";
@@ -163,9 +164,5 @@ export class Service {
 
 function jsonOf(text: string): unknown {
   if (!/^\s*[{[]/.test(text)) return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return unlessThrown((): unknown => JSON.parse(text), undefined);
 }

@@ -3,6 +3,7 @@
  * writes (`late-writes.ts`). Each record is a row of the cluster's schema table.
  */
 import * as v from "valibot";
+import { unlessThrown } from "../../../../../core/base/unless-thrown.ts";
 import { keywordAt, wordsOf } from "../../../../../core/sql/token-lists.ts";
 import type { Engine } from "../../database/engine.ts";
 import type { Chunk, Op } from "../../../../../core/node/store.ts";
@@ -82,11 +83,7 @@ const recordForm = v.object({
 
 /** A peer may have written any text. */
 export function isRepeatable(sql: string): boolean {
-  try {
-    return ["UPDATE", "DELETE"].includes(keywordAt(wordsOf(sql), 0));
-  } catch {
-    return false;
-  }
+  return unlessThrown(() => ["UPDATE", "DELETE"].includes(keywordAt(wordsOf(sql), 0)), false);
 }
 
 export type ConversionStep = v.InferOutput<typeof stepForm>;
