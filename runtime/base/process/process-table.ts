@@ -1,6 +1,6 @@
 /** Describes the machine's processes, from Linux's /proc or else from ps(1). */
 import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 
 export const hasProc = existsSync("/proc/self/stat");
 
@@ -52,4 +52,14 @@ function ps(...args: string[]): string[][] | null {
   // It exits with 1, silently, if no process matches.
   if (status === null || (status !== 0 && stderr !== "")) return null;
   return stdout.split("\n").map((line) => line.match(/\S+/g) ?? []);
+}
+
+/** Compares inodes, because a process in a container sees other files under the same paths. Needs `/proc`. */
+export function seesSameFile(pid: number | string, path: string): boolean {
+  try {
+    const [here, there] = [statSync(path), statSync(`/proc/${pid}/root${path}`)];
+    return here.dev === there.dev && here.ino === there.ino;
+  } catch {
+    return false;
+  }
 }

@@ -2,10 +2,10 @@
  * `patina backup FILE`, through the API of the running node. A node that runs as a service can write only next to its
  * database, and has a private `/tmp`. In that case it writes the backup there, and this command moves it to FILE.
  */
-import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { unlessThrown } from "../../../core/base/unless-thrown.ts";
-import { hasProc } from "../../base/process/process-table.ts";
+import { hasProc, seesSameFile } from "../../base/process/process-table.ts";
 import { isAddress } from "../../engine/config/backup-place.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import type { PatinaClient } from "../../client/client.ts";
@@ -100,7 +100,7 @@ async function backUp(client: PatinaClient, path: string, node: NodeHere | null)
     await client.backup(path);
     return;
   }
-  if (seesFolder(node.pid, dirname(path))) {
+  if (!hasProc || seesSameFile(node.pid, dirname(path))) {
     try {
       await client.backup(path);
       return;
@@ -126,17 +126,6 @@ function isWritable(folder: string): boolean {
   try {
     accessSync(folder, constants.W_OK | constants.X_OK);
     return true;
-  } catch {
-    return false;
-  }
-}
-
-/** Whether the process sees the same folder at this path. This can be checked only on Linux. */
-function seesFolder(pid: number, folder: string): boolean {
-  if (!hasProc) return true;
-  try {
-    const [here, there] = [statSync(folder), statSync(`/proc/${pid}/root${folder}`)];
-    return here.dev === there.dev && here.ino === there.ino;
   } catch {
     return false;
   }

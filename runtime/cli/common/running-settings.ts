@@ -2,16 +2,9 @@
  * Finds the settings of a running node. Its configuration file may be incomplete without the environment, command line
  * and working directory from its service manager, while a user in a shell names only the file.
  */
-import {
-  existsSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  statSync,
-} from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
-import { hasProc } from "../../base/process/process-table.ts";
+import { hasProc, seesSameFile } from "../../base/process/process-table.ts";
 import { type ConfigSources, usualFilesFor } from "../../engine/config/load-config.ts";
 import { servedUrlOf } from "./served-url.ts";
 
@@ -76,15 +69,8 @@ function runningNode(pid: string): ConfigSources | null {
   }
 }
 
-/** Compares inodes, because a process in a container sees other files under the same paths. */
 function isSameFile(own: string, its: string | null, pid: string): boolean {
-  if (its !== own) return false;
-  try {
-    const [here, there] = [statSync(own), statSync(`/proc/${pid}/root${its}`)];
-    return here.dev === there.dev && here.ino === there.ino;
-  } catch {
-    return false;
-  }
+  return its === own && seesSameFile(pid, own);
 }
 
 function settingsIn(env: NodeJS.ProcessEnv): [string, string | undefined][] {

@@ -1,23 +1,14 @@
 /** `patina left-out`: the writes that a node could not bring into the cluster. */
 import type { PatinaClient } from "../../client/client.ts";
 import { leftOutTable } from "../../base/sqlite/text/left-out-columns.ts";
+import type { StoredEntry } from "../../engine/store/database/left-out-table.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { plural } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
 
-/** A row of `patina_left_out`. `key`, `values` and `row` are JSON objects. */
-interface Entry {
-  readonly id: number;
-  readonly table: string;
-  readonly key: string;
-  readonly action: string;
-  readonly values: string;
-  readonly row: string | null;
-  readonly reason: string;
-  readonly written_at: string | null;
-}
+type Entry = Omit<StoredEntry, "source">;
 
 export interface LeftOutFlags extends NodeFlags {
   readonly all?: true;

@@ -19,14 +19,10 @@ export interface QueryFlags extends SqlFlags {
   readonly json?: true;
 }
 
-export interface ExecFlags extends SqlFlags {
-  readonly columns?: true;
-  readonly format: RowFormat;
-  readonly timeout?: number;
+export interface ExecFlags extends QueryFlags {
   readonly wait?: number | "all" | "decided";
   readonly mustChange?: true;
   readonly waitTimeout?: number;
-  readonly json?: true;
 }
 
 /** @throws CliError */

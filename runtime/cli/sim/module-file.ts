@@ -15,6 +15,7 @@ import { withProgramFiles } from "../../lab/whole/programs/program-files.ts";
 import type { ProtocolFiles } from "../../lab/run/protocol-files.ts";
 import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
 import { hookUserImports, loadError } from "../../engine/config/user-module.ts";
+import type { RunPlan } from "./run-task.ts";
 
 /** Taken before any module is loaded. */
 const builtInGlobals = new Set(Object.getOwnPropertyNames(globalThis));
@@ -35,14 +36,9 @@ export function moduleFingerprint(path: string): string[] {
 }
 
 /** @throws CliError if the file does not exist (exit 2), or is not a valid module (exit 3) */
-export async function moduleOf(plan: {
-  readonly use: string | null;
-  readonly program?: readonly string[];
-  readonly workload?: string;
-  readonly baseline?: boolean;
-  readonly tolerates?: Tolerance;
-  readonly doublecheck: boolean;
-}): Promise<SimModule | undefined> {
+export async function moduleOf(
+  plan: Pick<RunPlan, "use" | "program" | "workload" | "baseline" | "tolerates" | "doublecheck">,
+): Promise<SimModule | undefined> {
   if (plan.program !== undefined)
     return withPrograms((await moduleOf({ ...plan, program: undefined })) ?? {}, plan.program);
   if (plan.use === null)

@@ -1,4 +1,5 @@
 /** Messages between the node and its backup process, which answers one command and is then done. */
+import type { Made } from "./make-backup.ts";
 import type { Head } from "./manifest.ts";
 
 export interface BackupCalls {
@@ -17,14 +18,8 @@ export interface BackupCommand {
 }
 
 export type BackupAnswer =
-  | {
+  | (Omit<Made, "base"> & {
       readonly type: "made";
-      readonly name: string;
-      readonly madeMs: number;
-      readonly bytes: number;
-      readonly readBytes: number;
-      readonly storedBytes: number;
-      readonly damagedPacks: readonly string[];
       /** Why old backups could not be removed; null if they were, or there was nothing to do. */
       readonly notCollected: string | null;
       /**
@@ -32,7 +27,7 @@ export type BackupAnswer =
        * none.
        */
       readonly unrelated: string | null;
-    }
+    })
   /** A recent enough backup already exists. */
   | { readonly type: "there"; readonly madeMs: number }
   /** @param why one line, including advice on what to do. */

@@ -9,9 +9,6 @@
 import type { Address } from "../../../core/base/ids.ts";
 import type { MemberState, Plane, Silence } from "../../../core/node/event.ts";
 import {
-  type OutdatedReason,
-  type TraceCensus,
-  type TraceChange,
   traceFormat,
   traceLine,
   type TraceEvent,
@@ -31,37 +28,9 @@ export type LiveEvent =
       readonly epoch: number;
     }
   | { readonly k: "silence"; readonly about: Address; readonly silence: Silence | null }
-  | {
-      readonly k: "commit";
-      readonly actor: string;
-      readonly version: number;
-      /** The hybrid logical clock stamp, as 16 hex digits. */
-      readonly hlc: string;
-      readonly changes: readonly TraceChange[];
-      readonly census?: TraceCensus;
-    }
-  | {
-      readonly k: "apply";
-      readonly actor: string;
-      readonly version: number;
-      readonly via: "gossip" | "sync" | "snapshot";
-      readonly won: number;
-      readonly lost: number;
-    }
-  | {
-      readonly k: "buffer";
-      readonly actor: string;
-      readonly version: number;
-      readonly have: number;
-      readonly of: number;
-    }
-  | { readonly k: "need"; readonly actor: string; readonly from: number; readonly to: number }
-  | LiveState
-  | { readonly k: "collect"; readonly era: number }
-  | { readonly k: "outdated"; readonly why: OutdatedReason }
+  | Unnumbered<"commit" | "apply" | "buffer" | "need" | "state">
+  | Unnumbered<"collect" | "outdated" | "move" | "schema">
   | { readonly k: "snapshot"; readonly from: Address }
-  | { readonly k: "move"; readonly region: string; readonly actor: string }
-  | { readonly k: "schema"; readonly hash: string }
   | { readonly k: "leave" };
 
 interface LiveMessage {
@@ -71,14 +40,12 @@ interface LiveMessage {
   readonly bytes: number;
 }
 
-export interface LiveState {
-  readonly k: "state";
-  readonly hash: string;
-  readonly heads: Readonly<Record<string, number>>;
-  readonly gaps: number;
-  readonly rows: number;
-  readonly waiting?: 1;
-}
+/** The trace's events of these kinds, without their time and node. */
+type Unnumbered<Kind> = Kind extends unknown
+  ? Omit<Extract<TraceEvent, { k: Kind }>, "t" | "n">
+  : never;
+
+export type LiveState = Unnumbered<"state">;
 
 /** What is known of a node by its address. */
 export interface LiveNode {

@@ -48,14 +48,7 @@ export class TransportCounters {
     this.#events.rejected(from, why);
   }
 
-  counts(): {
-    readonly handshakes: number;
-    readonly handshakesRefused: number;
-    readonly datagramsSent: number;
-    readonly datagramsDropped: number;
-    readonly rejected: number;
-    readonly faults: number;
-  } {
+  counts() {
     return {
       handshakes: this.handshakes,
       handshakesRefused: this.handshakesRefused,

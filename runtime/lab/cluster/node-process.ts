@@ -121,8 +121,7 @@ export class NodeProcess {
     this.#process.kill(signal);
   }
 
-  /** Takes statements in any form that the API accepts. @returns the response's JSON. */
-  /** Returns the answer, even if it is a refusal. */
+  /** Takes statements in any form that the API accepts. Returns the answer, even if it is a refusal. */
   async transact(statements: readonly unknown[], query = ""): Promise<TransactionAnswer> {
     const answer = await this.post(`/v1/transactions${query}`, statements);
     return (await answer.json()) as TransactionAnswer;

@@ -21,6 +21,7 @@ import type {
   ReceiveOutcome,
   VersionRange,
 } from "../../../core/node/store.ts";
+import type { Disk } from "../../../sim/store/store-factory.ts";
 import { storedStatements } from "../../engine/store/file/stored-statements.ts";
 import { SchemaRefusedError } from "../../engine/store/schema/schema-refusal.ts";
 import { type FileLook, readFileContents } from "../../engine/store/file/file-contents.ts";
@@ -45,16 +46,7 @@ import { thresholdsOf, usualThresholds } from "../../base/process/thresholds.ts"
 /** Options shared by all stores; the omitted ones are set on each open. */
 export type SqliteDiskOptions = Omit<SqliteStoreOptions, "path" | "actor" | "node" | "schema">;
 
-/** The arguments and result of opening a disk, as in `sim/store/store-factory.ts`. */
-export interface DiskOpening {
-  readonly schema: readonly string[];
-  readonly freshActor: ActorId;
-  readonly freshNodeId: NodeId;
-  readonly wallMs: number;
-  readonly region?: string;
-  readonly name?: string;
-}
-
+/** The result of opening a disk, as in `sim/store/store-factory.ts`. */
 export interface OpenedDisk {
   readonly store: DiskStore;
   readonly nodeId: NodeId;
@@ -311,7 +303,7 @@ export class SqliteDisk {
     return `${this.#base}.${this.#generation}.db`;
   }
 
-  open(opening: DiskOpening): OpenedDisk {
+  open(opening: Parameters<Disk["open"]>[0]): OpenedDisk {
     const { schema, freshActor, freshNodeId, wallMs, region = "", name = "" } = opening;
     assert(this.#store === null, "a disk is not opened twice");
     this.#name = name;

@@ -517,12 +517,6 @@ export class NetRequests {
     return this.#parts.host?.replica.awaitedMembers(readClocks()) ?? [];
   }
 
-  /** Asks for rounds until a purge has covered all that this node holds now. */
-  async purgeSoon(): Promise<void> {
-    await this.#awaitCommits();
-    this.#parts.purges?.schedule.want(performance.now());
-  }
-
   /** See `NodeService.purge`. @returns null if purges are turned off */
   async purge(timeoutMs: number): Promise<MemberErasure[] | null> {
     const { purges } = this.#parts;
