@@ -2,7 +2,7 @@
  * The rows about broadcast, measured with whole replicas: every node writes in turn, 100 bytes of
  * text a row, in the same simulated LAN as the rows about membership.
  */
-import { type BroadcastFigures, measureBroadcast } from "../../sim/labs/gossip.ts";
+import { type BroadcastFigures, measureBroadcast } from "./broadcast.ts";
 import { bySize, type Row, seedsBySize } from "./swim-row.ts";
 
 /** Messages of one seed: enough for the tree to settle and for a median. */

@@ -11,11 +11,12 @@ import { formatTable } from "../../runtime/cli/common/table.ts";
 import { createRun } from "../../sim/run/run.ts";
 import { buildScenario, findBuiltIn } from "../../sim/built-in/built-in.ts";
 import { TraceBuilder } from "../../visualizer/model/ingest/ingest.ts";
-import { type Trace, traceMemory } from "../../visualizer/model/trace.ts";
+import type { Trace } from "../../visualizer/model/trace.ts";
 import { buildIndex } from "../../visualizer/model/trace-index.ts";
 import { formatBytes, formatCount, median, percentile } from "../../runtime/cli/common/format.ts";
 import { ensureBundle, readAssets } from "../../runtime/front/http/pages/bundle.ts";
 import { startReplayServer } from "../../runtime/cli/replay/server.ts";
+import { traceMemory } from "./trace-memory.ts";
 import { measurePage, type PageFigures } from "./ui-page.ts";
 
 const scenarioName = "churn-100";

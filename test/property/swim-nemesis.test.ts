@@ -1,7 +1,7 @@
 /** Membership under random trouble: crashes, restarts, lost disks, standstills, blocked I/O, leaves and cuts both ways and one way. */
 import { describe, expect, test } from "vitest";
 import { fastProfile, wanProfile } from "../../core/swim/config.ts";
-import { type NemesisOptions, runNemesis } from "../../sim/labs/swim/nemesis.ts";
+import { type NemesisOptions, runNemesis } from "../support/swim-nemesis.ts";
 
 function expectPeace(options: NemesisOptions): void {
   const { violations, disagreements, faults } = runNemesis(options);

@@ -1,7 +1,7 @@
 /** Seeds of the membership lab that once went wrong, each with its story. */
 import { expect, test } from "vitest";
 import { crash } from "../../sim/labs/swim/figures.ts";
-import { runNemesis } from "../../sim/labs/swim/nemesis.ts";
+import { runNemesis } from "../support/swim-nemesis.ts";
 import { loadSwitchable } from "../search/mutants/switchable.ts";
 
 test("SW09, SW17: nx13: poor health made pings so rare that one member kept a refuted suspicion for 7 s", async () => {
@@ -16,9 +16,10 @@ test("SW09, SW17: nx13: poor health made pings so rare that one member kept a re
     find: "this.#longer--;\n    this.skip(now, true, out);",
     replace: "this.#longer--;\n    this.skip(now, false, out);",
   };
-  const copy = await loadSwitchable<{ runNemesis: typeof runNemesis }>("sim/labs/swim/nemesis.ts", [
-    mutant,
-  ]);
+  const copy = await loadSwitchable<{ runNemesis: typeof runNemesis }>(
+    "test/support/swim-nemesis.ts",
+    [mutant],
+  );
   const undone = copy.withMutant(mutant.name, () => copy.module.runNemesis(options));
   expect(undone.calmAfterSec, "the seed no longer needs these pings").toBeGreaterThanOrEqual(4);
 });

@@ -212,17 +212,3 @@ export function actorName(trace: Trace, id: string): string {
 export function nodeName(trace: Trace, n: number): string {
   return trace.nodes[n]?.name ?? `n${n}`;
 }
-
-/** All memory that the trace holds, in bytes: its columns exactly, its strings at two bytes a unit. */
-export function traceMemory(trace: Trace): number {
-  let bytes = 0;
-  const visit = (value: unknown): void => {
-    if (ArrayBuffer.isView(value)) bytes += value.byteLength;
-    else if (typeof value === "string") bytes += 16 + value.length * 2;
-    else if (Array.isArray(value)) for (const item of value) visit(item);
-    else if (typeof value === "object" && value !== null)
-      for (const item of Object.values(value)) visit(item);
-  };
-  visit(trace);
-  return bytes;
-}

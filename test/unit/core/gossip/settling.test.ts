@@ -1,6 +1,6 @@
 /** The tree of a whole simulated cluster: what it costs. */
 import { expect, test } from "vitest";
-import { measureBroadcast } from "../../../../sim/labs/gossip.ts";
+import { measureBroadcast } from "../../../../bench/sim/broadcast.ts";
 
 test.each(["a", "b"])(
   "GO08: a hundred nodes that write in turn get each message once, seed %s",

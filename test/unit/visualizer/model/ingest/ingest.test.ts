@@ -1,6 +1,7 @@
 /** Traces into columns: every kind of event, any cutting, and what becomes of damaged files. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { traceMemory } from "../../../../../bench/sim/trace-memory.ts";
 import { Kind, kindNames } from "../../../../../visualizer/model/kinds.ts";
 import {
   nodeName,
@@ -9,7 +10,6 @@ import {
   planeOf,
   sideObject,
   type Trace,
-  traceMemory,
 } from "../../../../../visualizer/model/trace.ts";
 import { buildIndex } from "../../../../../visualizer/model/trace-index.ts";
 import { actors, commit, header, lines, readBytes, readTrace, traceOf } from "../../read.ts";

@@ -2,10 +2,10 @@
  * Random faults for the lab: faults of every kind start and end, all drawn from one seed, and then all are lifted. The
  * invariants are checked throughout, and afterwards all nodes must agree.
  */
-import type { Rng } from "../../../core/base/rng.ts";
-import { lanProfile, type SwimConfig } from "../../../core/swim/config.ts";
-import { SwimLab } from "./lab.ts";
-import { disagreements } from "./measure.ts";
+import type { Rng } from "../../core/base/rng.ts";
+import { lanProfile, type SwimConfig } from "../../core/swim/config.ts";
+import { SwimLab } from "../../sim/labs/swim/lab.ts";
+import { disagreements } from "../../sim/labs/swim/measure.ts";
 
 export interface NemesisOptions {
   readonly seed: string;

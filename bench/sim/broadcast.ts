@@ -6,13 +6,13 @@ import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";
-import type { Check } from "../host/check.ts";
-import type { SimNode } from "../host/node.ts";
-import type { LatencySpec } from "../network/latency.ts";
-import { regionNames } from "../network/regions.ts";
-import { createRng } from "../kernel/rng.ts";
-import { createRun, type Run } from "../run/run.ts";
-import { parseScenario } from "../scenario/parse.ts";
+import type { Check } from "../../sim/host/check.ts";
+import type { SimNode } from "../../sim/host/node.ts";
+import type { LatencySpec } from "../../sim/network/latency.ts";
+import { regionNames } from "../../sim/network/regions.ts";
+import { createRng } from "../../sim/kernel/rng.ts";
+import { createRun, type Run } from "../../sim/run/run.ts";
+import { parseScenario } from "../../sim/scenario/parse.ts";
 
 export interface BroadcastOptions {
   readonly seed: string;
