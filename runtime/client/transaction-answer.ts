@@ -8,33 +8,8 @@ export function readTransaction(text: string, read: (value: Value) => Value): un
   // Fast path: most responses have no rows.
   if (!text.includes('"rows":[')) return JSON.parse(text);
   const json = new JsonText(text);
-  return readObject(json, {
-    results: () => {
-      const rows = () => listOf(json, () => readList(json).map(read));
-      return listOf(json, () => readObject(json, { rows }));
-    },
-  });
-}
-
-/** @param special custom readers for some keys; the other values are parsed as plain JSON. */
-function readObject(json: JsonText, special: Readonly<Record<string, () => unknown>>): unknown {
-  const entries: [string, unknown][] = [];
-  json.expect("{");
-  if (json.takes("}")) return {};
-  do {
-    const name = json.string();
-    json.expect(":");
-    const read = Object.hasOwn(special, name) ? special[name] : undefined;
-    entries.push([name, read === undefined ? JSON.parse(json.skip()) : read()]);
-  } while (json.more("}"));
-  return Object.fromEntries(entries);
-}
-
-function listOf<T>(json: JsonText, read: () => T): T[] {
-  const list: T[] = [];
-  json.expect("[");
-  if (json.takes("]")) return list;
-  do list.push(read());
-  while (json.more("]"));
-  return list;
+  const plain = (): unknown => JSON.parse(json.skip());
+  const rows = () => json.items("[", () => readList(json).map(read));
+  const result = () => json.object((name) => (name === "rows" ? rows() : plain()));
+  return json.object((name) => (name === "results" ? json.items("[", result) : plain()));
 }

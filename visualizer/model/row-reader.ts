@@ -12,6 +12,7 @@ import { compareValues } from "../../core/crdt/value-order.ts";
 import { counterValue, isCount, type Tally } from "../../core/crdt/policies.ts";
 import type { MergePolicy } from "../../core/crdt/schema.ts";
 import { formatValue } from "./format.ts";
+import { holds } from "./held.ts";
 import { Policies } from "./policies.ts";
 import { sideObject, type Trace } from "./trace.ts";
 import { Joins } from "./joins.ts";
@@ -416,7 +417,5 @@ function sumOf(base: Value, terms: readonly Value[]): Value {
 }
 
 export function sees({ since, event }: Vision, version: number): boolean {
-  if (since === null) return false;
-  const from = since[version] as number;
-  return from >= 0 && from <= event;
+  return holds(since, version, event);
 }

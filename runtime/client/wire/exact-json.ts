@@ -22,13 +22,6 @@ export function exactJson(data: unknown, field = ""): string {
 /** @param read converts each value of a row @throws JsonSyntaxError */
 export function parseExactJson(text: string, read: (value: Value) => Value): unknown {
   const json = new JsonText(text);
-  const items = <T>(close: "]" | "}", item: () => T): T[] => {
-    const all: T[] = [];
-    if (json.takes(close)) return all;
-    do all.push(item());
-    while (json.more(close));
-    return all;
-  };
   const value = (): Value => {
     if (json.peek() === '"') return json.string();
     if (json.peek() === "[") return json.bytes();
@@ -37,14 +30,8 @@ export function parseExactJson(text: string, read: (value: Value) => Value): unk
   const any = (field: string): unknown => {
     if (valueFields.has(field)) return value();
     const inner = (name = ""): unknown => (rowFields.has(field) ? value() : any(name));
-    if (json.takes("[")) return items("]", inner);
-    if (!json.takes("{")) return JSON.parse(json.skip());
-    const members = items("}", () => {
-      const name = json.string();
-      json.expect(":");
-      return [name, inner(name)] as const;
-    });
-    return Object.fromEntries(members);
+    if (json.peek() === "[") return json.items("[", inner);
+    return json.peek() === "{" ? json.object(inner) : JSON.parse(json.skip());
   };
   const data = any("");
   json.end();

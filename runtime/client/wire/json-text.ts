@@ -63,6 +63,27 @@ export class JsonText {
     throw this.#unexpected(`"," or "${close}"`);
   }
 
+  /** Reads a list, or with `{` an object. `item` reads one of its items or members. */
+  items<T>(open: "[" | "{", item: () => T): T[] {
+    const close = open === "[" ? "]" : "}";
+    const all: T[] = [];
+    this.expect(open);
+    if (this.takes(close)) return all;
+    do all.push(item());
+    while (this.more(close));
+    return all;
+  }
+
+  /** Reads an object. `value` reads the value of the member with this name. */
+  object(value: (name: string) => unknown): object {
+    const members = this.items("{", () => {
+      const name = this.string();
+      this.expect(":");
+      return [name, value(name)] as const;
+    });
+    return Object.fromEntries(members);
+  }
+
   string(): string {
     this.expect('"');
     const from = this.#at;

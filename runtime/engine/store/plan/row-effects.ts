@@ -2,6 +2,7 @@
 import { takeApart } from "../../../../core/schema/schema-text.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
+import { plural } from "../../../base/plural.ts";
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
@@ -52,8 +53,8 @@ export function droppedData(
       const count = countIn(db, table, column);
       const what =
         column === null
-          ? `table ${table}: ${counted(count, "row")}`
-          : `column ${table}.${column}: ${counted(count, "value")}`;
+          ? `table ${table}: ${plural(count, "row")}`
+          : `column ${table}.${column}: ${plural(count, "value")}`;
       const text = others === null ? what : `${what}, and those of other ${others}`;
       return { kind: "dropped", table, column, count, text };
     };
@@ -91,7 +92,7 @@ export function changedData(
   const effects: DescribedEffect[] = [];
   for (const [column, { count, example }] of replaced) {
     const [was, is] = example.map((value) => shown(db, value));
-    const text = `column ${table}.${column}: ${counted(count, "value")} replaced, such as ${was} by ${is}`;
+    const text = `column ${table}.${column}: ${plural(count, "value")} replaced, such as ${was} by ${is}`;
     effects.push({ kind: "replaced", table, column, count, text });
   }
   const known = new Set([
@@ -106,10 +107,10 @@ export function changedData(
     effects.push(filledData(db, { table, column, count: rows, value }));
   }
   if (aside > 0) {
-    const text = `table ${table}: ${counted(aside, "row")} set aside (${why})`;
+    const text = `table ${table}: ${plural(aside, "row")} set aside (${why})`;
     effects.push({ kind: "aside", table, column: null, count: aside, text });
   }
-  const note = `table ${table}: a CHECK fails for ${counted(unchecked, "row")}; such rows stay, and patina_conflicts lists them`;
+  const note = `table ${table}: a CHECK fails for ${plural(unchecked, "row")}; such rows stay, and patina_conflicts lists them`;
   return { effects, notes: unchecked === 0 ? [] : [note] };
 }
 
@@ -118,7 +119,7 @@ export function filledData(db: Db, { table, column, count, value }: MadeUp): Des
     value === undefined
       ? "its DEFAULT, evaluated now"
       : `${shown(db, value)}, because it is NOT NULL without a DEFAULT`;
-  const text = `column ${table}.${column}: ${counted(count, "row")} filled with ${what}`;
+  const text = `column ${table}.${column}: ${plural(count, "row")} filled with ${what}`;
   return { kind: "filled", table, column, count, text };
 }
 
@@ -127,8 +128,4 @@ const longestValue = 40;
 function shown(db: Db, value: Value): string {
   const text = literal(db, value).replace(/\p{Cc}+/gu, " ");
   return text.length > longestValue ? `${text.slice(0, longestValue).toWellFormed()}…` : text;
-}
-
-function counted(count: number, unit: string): string {
-  return `${count.toLocaleString("en-US")} ${unit}${count === 1 ? "" : "s"}`;
 }
