@@ -1,9 +1,7 @@
 /** The absent members that a purge waits for (CT03), because it would leave them behind. */
-import type { Address } from "../base/ids.ts";
 import type { MemberRecords } from "../members/member-records.ts";
 import type { Absence } from "../members/record.ts";
 import type { Collection, Participant } from "../node/collection.ts";
-import type { Member } from "../swim/roster.ts";
 
 /** Absences that follow each other without a break put a purge off by at most this many times the wait for one. */
 const overdueTimes = 2;
@@ -45,24 +43,6 @@ export function overdueMs(
     if (patience.purgeEndMs(one) >= waitingSinceMs && wouldBeLeftBehind(one, present, collection))
       waitingSinceMs = one.sinceMs;
   return waitingSinceMs + overdueTimes * patience.purgeMs;
-}
-
-/** A member of the node's last run, or a seed, that membership has not seen yet. */
-export function unmetMember(
-  records: MemberRecords,
-  nowMs: number,
-  members: readonly Member[],
-): Address | undefined {
-  if (nowMs - records.startedMs >= records.patience.purgeMs) return undefined;
-  const known = records.absences().find((one) => one.state === "unmet");
-  if (known !== undefined) return known.address;
-  const listed = new Set(members.map(({ address }) => address));
-  const seeds = records.seeds.filter(
-    (address) => !listed.has(address) && !records.accountsFor(address),
-  );
-  // Members that are not seeds may be these seeds under other names.
-  const others = [...listed].filter((address) => !records.seeds.includes(address));
-  return seeds.length > others.length ? seeds[0] : undefined;
 }
 
 function wouldBeLeftBehind(

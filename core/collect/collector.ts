@@ -35,6 +35,7 @@ import { Leader } from "./leader.ts";
 import { LeftBehind, leftOutMs } from "./left-behind.ts";
 import { latestOf, Seniority } from "./seniority.ts";
 import { SnapshotRequest } from "./snapshot-request.ts";
+import { addressesOf } from "../members/member-view.ts";
 
 /** How long members of this node's region have to offer a snapshot before those of other regions are asked. */
 const neighboursHaveMs = 200;
@@ -131,9 +132,10 @@ export class Collector {
    * is asked in turn.
    */
   #askWhetherOver(now: Now, out: Effect[]): void {
-    const { self, members } = this.#options;
+    const { self, membership } = this.#options;
     const others = (this.#kept.value.agreed?.members ?? []).filter(
-      ({ address, nodeId }) => address !== self && members.identityOf(address)?.nodeId === nodeId,
+      ({ address, nodeId }) =>
+        address !== self && membership.identityOf(address)?.nodeId === nodeId,
     );
     if (others.length === 0) return;
     this.#ask(now, (others[this.#questions++ % others.length] as Participant).address, out);
@@ -141,15 +143,12 @@ export class Collector {
 
   /** Whether a member that is out of reach may still return with its versions as they are (CT03). */
   awaitsMember(now: Now): boolean {
-    const { members, records, forgetAfterMs } = this.#options;
-    const all = members.members();
+    const { members, membership, records, forgetAfterMs } = this.#options;
     // Without collection, a member that is down counts for as long as membership lists it.
-    const isAwaited = ({ state }: (typeof all)[number]): boolean =>
-      state === "suspect" || (state === "down" && forgetAfterMs === 0);
-    if (members.joining || all.some(isAwaited)) return true;
-    const present = all.filter(({ state }) => state === "alive");
+    const counted = forgetAfterMs === 0 ? members.possiblyRunning() : members.running();
+    if (membership.joining || counted.some(({ state }) => state !== "alive")) return true;
     if (forgetAfterMs === 0) return false;
-    return awaitedAbsences(records, now.monoMs, present, this.collection).some(() => true);
+    return awaitedAbsences(records, now.monoMs, counted, this.collection).some(() => true);
   }
 
   /** Call when the store has dropped its region. */
@@ -175,7 +174,7 @@ export class Collector {
     const { known = [] } = start;
     this.#startedMs = now.monoMs;
     if (known.length > 0 || this.collection.members.length > 1) this.#seniority.met(0);
-    if (this.#options.members.aliveCount > 0) this.#seniority.met(now.wallMs);
+    if (this.#options.membership.aliveCount > 0) this.#seniority.met(now.wallMs);
     this.#leader.start();
   }
 
@@ -186,9 +185,9 @@ export class Collector {
     this.#follower.memberChanged(now, notice, out);
     // Ask now, so that the member's first data is not refused. Not in a large cluster, where few members ever send data
     // to this one.
-    const { members, self } = this.#options;
+    const { membership, self } = this.#options;
     if (about !== self) this.#seniority.met(now.wallMs);
-    if (state !== "alive" || about === self || members.aliveCount > maxAskedEarly) return;
+    if (state !== "alive" || about === self || membership.aliveCount > maxAskedEarly) return;
     this.admits(now, about, out);
   }
 
@@ -239,11 +238,7 @@ export class Collector {
     if (this.outdated) {
       // If all that are ahead are gone, the others would wait for each other forever.
       const peers = this.#ahead().peers.filter((peer) => !this.#leftBehind.isSaidByFormer(peer));
-      return this.#options.members
-        .members()
-        .every(
-          ({ address, state }) => state === "down" || state === "left" || !peers.includes(address),
-        );
+      return !this.#options.members.running().some(({ address }) => peers.includes(address));
     }
     if (this.#follower.round !== 0) this.#follower.end();
     return true;
@@ -412,7 +407,7 @@ export class Collector {
   }
 
   #isAmong(members: readonly Participant[], address: Address): boolean {
-    const nodeId = this.#options.members.identityOf(address)?.nodeId;
+    const nodeId = this.#options.membership.identityOf(address)?.nodeId;
     return members.some((member) => member.address === address && member.nodeId === nodeId);
   }
 
@@ -469,14 +464,9 @@ export class Collector {
   #needsRebuild(now: Now, out: Effect[]): void {
     this.#leader.end();
     this.#follower.end();
-    const { self, members } = this.#options;
-    const own = members.identityOf(self)?.region;
-    const near = members
-      .members()
-      .filter(
-        ({ address, state, region }) => address !== self && state === "alive" && region === own,
-      )
-      .map(({ address }) => address);
+    const { self, members, membership } = this.#options;
+    const own = membership.identityOf(self)?.region;
+    const near = addressesOf(members.alivePeers().filter(({ region }) => region === own));
     if (near.length === 0 || near.some((address) => this.#leftBehind.isSaidBy(address))) {
       this.#snapshot.ask(now, out);
       return;
@@ -509,13 +499,8 @@ export class Collector {
         "it reports that tombstones were collected without this node; waiting for another node to confirm this";
       notify({ type: "rejected", from, plane: "sync", why }, out);
     }
-    const { self, members } = this.#options;
-    let asked = 0;
-    for (const { address, state } of members.members()) {
-      if (address === self || address === from || state !== "alive") continue;
-      this.#ask(now, address, out);
-      if (++asked === maxAskedAtOnce) return;
-    }
+    const others = addressesOf(this.#options.members.alivePeers()).filter((one) => one !== from);
+    for (const address of others.slice(0, maxAskedAtOnce)) this.#ask(now, address, out);
   }
 
   /** Reports which rounds this node has agreed to. @param told the receiver's standing, if this answers it */
@@ -534,6 +519,6 @@ export class Collector {
   }
 
   #epochOf(address: Address): number {
-    return this.#options.members.identityOf(address)?.epoch ?? 0;
+    return this.#options.membership.identityOf(address)?.epoch ?? 0;
   }
 }

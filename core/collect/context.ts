@@ -8,21 +8,12 @@ import type { CollectConfig } from "../node/config.ts";
 import type { IdSource } from "../node/ids.ts";
 import { type Collection, withRegion } from "../node/collection.ts";
 import type { RegionMark } from "../node/region.ts";
-import type { Identity } from "../swim/identity.ts";
-import type { Member } from "../swim/roster.ts";
 import type { Ledger } from "../sync/ledger.ts";
 import type { StateView } from "../sync/state-view.ts";
 import { type CollectMessage, encodeCollect, kindOfCollect } from "../wire/collect-messages.ts";
 import type { StallOf } from "../stall/stall.ts";
-
-/** What a collector needs from membership. */
-export interface Cluster {
-  readonly joining: boolean;
-  /** How many other members are alive. */
-  readonly aliveCount: number;
-  members(): readonly Member[];
-  identityOf(address: Address): Identity | undefined;
-}
+import type { MemberView } from "../members/member-view.ts";
+import type { Membership } from "../swim/membership.ts";
 
 /** What a collector needs to know about the node's regional versions. It is replaced when the node changes region. */
 export interface OwnRegion {
@@ -34,7 +25,8 @@ export interface OwnRegion {
 
 export interface CollectorOptions extends CollectConfig {
   readonly self: Address;
-  readonly members: Cluster;
+  readonly membership: Pick<Membership, "joining" | "aliveCount" | "identityOf">;
+  readonly members: MemberView;
   readonly records: MemberRecords;
   /** Takes the messages about records, which releases up to 0.5.0 send as messages of collection. */
   readonly heardRecords: (now: Now, from: Address, message: RecordMessage, out: Effect[]) => void;
@@ -118,8 +110,8 @@ export function historyBeganMs({ beganMs }: CollectorOptions, { value }: KeptCol
 }
 
 /** The leader of collection rounds: the live member whose address sorts first. */
-export function leaderOf(cluster: Cluster): Address | undefined {
-  return cluster.members().find(({ state }) => state === "alive")?.address;
+export function leaderOf(members: MemberView): Address | undefined {
+  return members.alive()[0]?.address;
 }
 
 export function sendCollect(to: Address, message: CollectMessage, out: Effect[]): void {

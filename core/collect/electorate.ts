@@ -10,15 +10,17 @@ import type { Absence } from "../members/record.ts";
 import type { MemberNotice, Now } from "../node/event.ts";
 import type { Collection, Participant, RegionRound } from "../node/collection.ts";
 import { markOf, type RegionMark } from "../node/region.ts";
-import type { Member } from "../swim/roster.ts";
-import { awaitedAbsences, overdueMs, unmetMember } from "./awaited.ts";
+import { awaitedAbsences, overdueMs } from "./awaited.ts";
 import { wallMsOfRound } from "./round.ts";
+import type { MemberView } from "../members/member-view.ts";
+import type { CollectorOptions } from "./context.ts";
 
 export type Participants =
   | { readonly ok: true; readonly members: readonly Participant[] }
   | { readonly ok: false; readonly why: string };
 
 export class Electorate {
+  readonly #members: MemberView;
   readonly #records: MemberRecords;
   readonly #witnesses: number;
   /** The largest number of other members that have been alive at the same time. */
@@ -26,7 +28,12 @@ export class Electorate {
   /** Other members that this node has ever known. At most `#witnesses` are recorded. */
   readonly #met = new Set<Address>();
 
-  constructor(records: MemberRecords, witnesses: number) {
+  constructor({
+    members,
+    records,
+    witnesses,
+  }: Pick<CollectorOptions, "members" | "records" | "witnesses">) {
+    this.#members = members;
     this.#records = records;
     this.#witnesses = witnesses;
   }
@@ -44,21 +51,19 @@ export class Electorate {
     this.#maxOthers = Math.max(this.#maxOthers, aliveCount + (state === "alive" ? 0 : 1));
   }
 
-  /** @param members all that membership lists, this node included */
-  participants(now: Now, members: readonly Member[], collection: Collection): Participants {
+  participants(now: Now, collection: Collection): Participants {
     this.#records.followMoves();
-    const suspect = members.find(({ state }) => state === "suspect");
+    const running = this.#members.running();
+    const suspect = running.find(({ state }) => state === "suspect");
     if (suspect !== undefined) return { ok: false, why: `${suspect.address} is suspect` };
-    const present = members
-      .filter(({ state }) => state === "alive")
-      .map(({ address, nodeId }): Participant => ({ address, nodeId }));
+    const present = running.map(({ address, nodeId }): Participant => ({ address, nodeId }));
     const why = this.whyWait(now, present, collection);
     if (why !== null) return { ok: false, why };
     // A node that was left behind needs this many members to confirm it.
     if (present.length < this.#witnesses && this.#mayManyReturn()) {
       return { ok: false, why: "too few members are present" };
     }
-    const unmet = unmetMember(this.#records, now.monoMs, members);
+    const unmet = this.#members.uncontacted(now.monoMs);
     if (unmet !== undefined) return { ok: false, why: `${unmet} has not been contacted yet` };
     // Hosts that are lost one after another would otherwise add up to a majority (CT26).
     const isOverdue = now.monoMs >= overdueMs(this.#records, now.monoMs, present, collection);

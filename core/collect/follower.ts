@@ -190,9 +190,11 @@ export class Follower {
   /** CT32. A member of the round that membership does not list yet may run any release. */
   #erases(now: Now, part: Part): boolean {
     if (this.#kept.value.erases === true) return true;
-    const { members, records } = this.#options;
-    const areKnown = part.members.every(({ address }) => members.identityOf(address) !== undefined);
-    return areKnown && olderMembers(members, records, now.monoMs).length === 0;
+    const { membership, members } = this.#options;
+    const areKnown = part.members.every(
+      ({ address }) => membership.identityOf(address) !== undefined,
+    );
+    return areKnown && olderMembers(members, now.monoMs).length === 0;
   }
 
   /**
@@ -220,7 +222,7 @@ export class Follower {
     { round, era, members }: Order<"close">,
     out: Effect[],
   ): string | null {
-    const { members: cluster, state, forgetAfterMs } = this.#options;
+    const { state, forgetAfterMs } = this.#options;
     if (era !== this.#kept.value.era) {
       this.#told.elsewhere(now, from, era, out);
       return "it is in another era";
@@ -235,9 +237,7 @@ export class Follower {
     if (state.quarantined || this.#options.region()?.waiting === true)
       return "versions are waiting to be applied";
     const asked = new Set(members.map(({ address }) => address));
-    const other = cluster.members().find((member) => {
-      return (member.state === "alive" || member.state === "suspect") && !asked.has(member.address);
-    });
+    const other = this.#options.members.running().find(({ address }) => !asked.has(address));
     return other === undefined
       ? this.#told.whyWait(now, members)
       : `it also knows ${other.address}`;
@@ -246,7 +246,7 @@ export class Follower {
   #close(now: Now, from: Address, { round, members }: Order<"close">, out: Effect[]): void {
     assert(round > this.round, "a member leaves a round only for a later one");
     const epochs = new Map(
-      members.map(({ address }) => [address, this.#options.members.identityOf(address)?.epoch]),
+      members.map(({ address }) => [address, this.#options.membership.identityOf(address)?.epoch]),
     );
     const own = this.#regionToTell();
     this.#part = { round, leader: from, members, epochs, agree: null, region: own };

@@ -87,17 +87,13 @@ export class PurgeInquiry {
     return [...running, ...absent, ...this.#ofForgotten()];
   }
 
-  #running(): Member[] {
-    const members = this.#options.replica.membership.members();
-    return members.filter(({ state }) => state === "alive" || state === "suspect");
-  }
-
   #ofRunning(): MemberErasure[] {
     const own = this.#options.replica.membership.identity.address;
     const cause = [...this.#answers.values()].find(
       (one) => !one.isCovered && one.why !== null,
     )?.why;
-    return [...Map.groupBy(this.#running(), ({ region }) => region).values()].flatMap((members) => {
+    const byRegion = Map.groupBy(this.#options.replica.members.running(), ({ region }) => region);
+    return [...byRegion.values()].flatMap((members) => {
       // A member may hold the writes of the asking node, and those of its own region.
       const sources = [own, ...members.map(({ address }) => address)].flatMap(
         (address) => this.#answers.get(address) ?? [],
@@ -132,7 +128,9 @@ export class PurgeInquiry {
 
   #ofForgotten(): MemberErasure[] {
     // An end also holds for the former address of a member that has run elsewhere since.
-    const running = new Map(this.#running().map((one) => [one.name, stemOf(one.nodeId)]));
+    const running = new Map(
+      this.#options.replica.members.running().map((one) => [one.name, stemOf(one.nodeId)]),
+    );
     const runs = ({ name = "", nodeId }: Partial<Known>): boolean =>
       running.has(name) && (nodeId == null || running.get(name) === stemOf(nodeId));
     const why = "it was removed from the cluster, which cannot erase its disk";

@@ -36,7 +36,7 @@ export class Leader {
     this.#options = options;
     this.#kept = kept;
     this.#give = give;
-    this.#electorate = new Electorate(options.records, options.witnesses);
+    this.#electorate = new Electorate(options);
     this.#timer = new TimerSlot(options.ids);
     this.#latest = Math.max(kept.value.era, kept.agreed);
   }
@@ -61,8 +61,8 @@ export class Leader {
 
   memberChanged(now: Now, notice: MemberNotice, out: Effect[]): void {
     const { about, state } = notice;
-    const { self, members } = this.#options;
-    if (about !== self) this.#electorate.memberChanged(notice, members.aliveCount);
+    const { self, membership } = this.#options;
+    if (about !== self) this.#electorate.memberChanged(notice, membership.aliveCount);
     const round = this.#round;
     if (round === null || round.step === "begin" || state === "alive") return;
     if (round.members.some(({ address }) => address === about)) {
@@ -72,15 +72,15 @@ export class Leader {
 
   /** Begins a round if this node is the leader and a round may begin. */
   collect(now: Now, out: Effect[]): void {
-    const { members, state, self, forgetAfterMs } = this.#options;
+    const { members, membership, state, self, forgetAfterMs } = this.#options;
     if (this.#round !== null || forgetAfterMs === 0) return;
     if (leaderOf(members) !== self) return;
-    if (members.joining) {
+    if (membership.joining) {
       tell(0, this.#electorate.whyAlone(), out);
       return;
     }
     this.#triedMs = now.monoMs;
-    const participants = this.#electorate.participants(now, members.members(), this.#kept.value);
+    const participants = this.#electorate.participants(now, this.#kept.value);
     if (!participants.ok || state.quarantined) {
       tell(0, participants.ok ? "versions are waiting to be applied" : participants.why, out);
       return;
@@ -100,13 +100,11 @@ export class Leader {
    * cover that region.
    */
   wished(now: Now, by: Address, out: Effect[]): void {
-    const { members } = this.#options;
-    const name = members.identityOf(by)?.region;
+    const { members, membership } = this.#options;
+    const name = membership.identityOf(by)?.region;
     if (name === undefined || now.monoMs - this.#triedMs < this.#pause.ms) return;
     const mark = markOf(name);
-    const present = members
-      .members()
-      .filter(({ state, region }) => state === "alive" && region === name);
+    const present = members.alive().filter(({ region }) => region === name);
     const last = lastRoundOf(this.#kept.value, mark);
     if (this.#electorate.speakFor(now, mark, present, last)) this.collect(now, out);
   }

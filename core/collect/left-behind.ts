@@ -4,8 +4,7 @@
  * it.
  */
 import type { Address, NodeId } from "../base/ids.ts";
-import type { Rng } from "../base/rng.ts";
-import type { Cluster } from "./context.ts";
+import type { CollectorOptions } from "./context.ts";
 
 /** A node that is excluded from a round for this long counts as left behind. An empty one loses nothing by that. */
 export const leftOutMs = { usual: 10_000, whenEmpty: 3000 };
@@ -14,15 +13,8 @@ const maxAhead = 16;
 /** The size limit of `#unknowing`. Overflow policy: further members are assumed to be able to confirm a claim. */
 const maxUnknowing = 1024;
 
-export interface LeftBehindOptions {
-  readonly self: Address;
-  readonly members: Cluster;
-  readonly rng: Rng;
-  readonly witnesses: number;
-}
-
 export class LeftBehind {
-  readonly #options: LeftBehindOptions;
+  readonly #options: CollectorOptions;
   /** Members that claim that this node was left behind, with their eras and who they were at the time. */
   readonly #ahead = new Map<
     Address,
@@ -37,7 +29,7 @@ export class LeftBehind {
    */
   sure = false;
 
-  constructor(options: LeftBehindOptions) {
+  constructor(options: CollectorOptions) {
     this.#options = options;
   }
 
@@ -49,13 +41,13 @@ export class LeftBehind {
   /** Whether the claim from this address was that of another node, as before the loss of a disk. */
   isSaidByFormer(member: Address): boolean {
     const nodeId = this.#ahead.get(member)?.nodeId;
-    return nodeId !== undefined && nodeId !== this.#options.members.identityOf(member)?.nodeId;
+    return nodeId !== undefined && nodeId !== this.#options.membership.identityOf(member)?.nodeId;
   }
 
   says(member: Address, era: number): void {
     this.#unknowing.delete(member);
     this.#ahead.delete(member);
-    this.#ahead.set(member, { era, nodeId: this.#options.members.identityOf(member)?.nodeId });
+    this.#ahead.set(member, { era, nodeId: this.#options.membership.identityOf(member)?.nodeId });
     if (this.#ahead.size > maxAhead) this.#ahead.delete(this.#ahead.keys().next().value as Address);
     this.#judge();
   }
@@ -94,11 +86,9 @@ export class LeftBehind {
 
   /** How many members must confirm that this node was left behind: never more than are in a position to know. */
   get #needed(): number {
-    const { witnesses, members, self } = this.#options;
+    const { witnesses, members } = this.#options;
     if (witnesses === 1) return 1;
-    const knowing = members.members().filter(({ address, state }) => {
-      return address !== self && state === "alive" && !this.#unknowing.has(address);
-    });
+    const knowing = members.alivePeers().filter(({ address }) => !this.#unknowing.has(address));
     return Math.max(1, Math.min(witnesses, knowing.length));
   }
 }

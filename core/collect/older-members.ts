@@ -1,9 +1,8 @@
 /** The members that keep purges from erasing (CT32), since they could not be rebuilt from a database without the contents. */
-import type { MemberRecords } from "../members/member-records.ts";
 import type { Known } from "../members/record.ts";
 import type { Collection } from "../node/collection.ts";
 import { type Identity, protocolOf } from "../swim/identity.ts";
-import type { Cluster } from "./context.ts";
+import type { MemberView } from "../members/member-view.ts";
 
 /** The first version of the protocol whose nodes erase. */
 const erasingProtocol = 2;
@@ -18,10 +17,8 @@ export function isTooOld(member: Pick<Identity, "protocol">, { erases }: Collect
 }
 
 /** Those that run, and those that are absent and may return. */
-export function olderMembers(cluster: Cluster, records: MemberRecords, nowMs: number): Known[] {
-  const running = cluster.members().filter(({ state }) => state === "alive" || state === "suspect");
-  const absent = records.absentMembers(nowMs).filter(({ hasMoved }) => hasMoved !== true);
-  return [...running, ...absent].filter((one) => !canErase(one));
+export function olderMembers(members: MemberView, nowMs: number): Known[] {
+  return [...members.running(), ...members.absent(nowMs)].filter((one) => !canErase(one));
 }
 
 const maxNamed = 5;

@@ -292,8 +292,7 @@ export class PurgeSchedule {
   }
 
   #older(nowMs: number): ReturnType<typeof olderMembers> {
-    const { membership, records } = this.#options.replica;
-    return olderMembers(membership, records, nowMs);
+    return olderMembers(this.#options.replica.members, nowMs);
   }
 
   #isDue(nowMs: number): boolean {

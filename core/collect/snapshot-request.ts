@@ -50,10 +50,9 @@ export class SnapshotRequest {
 
   /** The members that may send a snapshot, starting with a random one. */
   #withOthers(now: Now, ahead: readonly Address[], out: Effect[]): Address[] {
-    const { self, members, rng } = this.#options;
+    const { members, rng } = this.#options;
     const others = members
-      .members()
-      .filter(({ address, state }) => address !== self && state === "alive")
+      .alivePeers()
       .slice(0, maxSenders)
       .map(({ address }) => address)
       .filter((address) => this.#sources.isLevel(now, address, out));

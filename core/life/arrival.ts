@@ -5,9 +5,10 @@
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { PeerHoldings, Report } from "../sync/peer-holdings.ts";
-import { addressesOf, groupsOf, isIn } from "./copies.ts";
-import type { Recalled } from "./join-watch.ts";
+import { groupsOf, isIn } from "./copies.ts";
 import { catchingUp, firstAfterMs, othersHaveMs, stuckMs, transientStates } from "./readiness.ts";
+import { addressesOf } from "../members/member-view.ts";
+import type { AbsentMember } from "../node/event.ts";
 
 export interface Seeds {
   /** The bootstrap list without this node. A name that does not resolve stands for itself. */
@@ -20,7 +21,7 @@ export interface ArrivalFacts {
   readonly seeds: Seeds;
   /** The seeds and members that are not alive, and that no operator has forgotten. */
   readonly absent: readonly Address[];
-  readonly recalled: readonly Recalled[];
+  readonly unlisted: readonly AbsentMember[];
   /** Whether the node has been admitted to a cluster that has data. */
   readonly isBound: boolean;
   /** See `LifeCycle.hasLostDatabase`. */
@@ -96,9 +97,9 @@ export class Arrival {
   }
 
   #completeIn({ reports }: PeerHoldings): Report[] {
-    const { retired } = this.#replica;
+    const { members } = this.#replica;
     return [...reports].flatMap(([peer, one]) =>
-      one.isIncomplete || retired.has(peer) ? [] : one,
+      one.isIncomplete || members.hasEnded(peer) ? [] : one,
     );
   }
 
@@ -110,9 +111,9 @@ export class Arrival {
     if (sources.length > 0) return whyShortOf(holdings, sources, facts);
     const waits = `${transientStates.joining}: no node with the region's rows has answered`;
     const { peerHoldings, membership } = this.#replica;
-    const recalled = facts.recalled.flatMap((one) => (isIn(group, one) ? one.address : []));
+    const unlisted = facts.unlisted.flatMap((one) => (isIn(group, one) ? one.address : []));
     const members = addressesOf(group.members);
-    const away = [...new Set([...members, ...recalled])].filter(
+    const away = [...new Set([...members, ...unlisted])].filter(
       (peer) => membership.stateOf(peer) !== "alive",
     );
     if (away.length > 0) {

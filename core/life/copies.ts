@@ -1,10 +1,9 @@
 /** Finds the versions that no other member is known to hold (RD11), among the shared tables or the region's. */
-import type { ActorId, Address } from "../base/ids.ts";
+import type { ActorId } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { Member } from "../swim/roster.ts";
 import type { PeerHoldings } from "../sync/peer-holdings.ts";
 import type { VersionSet } from "../sync/version-set.ts";
-import { withoutFormerAddresses } from "../swim/whereabouts.ts";
 
 /** The nodes that replicate the same tables as this one. */
 export interface Group {
@@ -16,11 +15,10 @@ export interface Group {
   readonly members: readonly Member[];
 }
 
-export function groupsOf({ membership, retired, regional, peerHoldings, actor }: Replica): Group[] {
-  const self = membership.identity;
-  const members = withoutFormerAddresses(membership.members()).filter(
-    ({ address }) => address !== self.address && !retired.has(address),
-  );
+export function groupsOf(replica: Replica): Group[] {
+  const { regional, peerHoldings, actor } = replica;
+  const self = replica.membership.identity;
+  const members = replica.members.others();
   const all = { holdings: peerHoldings, author: actor, region: null, members };
   if (regional === null) return [all];
   const near = members.filter(({ region }) => region === self.region);
@@ -38,10 +36,6 @@ export function groupsOf({ membership, retired, regional, peerHoldings, actor }:
 /** Release 0.4.0 did not save the regions of members, so such a member may be in any group. */
 export function isIn(group: Group, { region }: { readonly region?: string | undefined }): boolean {
   return group.region === null || (region ?? group.region) === group.region;
-}
-
-export function isUp({ state }: Pick<Member, "state">): boolean {
-  return state === "alive" || state === "suspect";
 }
 
 /** The members that have neither stopped nor begun to. */
@@ -70,8 +64,4 @@ export function copiesIn(group: Group): VersionSet[] {
 function keepersIn(group: Group): readonly Member[] {
   const staying = stayingIn(group);
   return staying.length > 0 ? staying : group.members;
-}
-
-export function addressesOf(members: readonly Member[]): Address[] {
-  return members.map(({ address }) => address);
 }

@@ -6,8 +6,8 @@ import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { PeerHoldings } from "../sync/peer-holdings.ts";
 import type { VersionSet } from "../sync/version-set.ts";
-import { addressesOf, type Group, groupsOf, isIn, isUp, stayingIn, unsharedIn } from "./copies.ts";
-import type { Recalled } from "./join-watch.ts";
+import { type Group, groupsOf, isIn, stayingIn, unsharedIn } from "./copies.ts";
+import { addressesOf, isRunning } from "../members/member-view.ts";
 
 export interface HandedOver {
   /** How many versions no staying member has confirmed since the node began to stop. */
@@ -41,30 +41,23 @@ export class Departure {
     }
   }
 
-  /**
-   * @param unmet the members of the node's last run that it has not seen since
-   * @param recalled all that the member list lacks, also those that had stopped
-   * @param shared what other members held when that run ended
-   */
-  look(
-    nowMs: number,
-    unmet: readonly Address[],
-    recalled: readonly Recalled[],
-    shared: VersionSet,
-  ): void {
+  /** @param shared what other members held when the node's last run ended */
+  look(nowMs: number, shared: VersionSet): void {
+    const { members } = this.#replica;
+    const [unmet, unlisted] = [members.unmet(nowMs), members.unlisted(nowMs)];
     if (this.result !== null) return;
     const takers = new Set<Address>();
     let [unconfirmed, abandoned, limitMs] = [0, 0, 0];
     for (const group of groupsOf(this.#replica)) {
       const rest = this.#unconfirmedIn(group);
       unconfirmed += rest.count;
-      const hasOthers = group.members.length > 0 || recalled.some((one) => isIn(group, one));
+      const hasOthers = group.members.length > 0 || unlisted.some((one) => isIn(group, one));
       if (rest.count === 0 || !hasOthers) continue;
       const unshared = unsharedIn(group, rest.without(shared)).count;
       abandoned += unshared;
       const staying = [...addressesOf(stayingIn(group)), ...unmet];
       // When the whole cluster stops, its nodes still exchange what they can.
-      const stopping = unshared > 0 ? addressesOf(group.members.filter(isUp)) : [];
+      const stopping = unshared > 0 ? addressesOf(group.members.filter(isRunning)) : [];
       for (const peer of staying.length > 0 ? staying : stopping) {
         takers.add(peer);
         const silentMs = unshared > 0 ? handOverMs.unanswered : handOverMs.shared;

@@ -2,7 +2,8 @@
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Replica } from "../node/replica.ts";
-import { addressesOf, type Group, isUp } from "./copies.ts";
+import type { Group } from "./copies.ts";
+import { addressesOf, isRunning } from "../members/member-view.ts";
 
 /** The pause between two rounds doubles from `least` to `most`, while there is somebody to ask. */
 export const pausesMs = { urgent: { least: 20, most: 250 }, routine: { least: 1000, most: 5000 } };
@@ -39,7 +40,7 @@ export class Inquiry {
 
   /** Peers that may have a complete database. */
   forArrival({ holdings, members }: Group, seeds: readonly Address[]): Address[] {
-    const alive = addressesOf(members.filter(isUp));
+    const alive = addressesOf(members.filter(isRunning));
     const isCatchingUpWith = (peer: Address): boolean => {
       const report = holdings.reports.get(peer);
       if (report === undefined || report.isIncomplete) return false;
@@ -55,7 +56,7 @@ export class Inquiry {
 
   /** A near peer to confirm recent writes. It stays the same while it answers, since a connection costs more. */
   forConfirmation({ holdings, members, author }: Group): Address[] {
-    const alive = addressesOf(members.filter(isUp));
+    const alive = addressesOf(members.filter(isRunning));
     if (alive.length === 0) return [];
     if (holdings.reports.size === 0) this.#confirmer++;
     holdings.reports.clear();

@@ -4,19 +4,13 @@
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
-import { LastRun } from "../members/last-run.ts";
-import type { FormerMember } from "../members/record.ts";
 import { othersHaveMs, Readiness, stuckMs, type Surroundings } from "./readiness.ts";
 
 export interface JoinWatchOptions extends Pick<Surroundings, "isReseeded"> {
   readonly replica: Replica;
-  /** What `toSave()` returned in the node's last run. */
-  readonly former: readonly FormerMember[];
   /** A number that changes while data arrives from peers. */
   readonly activity: () => number;
 }
-
-export type Recalled = Pick<FormerMember, "address" | "region">;
 
 /** How long to wait for reports of regional versions. A peer without regional tables never sends one. */
 const regionHasMs = 5000;
@@ -26,7 +20,6 @@ export class JoinWatch {
   /** The addresses through which the node may join, without its own. */
   seeds: readonly Address[] = [];
   readonly #options: JoinWatchOptions;
-  readonly #former: LastRun;
   readonly #beganMs: number;
   /** If the node was ready while former members were unmet: how many peers had reported their holdings. */
   #toldApart: number | null = null;
@@ -35,11 +28,9 @@ export class JoinWatch {
   #isOver = false;
 
   constructor(nowMs: number, options: JoinWatchOptions) {
-    const { replica, former } = options;
     this.#options = options;
     this.#beganMs = nowMs;
     this.readiness = new Readiness(nowMs);
-    this.#former = new LastRun(replica.membership, replica.records, former);
   }
 
   /** Whether the node is permanently ready and current. Until then the host calls `look` often. */
@@ -70,26 +61,9 @@ export class JoinWatch {
     return this.#isCurrent;
   }
 
-  /** The members of its last run that the node has not seen since. */
-  unmet(nowMs: number): Address[] {
-    return this.#former.unmet(nowMs).map(({ address }) => address);
-  }
-
-  /** The members that the member list lacks, although nobody has forgotten them. Those that were stopped count too. */
-  recalled(nowMs: number): Recalled[] {
-    const { replica } = this.#options;
-    return replica.records
-      .absentMembers(nowMs)
-      .filter(({ address, hasMoved }) => !hasMoved && !replica.membership.memberOf(address));
-  }
-
   /** Why these peers turn the node away. */
   refusals(peers: readonly Address[]): string[] {
     return this.readiness.refusals(peers, this.#options.isReseeded);
-  }
-
-  toSave(nowMs: number): readonly FormerMember[] {
-    return this.#former.toSave(nowMs);
   }
 
   /**
@@ -97,7 +71,7 @@ export class JoinWatch {
    * more after seeing them.
    */
   #hasMetAll(nowMs: number, isReady: boolean, { told, missing }: Surroundings): boolean {
-    if (this.#former.unmet(nowMs).length > 0) {
+    if (this.#options.replica.members.unmet(nowMs).length > 0) {
       if (isReady) this.#toldApart = told;
       return false;
     }
@@ -112,7 +86,7 @@ export class JoinWatch {
     const { catchUp, membership, regional } = replica;
     // Versions that only a stalled or revoked peer holds may never come.
     const canSend = (peer: Address): boolean =>
-      !replica.stallOf(peer) && !replica.retired.has(peer);
+      !replica.stallOf(peer) && !replica.members.hasEnded(peer);
     const isRegionSilent = regional !== null && regional.peers > 0 && regional.catchUp.peers === 0;
     return {
       peers: membership.aliveCount,

@@ -5,26 +5,22 @@
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import { type KnownMember, maxKnownMembers } from "../wire/known-members.ts";
-import { groupsOf, isUp } from "./copies.ts";
+import { isRunning } from "../members/member-view.ts";
 
 /** Of a running region other than the asker's, a few members are enough to show that it exists. */
 const perOtherRegion = 3;
 
 export function knownMembers(replica: Replica, nowMs: number, asker: Address): KnownMember[] {
-  const [all, ownRegion] = groupsOf(replica);
-  if (all === undefined || ownRegion === undefined) return [];
-  const { membership } = replica;
+  const { membership, members, regional } = replica;
+  if (regional === null) return [];
   const region = membership.memberOf(asker)?.region;
-  const away = replica
-    .absentMembers({ monoMs: nowMs, wallMs: 0 })
-    .filter(({ hasMoved }) => hasMoved !== true)
-    .toReversed();
+  const away = members.absent(nowMs).toReversed();
   const byRegion = Map.groupBy(
-    [membership.identity, ...all.members.filter(isUp)],
+    [membership.identity, ...members.others().filter(isRunning)],
     (one) => one.region,
   );
   const running = [...byRegion]
-    .flatMap(([its, members]) => (its === region ? members : members.slice(0, perOtherRegion)))
+    .flatMap(([its, all]) => (its === region ? all : all.slice(0, perOtherRegion)))
     .map((one): KnownMember => ({ ...one, state: "down", awayMs: 0 }));
   return [...away, ...running]
     .filter(({ address }) => address !== asker)

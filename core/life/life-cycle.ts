@@ -16,13 +16,14 @@ import { Whereabouts } from "../swim/whereabouts.ts";
 import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { Arrival, type Seeds, withoutSilentMs } from "./arrival.ts";
-import { copiesIn, addressesOf, type Group, groupsOf, unsharedIn } from "./copies.ts";
+import { copiesIn, type Group, groupsOf, unsharedIn } from "./copies.ts";
 import { Departure, type HandedOver } from "./departure.ts";
 import { Inquiry, pausesMs } from "./inquiry.ts";
 import { JoinWatch, type JoinWatchOptions } from "./join-watch.ts";
 import { catchingUp, stuckMs, transientStates } from "./readiness.ts";
 import { MissedReseed } from "./missed-reseed.ts";
 import { knownMembers } from "./known-members.ts";
+import { addressesOf } from "../members/member-view.ts";
 
 export interface LifeState {
   readonly phase: "joining" | "ready" | "behind" | "leaving";
@@ -99,7 +100,6 @@ export class LifeCycle {
   readonly #inquiry: Inquiry;
   readonly #sharedBefore: VersionSet;
   #arrival: Arrival | null;
-  /** What the replica was last told of `isComplete`. */
   #departure: Departure | null = null;
   /** The peer to whose cluster the node has yielded, until it is listed. */
   #yieldedTo: Address[] = [];
@@ -173,11 +173,6 @@ export class LifeCycle {
     return this.state.hasData && this.join.isCurrent(nowMs);
   }
 
-  /** The members of its last run that the node has not seen since. */
-  unmet(nowMs: number): Address[] {
-    return this.join.unmet(nowMs);
-  }
-
   /** Call before each step. @param hasOnlyContacts whether remembered members stand in for configured seeds */
   noteLineage({ isBound, isInCluster }: Lineage, hasOnlyContacts: boolean): void {
     this.isBound = isBound;
@@ -210,7 +205,7 @@ export class LifeCycle {
     const progress = this.#activity() + this.#replica.ledger.heldVersions;
     if (progress !== this.#progress) this.#progressMs = nowMs;
     this.#progress = progress;
-    this.#missedReseed.review(this.#replica.retired);
+    this.#missedReseed.review(this.#replica.members);
     const standing = this.#look(nowMs);
     this.#isFilling = !this.isComplete || (this.#isFilling && !standing.hasData);
     this.state = { ...standing, unreadable: this.#whyUnreadable(standing) };
@@ -232,12 +227,7 @@ export class LifeCycle {
 
   #look(nowMs: number): Standing {
     if (this.#departure !== null) {
-      this.#departure.look(
-        nowMs,
-        this.join.unmet(nowMs),
-        this.join.recalled(nowMs),
-        this.#sharedBefore,
-      );
+      this.#departure.look(nowMs, this.#sharedBefore);
       return { phase: "leaving", why: transientStates.stopping, hasData: this.state.hasData };
     }
     const replaced = this.#missedReseed.why ?? this.faults.rebuild;
@@ -257,7 +247,7 @@ export class LifeCycle {
 
   #whyJoining(nowMs: number): string | null {
     const { readiness } = this.join;
-    const { catchUp, peerHoldings, membership, retired } = this.#replica;
+    const { catchUp, peerHoldings, membership, members } = this.#replica;
     if (this.#arrival !== null) {
       const absent = this.#absent(nowMs);
       this.#awaits = absent.length > 0;
@@ -265,7 +255,7 @@ export class LifeCycle {
       const why = this.#arrival.look(nowMs, {
         seeds: this.seeds,
         absent,
-        recalled: this.join.recalled(nowMs),
+        unlisted: members.unlisted(nowMs),
         isBound: this.isBound,
         hasLostDatabase: this.hasLostDatabase,
         isNewCluster: this.isNewCluster,
@@ -282,7 +272,7 @@ export class LifeCycle {
       if (peerHoldings.reports.values().some((one) => !one.isIncomplete)) membership.trustPeers();
     }
     // Nobody that the node could join through is coming back.
-    if (membership.joining && this.join.seeds.every((seed) => retired.has(seed)))
+    if (membership.joining && this.join.seeds.every((seed) => members.hasEnded(seed)))
       membership.trustPeers();
     const why = this.join.look(nowMs);
     // What the present members write from now on is load, however much it is.
@@ -336,21 +326,21 @@ export class LifeCycle {
 
   /** RD09. Unlike a partition this does not end by itself, so no write would ever spread. */
   #whyShutOut(): string | null {
-    const { membership } = this.#replica;
+    const { membership, members } = this.#replica;
     const { readiness } = this.join;
     const { certificate } = this.faults;
     if (membership.aliveCount > 0) {
       readiness.reached();
       return certificate;
     }
-    const others = [...new Set([...this.join.seeds, ...addressesOf(this.#members())])];
+    const others = [...new Set([...this.join.seeds, ...addressesOf(members.others())])];
     const refusals = this.join.refusals(others);
     if (certificate !== null && others.length > 0) return certificate;
     return refusals.length >= refusalsToShutOut ? (refusals[0] as string) : null;
   }
 
   #absent(nowMs: number): Address[] {
-    const { membership, retired } = this.#replica;
+    const { membership, members } = this.#replica;
     const alive = new Set(membership.aliveAddresses());
     const whereabouts = new Whereabouts(membership.members());
     // A seed that has moved is awaited as a member, at its new address.
@@ -362,12 +352,12 @@ export class LifeCycle {
     const all = [
       ...seeds,
       ...this.#yieldedTo,
-      ...this.join.unmet(nowMs),
-      ...addressesOf(this.#members()),
+      ...members.unmet(nowMs),
+      ...addressesOf(members.others()),
     ];
     // A forgotten member that has just greeted this node is back, though membership has yet to say so.
     const back = nowMs - this.#yieldedMs < listedWithinMs ? this.#yieldedTo : [];
-    const isForgotten = (one: Address): boolean => retired.has(one) && !back.includes(one);
+    const isForgotten = (one: Address): boolean => members.hasEnded(one) && !back.includes(one);
     return [...new Set(all)].filter((one) => !alive.has(one) && !isForgotten(one));
   }
 
@@ -393,10 +383,6 @@ export class LifeCycle {
   #unshared(group: Group): number {
     const known = [this.#sharedBefore, ...copiesIn(group)];
     return unsharedIn(group, group.holdings.heldWithout(known)).count;
-  }
-
-  #members(): Group["members"] {
-    return (groupsOf(this.#replica)[0] as Group).members;
   }
 
   #holdings(): PeerHoldings[] {

@@ -4,6 +4,7 @@
  */
 import type { Address } from "../base/ids.ts";
 import { isLaterReseed } from "./reseed-ids.ts";
+import type { MemberView } from "../members/member-view.ts";
 
 export interface ReseedNotice {
   readonly peer: Address;
@@ -53,7 +54,7 @@ export class MissedReseed {
   }
 
   /** Drops the notice of a member that an operator has forgotten. */
-  review(retired: { has(peer: Address): boolean }): void {
-    if (this.ofMember !== null && retired.has(this.ofMember.peer)) this.ofMember = null;
+  review(members: Pick<MemberView, "hasEnded">): void {
+    if (this.ofMember !== null && members.hasEnded(this.ofMember.peer)) this.ofMember = null;
   }
 }

@@ -106,7 +106,7 @@ export class Lineage {
     return this.#saved.stage === "member";
   }
 
-  /** For `MemberView.claims`. While the node yields, it is not yet certain whose claims count. */
+  /** For `AllocatorView.claims`. While the node yields, it is not yet certain whose claims count. */
   get claims(): readonly Claim[] {
     return this.#isYielding ? [] : (this.#saved.claims ?? []);
   }

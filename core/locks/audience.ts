@@ -2,7 +2,8 @@
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import { answerMs, mayAnswer } from "../turn/patience.ts";
-import type { TurnMember, TurnView } from "../turn/port.ts";
+import type { TurnView } from "../turn/port.ts";
+import type { MemberStatus } from "../members/member-view.ts";
 
 /** A node that asks is running. Within this time the member list says so too. */
 const listedWithinMs = 15_000;
@@ -12,9 +13,9 @@ export class Audience {
   addresses = new Set<Address>();
   readonly #view: TurnView;
   readonly #startedMs: number;
-  #members: ReadonlyMap<Address, TurnMember> = new Map();
+  #members: ReadonlyMap<Address, MemberStatus> = new Map();
   /** The nodes that have asked while they were not listed as running, and how they were listed then. */
-  readonly #unlisted = new Map<Address, { untilMs: number; state?: TurnMember["state"] }>();
+  readonly #unlisted = new Map<Address, { untilMs: number; state?: MemberStatus["state"] }>();
   /** The members that were waited for in vain, and have sent nothing since. */
   readonly #givenUp = new Set<Address>();
 

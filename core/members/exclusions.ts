@@ -3,7 +3,7 @@ import { type Address, stemOf } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { Absence } from "./record.ts";
 
-type Node = Pick<Replica, "membership" | "records">;
+type Node = Pick<Replica, "membership" | "members" | "records">;
 
 /**
  * A member that has not heard of the withdrawal still counts the excluded host, so both sides of a partition could have a
@@ -31,17 +31,16 @@ export function endable(
  * @param hasOneKey whether the authority has tied the name to one host. Otherwise several nodes may share it.
  */
 export function isSuperseded(
-  { membership }: Node,
+  { members }: Node,
   { name, nodeId, life }: Absence,
   hasOneKey: (name: string) => boolean,
 ): boolean {
   if (name === undefined || nodeId === null || !hasOneKey(name)) return false;
-  return membership
-    .members()
+  return members
+    .alive()
     .some(
       (one) =>
         one.name === name &&
-        one.state === "alive" &&
         stemOf(one.nodeId) !== stemOf(nodeId) &&
         one.epoch > (life?.epoch ?? 0),
     );

@@ -1,6 +1,6 @@
 /**
- * Who belongs to the cluster (`DESIGN.md`). Membership lists the members that run, and soon forgets the others. Each of
- * those has one record here: an absence, or an end that has replaced it. Every wait for a member reads these records.
+ * The members that are not running (`DESIGN.md`). Membership soon forgets them. Each has one record here: an absence, or
+ * an end that has replaced it.
  */
 import type { Address } from "../base/ids.ts";
 import type { AbsentMember, Event, MemberNotice, Now } from "../node/event.ts";
@@ -34,6 +34,7 @@ export class MemberRecords {
   /** The seeds at the start, and the members that the node remembered then. */
   seeds: readonly Address[] = [];
   known: readonly Address[] = [];
+  former: NonNullable<Start["former"]> = [];
   startedMs = 0;
   hasStarted = false;
   readonly #membership: Membership;
@@ -55,6 +56,7 @@ export class MemberRecords {
     const self = this.#membership.identity;
     this.startedMs = now.monoMs;
     this.hasStarted = true;
+    this.former = former;
     this.seeds = seeds.filter((address) => address !== self.address);
     this.known = known.filter((address) => address !== self.address);
     for (const { awayMs, hasMoved, ...one } of absent) {

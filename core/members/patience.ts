@@ -19,15 +19,16 @@ export class Patience {
   readonly purgeMs: number;
   /** Until then the member may count for majorities, and migrations that convert rows miss it. */
   readonly recordMs: number;
+  /** Until then member lists have the member. */
+  readonly listedMs: number;
   readonly #stoppedMs: number;
-  readonly #listedMs: number;
   readonly #hasPurges: boolean;
 
   constructor({ swim, collect }: Pick<ReplicaConfig, "swim" | "collect">) {
     const { forgetAfterMs, forgetStoppedAfterMs = restartMs } = collect;
     this.#hasPurges = forgetAfterMs > 0;
     this.decisionMs = swim.downRetentionMs;
-    this.#listedMs = Math.min(swim.leftRetentionMs, swim.downRetentionMs);
+    this.listedMs = Math.min(swim.leftRetentionMs, swim.downRetentionMs);
     this.purgeMs = this.#hasPurges ? forgetAfterMs : weekMs;
     this.#stoppedMs = Math.min(this.purgeMs, forgetStoppedAfterMs);
     this.recordMs = recordTimes * this.purgeMs;
@@ -40,7 +41,7 @@ export class Patience {
 
   /** Whether member lists may have dropped the member by now. */
   isLong(nowMs: number, { state, sinceMs }: Absence): boolean {
-    return (state === "down" || state === "left") && nowMs - sinceMs >= this.#listedMs;
+    return (state === "down" || state === "left") && nowMs - sinceMs >= this.listedMs;
   }
 
   /** When each wait for the member ends, at the latest. */

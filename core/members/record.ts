@@ -1,4 +1,5 @@
 /** What a node records about a member that is not running, or that it has not seen yet (`DESIGN.md`). */
+import { hashText } from "../base/hash.ts";
 import { type Address, type NodeId, stemOf } from "../base/ids.ts";
 import type { AbsentMember, RetiredMember } from "../node/event.ts";
 
@@ -43,6 +44,12 @@ export function releaseOf({ protocol }: Pick<Absence, "protocol">): Pick<Absence
 /** Equal for all runs and addresses of a member (SW39); undefined if a part of its identity is not known. */
 export function identityKeyOf({ name, nodeId }: Known | RetiredMember): string | undefined {
   return name === undefined || nodeId == null ? undefined : `${stemOf(nodeId)} ${name}`;
+}
+
+/** A member's entry in the rolls of electors (TU14); undefined if its identity is not known. A host that has lost its disk gets another. */
+export function electorOf(member: Known): number | undefined {
+  const identity = identityKeyOf(member);
+  return identity === undefined ? undefined : hashText(identity).hi >>> 0;
 }
 
 export function isLater(a: Life, b: Life): boolean {

@@ -1,9 +1,7 @@
 /** What waits for each absent member, and for how long, as `patina members` shows it. */
 import type { Address } from "../base/ids.ts";
 import { awaitedAbsences, overdueMs } from "../collect/awaited.ts";
-import type { Collection } from "../node/collection.ts";
-import type { Membership } from "../swim/membership.ts";
-import type { MemberRecords } from "./member-records.ts";
+import type { Replica } from "../node/replica.ts";
 import type { Waiter } from "./patience.ts";
 
 export interface AwaitedMember {
@@ -17,13 +15,11 @@ export interface AwaitedMember {
 
 /** In order of departure. */
 export function awaitedMembers(
-  membership: Membership,
-  records: MemberRecords,
-  collection: Collection,
+  { membership, members, records, collection }: Replica,
   nowMs: number,
 ): AwaitedMember[] {
-  const absent = records.absentMembers(nowMs).filter(({ hasMoved }) => hasMoved !== true);
-  const present = membership.members().filter(({ state }) => state === "alive");
+  const absent = members.absent(nowMs);
+  const present = members.alive();
   const holdUpPurges = new Set(awaitedAbsences(records, nowMs, present, collection));
   const purgeDueMs = overdueMs(records, nowMs, present, collection);
   return absent.flatMap(({ address, name, state, awayMs }) => {

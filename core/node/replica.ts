@@ -8,6 +8,7 @@ import type { Rng } from "../base/rng.ts";
 import { emptySummary } from "../crdt/state-summary.ts";
 import { Collector } from "../collect/collector.ts";
 import { MemberRecords } from "../members/member-records.ts";
+import { MemberView } from "../members/member-view.ts";
 import { Patience } from "../members/patience.ts";
 import { RetiredMembers } from "../members/retired.ts";
 import { type AwaitedMember, awaitedMembers } from "../members/waiting.ts";
@@ -110,6 +111,8 @@ export class Replica {
   #actor: ActorId;
   readonly membership: Membership;
   readonly ledger: Ledger;
+  /** Who is a member, and who is absent. */
+  readonly members: MemberView;
   /** The members that are absent or have ended. */
   readonly records: MemberRecords;
   readonly retired: RetiredMembers;
@@ -175,13 +178,17 @@ export class Replica {
     const { membership } = this;
     const records = new MemberRecords(membership, new Patience(config), () => this.era);
     this.records = records;
+    const stallOf: StallOf = (member) => this.stallOf(member);
+    const silenceOf = (member: Address): Silence | null => this.silenceOf(member);
+    this.members = new MemberView({ membership, records, silenceOf, stallOf });
     this.retired = new RetiredMembers({ membership, records, rng: rng.fork("retired"), ids });
     this.#collector = new Collector({
       records,
       heardRecords: (now, from, message, out) => this.retired.message(now, from, message, out),
-      stallOf: (member) => this.stallOf(member),
+      stallOf,
       self: self.address,
-      members: this.membership,
+      membership,
+      members: this.members,
       ledger: this.ledger,
       state,
       region: () => this.#region,
@@ -319,7 +326,7 @@ export class Replica {
 
   /** What waits for each absent member. */
   awaitedMembers(now: Now): AwaitedMember[] {
-    return awaitedMembers(this.membership, this.records, this.#collector.collection, now.monoMs);
+    return awaitedMembers(this, now.monoMs);
   }
 
   /** Counts those of a peer's members as absent of which this node has no news (RD13). */

@@ -4,7 +4,6 @@
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
-import { isUp } from "../life/copies.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
 import type { Replica } from "../node/replica.ts";
 import type { VersionRange } from "../node/store.ts";
@@ -20,6 +19,7 @@ import {
 import { endable } from "../members/exclusions.ts";
 import type { Absence } from "../members/record.ts";
 import { type NameOf, VoidVersions } from "./void-versions.ts";
+import { isRunning } from "../members/member-view.ts";
 
 const pauseMs = { least: 500, most: 500 };
 /** Up to this many members, each is asked before it sends data. Among more, few ever send any to this node. */
@@ -170,7 +170,7 @@ export class Revocations {
     }
     const { membership } = this.host.replica;
     this.#list.keepPeers((address) => membership.identityOf(address) !== undefined);
-    const up = this.others().filter(isUp);
+    const up = this.others().filter(isRunning);
     if (up.length <= maxAskedEarly) for (const { address } of up) this.#admits(nowMs, address);
     if (this.taint.count > 0) return this.#seekSnapshot(up);
     const isRevoked = (one: Absence): boolean => {

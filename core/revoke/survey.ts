@@ -3,13 +3,13 @@
  * accepted from the host, so that none of them has to be rebuilt.
  */
 import { assert } from "../base/assert.ts";
-import { isUp } from "../life/copies.ts";
 import type { Now } from "../node/event.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
 import type { Member } from "../swim/roster.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { Statement } from "../wire/revocation-messages.ts";
 import type { Revocations } from "./revocations.ts";
+import { isRunning } from "../members/member-view.ts";
 
 export const surveyEveryMs = 250;
 /** A member's first answer may lack versions that it had received but not yet stored. */
@@ -28,15 +28,15 @@ export function* survey(node: Revocations, name: string): Generator<void, Survey
     const { region } = node.host.replica.membership.identity;
     const others = node.others().filter(({ state }) => state !== "left");
     const silent = others.filter(({ address }) => node.answerOf(address) === null);
-    const theirs = others.filter(isUp).flatMap((one) => {
+    const theirs = others.filter(isRunning).flatMap((one) => {
       const answer = node.answerOf(one.address);
       const held = answer?.about === name && answer.verdict === "clean" ? answer.held : [];
       return held.filter((v) => one.region === region || !isOfRegion(v.actor, markOf(one.region)));
     });
     const lacking = VersionSet.of(theirs).without(VersionSet.of(node.held(false))).count;
-    const isSettled = poll >= polls.least && lacking === 0 && !silent.some(isUp);
+    const isSettled = poll >= polls.least && lacking === 0 && !silent.some(isRunning);
     if (isSettled || poll === polls.most) return { silent, lacking };
-    for (const one of (poll < polls.least ? others : silent).filter(isUp))
+    for (const one of (poll < polls.least ? others : silent).filter(isRunning))
       node.ask(one.address, name);
     yield;
   }

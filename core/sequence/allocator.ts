@@ -5,14 +5,14 @@ import type { Interval } from "../base/interval-set.ts";
 import { type Rng, shuffle } from "../base/rng.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import { Claimant } from "./claimant.ts";
-import { answerMs, type Envelope, type MemberView, Peers, slowMs } from "./peers.ts";
+import { answerMs, type Envelope, type AllocatorView, Peers, slowMs } from "./peers.ts";
 import { type Need, type Ranges, small } from "./ranges.ts";
 import { Voter } from "./voter.ts";
 import { Succession } from "./succession.ts";
 import { type Mandate, mandateOf } from "./stand-in.ts";
 
 export interface AllocatorInput {
-  readonly view: MemberView;
+  readonly view: AllocatorView;
   readonly heard: readonly (readonly [from: Address, message: RangeMessage])[];
 }
 
@@ -51,7 +51,7 @@ export class Allocator {
   readonly #pause = new Backoff(answerMs, slowMs);
   #nowMs = 0;
 
-  constructor(ranges: Ranges, rng: Rng, view: MemberView) {
+  constructor(ranges: Ranges, rng: Rng, view: AllocatorView) {
     this.peers = new Peers(ranges, rng, view);
     this.#voter = new Voter(this.peers);
     this.#claimant = new Claimant(this.peers, this.#voter);

@@ -8,7 +8,7 @@ import { followMoves } from "./moves.ts";
 import type { Claim } from "./claims.ts";
 
 /** What membership knows. The lists of addresses are disjoint, and lack `self`. */
-export interface MemberView {
+export interface AllocatorView {
   readonly self: Address;
   /** How many other nodes it was told to join through. */
   readonly seeds: number;
@@ -50,19 +50,19 @@ export class Peers {
   readonly ranges: Ranges;
   readonly rng: Rng;
   readonly outbox: Envelope[] = [];
-  view: MemberView;
+  view: AllocatorView;
   /** The forgotten addresses that have left the roster. Views must go on naming them, or they would enter it again. */
   struck: readonly Address[] = [];
   #greeted: readonly Address[] = [];
 
-  constructor(ranges: Ranges, rng: Rng, view: MemberView) {
+  constructor(ranges: Ranges, rng: Rng, view: AllocatorView) {
     this.ranges = ranges;
     this.rng = rng;
     this.view = view;
   }
 
   /** @returns the nodes that have moved, as `followMoves` does */
-  see(view: MemberView): ReadonlyMap<Address, Address> {
+  see(view: AllocatorView): ReadonlyMap<Address, Address> {
     this.ranges.grant((view.claims ?? []).map(([low, high]) => [low, high]));
     this.#greet(view);
     this.view = view;
@@ -78,7 +78,7 @@ export class Peers {
   }
 
   /** Tells newcomers what is granted (SQ11). They get the rows at once, and may outlive all others before they vote. */
-  #greet({ up }: MemberView): void {
+  #greet({ up }: AllocatorView): void {
     const { granted, witnesses } = this.ranges;
     const before = this.#greeted;
     this.#greeted = up;

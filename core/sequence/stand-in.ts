@@ -3,7 +3,7 @@ import type { ActorId, Address } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
 import type { Rng } from "../base/rng.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
-import { type MemberView, Peers } from "./peers.ts";
+import { type AllocatorView, Peers } from "./peers.ts";
 import { Ranges } from "./ranges.ts";
 import { Voter } from "./voter.ts";
 
@@ -26,7 +26,7 @@ export function mandateOf(ranges: Ranges, ownClaim?: number): Mandate | null {
 }
 
 /** Whether the mandate still holds once a step with this view has been asked for. A node that is alone takes numbers unasked. */
-export function keepsMandate({ up, stalled = [], hasJoined }: MemberView): boolean {
+export function keepsMandate({ up, stalled = [], hasJoined }: AllocatorView): boolean {
   return !hasJoined || up.length + stalled.length > 0;
 }
 
@@ -40,7 +40,7 @@ export interface StandIn {
 /** Null if the claim must wait for the allocator. */
 export function standIn(
   { author, granted, roster }: Mandate,
-  view: MemberView,
+  view: AllocatorView,
   rng: Rng,
   [from, claim]: readonly [Address, RangeMessage<"claim">],
 ): StandIn | null {

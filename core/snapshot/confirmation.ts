@@ -4,9 +4,7 @@
  */
 import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
-import { unmetMember } from "../collect/awaited.ts";
-import type { MemberRecords } from "../members/member-records.ts";
-import type { Member } from "../swim/roster.ts";
+import type { Replica } from "../node/replica.ts";
 
 /** A third snapshot settles a difference between two. Overflow policy: the oldest is dropped. */
 const maxKept = 2;
@@ -135,26 +133,24 @@ function isOther({ address, name }: Witness, sender: Sender): boolean {
  * @param isReseeded nodes that this one has not met may then be from before the reseed, and have none of the data
  */
 export function witnessesAmong(
-  self: Pick<Member, "address" | "region">,
-  members: readonly Member[],
-  records: MemberRecords,
+  { membership, members, records }: Replica,
   nowMs: number,
   isReseeded: boolean,
 ): Witness[] {
+  const self = membership.identity;
   records.followMoves();
   const all = new Map<Address, Witness>();
   const add = (address: Address, isUp: boolean, region = self.region): void => {
     if (address !== self.address && !all.has(address))
       all.set(address, { address, isUp, isInRegion: region === self.region });
   };
-  for (const { address, state, region } of members)
-    if (state === "alive" || state === "suspect") add(address, true, region);
+  for (const { address, region } of members.running()) add(address, true, region);
   for (const one of records.absences()) {
     if (one.state === "moved" || (one.state === "unmet" && isReseeded)) continue;
     const isAwaited = nowMs < records.patience.purgeEndMs(one);
     if (isAwaited && !records.hasEnded(one.address)) add(one.address, false, one.region);
   }
-  const unmet = unmetMember(records, nowMs, members);
+  const unmet = members.uncontacted(nowMs);
   if (unmet !== undefined && !isReseeded) add(unmet, false);
   return [...all.values()];
 }

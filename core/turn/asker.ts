@@ -1,6 +1,6 @@
 /** The migrating node's part: it collects the members' grants and their writes (TU01, TU02, TU05, TU08). */
 import type { Head, TurnAnswer, TurnAsk, TurnTerminate } from "../wire/turn-messages.ts";
-import { type Absentee, leaseMs, type TurnEffect, type TurnMember, type TurnView } from "./port.ts";
+import { type Absentee, leaseMs, type TurnEffect, type TurnView } from "./port.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
@@ -10,6 +10,7 @@ import type { Electors } from "./electors.ts";
 import { hasMajority, isApart, isCutOff } from "./majority.ts";
 import { digestOf, type Listing } from "./listing.ts";
 import { answerMs, catchUpMs, isOverlong, mayAnswer, renewMs } from "./patience.ts";
+import type { MemberStatus } from "../members/member-view.ts";
 
 export interface TurnWish extends Pick<TurnAsk, "names" | "after"> {
   /** Whether clients' writes wait for the fence, and so for every member that this node waits for. */
@@ -57,7 +58,7 @@ export class Asker {
   #listing: Listing = { when: "never" };
   #isAwaited = false;
   #notBeforeMs = 0;
-  #members: readonly TurnMember[] = [];
+  #members: readonly MemberStatus[] = [];
   readonly #asked = new Map<Address, Asked>();
   /** All that may have granted this turn, in any round. */
   readonly #grantors = new Set<Address>();
@@ -135,7 +136,7 @@ export class Asker {
   /** Reports the turn as held once each member has granted it or is absent. Call when versions were applied. */
   settle(nowMs: number, out: TurnEffect[]): void {
     if (!this.#isAwaited || !this.#hasGranted(nowMs, this.#view.self)) return;
-    const present: Pick<TurnMember, "elector">[] = [this.#view];
+    const present: Pick<MemberStatus, "elector">[] = [this.#view];
     const absent: Absentee[] = [];
     for (const member of this.#members) {
       const why = this.#standingOf(nowMs, member);
@@ -169,7 +170,7 @@ export class Asker {
     return absent.some((member) => isApart(member) && this.#asked.has(member.address));
   }
 
-  #standingOf(nowMs: number, member: TurnMember): Absentee["why"] | "present" | "awaited" {
+  #standingOf(nowMs: number, member: MemberStatus): Absentee["why"] | "present" | "awaited" {
     const { address, state } = member;
     if (this.#hasGranted(nowMs, address)) {
       this.#givenUp.delete(address);

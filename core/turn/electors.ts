@@ -3,17 +3,10 @@
  * Keidar and Dolev, "Dynamic Voting for Consistent Primary Components", PODC 1997.
  */
 import { hashText } from "../base/hash.ts";
-import { identityKeyOf, type Known } from "../members/record.ts";
 import type { Roll, Rolls } from "../wire/turn-messages.ts";
 
 /** Until a first roll is in force, all members are electors. */
 export const noRolls: Rolls = { inForce: { term: 0, electors: [] }, pending: [] };
-
-/** A member's entry in rolls; undefined if its identity is not known. A host that has lost its disk gets another. */
-export function electorOf(member: Known): number | undefined {
-  const identity = identityKeyOf(member);
-  return identity === undefined ? undefined : hashText(identity).hi >>> 0;
-}
 
 /** What a node knows of the rolls. It only grows, and the order in which the node learns does not matter. */
 export class Electors {

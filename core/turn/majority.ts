@@ -1,7 +1,8 @@
 /** Decides what a migration may commit with the members that have granted its turn (TU07, TU10). */
 import { unreachable } from "../base/assert.ts";
 import type { Roll, Rolls } from "../wire/turn-messages.ts";
-import type { Absentee, HeldTurn, TurnMember } from "./port.ts";
+import type { Absentee, HeldTurn } from "./port.ts";
+import type { MemberStatus } from "../members/member-view.ts";
 
 /** Which members may be absent from a migration that needs them: none, fewer than half, or any. */
 export type AllowedAbsence = "none" | "minority" | "any";
@@ -19,7 +20,7 @@ export interface Obstacle {
   readonly members: readonly Absentee[];
 }
 
-type Present = readonly Pick<TurnMember, "elector">[];
+type Present = readonly Pick<MemberStatus, "elector">[];
 
 /** Whether these members are a majority of each roll that may be in force (TU14). */
 export function hasMajority(rolls: Rolls, present: Present, absent: readonly Absentee[]): boolean {
@@ -29,8 +30,8 @@ export function hasMajority(rolls: Rolls, present: Present, absent: readonly Abs
 /** `hasMajority` for some of the members. Both lists include the node itself. */
 export function isMajorityAmong(
   rolls: Rolls,
-  members: readonly TurnMember[],
-  present: readonly TurnMember[],
+  members: readonly MemberStatus[],
+  present: readonly MemberStatus[],
 ): boolean {
   const others = [...new Set(members).difference(new Set(present))];
   const absent = others.map(
@@ -46,13 +47,13 @@ export function isMajorityAmong(
  */
 export function winsTieAmong(
   rolls: Rolls,
-  members: readonly TurnMember[],
-  present: readonly TurnMember[],
+  members: readonly MemberStatus[],
+  present: readonly MemberStatus[],
 ): boolean {
   const absent = members.filter((one) => !present.includes(one));
   const hasFirst = present.some(({ name }) => absent.every((other) => name < other.name));
   const hasMetAll = absent.every(({ elector }) => elector !== undefined);
-  const stopped = absent.map((one): TurnMember => ({ ...one, state: "stopped" }));
+  const stopped = absent.map((one): MemberStatus => ({ ...one, state: "stopped" }));
   const counted = hasFirst && hasMetAll ? stopped : absent;
   return isMajorityAmong(rolls, [...present, ...counted], present);
 }

@@ -1,12 +1,12 @@
 /** How long one node may hold up a migration, and with it the writes that wait for its fences (TU05). */
 import { unreachable } from "../base/assert.ts";
 import type { Stall } from "../stall/stall.ts";
-import type { TurnMember } from "./port.ts";
+import type { MemberStatus } from "../members/member-view.ts";
 
 /** How often a request is repeated. */
 export const renewMs = 1000;
 
-export function mayAnswer({ state }: TurnMember): boolean {
+export function mayAnswer({ state }: MemberStatus): boolean {
   return state === "up" || state === "silent";
 }
 

@@ -3,20 +3,10 @@ import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import type { Head, RollReceipt, TurnMessage } from "../wire/turn-messages.ts";
 import type { Stall } from "../stall/stall.ts";
+import type { MemberStatus } from "../members/member-view.ts";
 
 /** A grant ends this long after the last request for it. */
 export const leaseMs = 5000;
-
-export interface TurnMember {
-  readonly address: Address;
-  readonly name: string;
-  readonly state: "up" | "silent" | "down" | "stopped";
-  /** Set if the member has been absent since before this node's start. */
-  readonly isRecalled?: boolean;
-  readonly isSuspect?: boolean;
-  /** See `electorOf`. */
-  readonly elector?: number | undefined;
-}
 
 export interface TurnView {
   readonly self: Address;
@@ -24,7 +14,7 @@ export interface TurnView {
   /** Whether the node knows the members, and is not stopping. */
   readonly isReady: boolean;
   /** The other members, including the absent ones that may return. */
-  members(now: Now): readonly TurnMember[];
+  members(now: Now): readonly MemberStatus[];
   holds(head: Head): boolean;
   /** Also of this node. */
   stallOf(member: Address): Stall | null;
@@ -48,7 +38,7 @@ export interface FencedHeads extends OwnHeads {
 }
 
 /** A member that takes no part in a turn. Its writes may be missing, and it may go on writing. */
-export interface Absentee extends Omit<TurnMember, "state"> {
+export interface Absentee extends Omit<MemberStatus, "state"> {
   readonly why: "down" | "stopped" | "unreachable" | "stalled" | "behind";
   /** Set by the node's host if a later member runs under this one's name (MR05). */
   readonly isReplaced?: boolean;

@@ -6,24 +6,22 @@ import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { Rolls } from "../wire/turn-messages.ts";
 import { isMajorityAmong, winsTieAmong } from "./majority.ts";
-import type { TurnMember } from "./port.ts";
-import type { ReplicaView } from "./replica-view.ts";
+import type { MemberStatus } from "../members/member-view.ts";
+import { electorOf } from "../members/record.ts";
 
 export class Reach {
   readonly #replica: Replica;
-  readonly #view: ReplicaView;
   readonly #rolls: () => Rolls;
 
-  constructor(replica: Replica, view: ReplicaView, rolls: () => Rolls) {
+  constructor(replica: Replica, rolls: () => Rolls) {
     this.#replica = replica;
-    this.#view = view;
     this.#rolls = rolls;
   }
 
   /** The other members that are neither down, stopped nor silent. */
   running(nowMs: number): Address[] {
-    return this.#view
-      .members({ monoMs: nowMs })
+    return this.#replica.members
+      .statuses(nowMs)
       .flatMap(({ address, state }) => (state === "up" ? [address] : []));
   }
 
@@ -43,13 +41,18 @@ export class Reach {
    * @param breaksTie whether exactly half will do if it has the member with the first name (MR07)
    */
   hasMajority(nowMs: number, peers?: ReadonlySet<Address>, breaksTie = false): boolean {
-    if (!this.#replica.records.hasStarted) return false;
-    const others = this.#view.members({ monoMs: nowMs });
+    const { members, membership, records } = this.#replica;
+    if (!records.hasStarted) return false;
+    const others = members.statuses(nowMs);
     // It has seeds but no record of any member, so the cluster may be of any size.
-    if (others.length === 0 && this.#replica.membership.joining) return false;
-    const { self, elector } = this.#view;
-    const { name } = this.#replica.membership.identity;
-    const own: TurnMember = { address: self, name, state: "up", elector };
+    if (others.length === 0 && membership.joining) return false;
+    const self = membership.identity;
+    const own: MemberStatus = {
+      address: self.address,
+      name: self.name,
+      state: "up",
+      elector: electorOf(self),
+    };
     const present = others.filter(({ address, state }) => peers?.has(address) ?? state === "up");
     const isMajority = breaksTie ? winsTieAmong : isMajorityAmong;
     return isMajority(this.#rolls(), [own, ...others], [own, ...present]);

@@ -7,7 +7,8 @@ import type { Now } from "../node/event.ts";
 import type { Head, RollOffer, RollReceipt } from "../wire/turn-messages.ts";
 import type { Electors } from "./electors.ts";
 import { isMajorityAmong } from "./majority.ts";
-import type { TurnEffect, TurnMember, TurnView } from "./port.ts";
+import type { TurnEffect, TurnView } from "./port.ts";
+import type { MemberStatus } from "../members/member-view.ts";
 
 /** Fewer could not go on without any one of them. */
 const leastElectors = 3;
@@ -97,7 +98,7 @@ export class Renewal {
   }
 
   /** How long this node lets the electors differ from the running members; Infinity if it is not to renew them. */
-  #waitMs(members: readonly TurnMember[], running: readonly TurnMember[]): number {
+  #waitMs(members: readonly MemberStatus[], running: readonly MemberStatus[]): number {
     const { inForce, pending } = this.#electors.rolls;
     const [listed, wanted] = [new Set(inForce.electors), new Set(electorsAmong(running))];
     const changes = listed.symmetricDifference(wanted).size + pending.length;
@@ -115,14 +116,14 @@ export class Renewal {
   }
 
   /** A node that is new, or has been away, must not decide by what it knew. */
-  #askForRolls(running: readonly TurnMember[], out: TurnEffect[]): void {
+  #askForRolls(running: readonly MemberStatus[], out: TurnEffect[]): void {
     const peers = running.filter(({ address }) => address !== this.#view.self);
     shuffle(peers, this.#rng);
     this.#hasAsked = peers.length > 0;
     this.#offer(peers.slice(0, fewMembers), [], out);
   }
 
-  #begin(now: Now, to: readonly TurnMember[], after: readonly Head[], out: TurnEffect[]): void {
+  #begin(now: Now, to: readonly MemberStatus[], after: readonly Head[], out: TurnEffect[]): void {
     assert(this.#attempt === null, "a node makes one attempt at a time");
     assert(this.#electors.rolls.pending.length > 0, "an attempt has a roll to put in force");
     this.#attempt = {
@@ -155,7 +156,7 @@ export class Renewal {
     else this.#pause.double();
   }
 
-  #offer(members: readonly TurnMember[], after: readonly Head[], out: TurnEffect[]): RollOffer {
+  #offer(members: readonly MemberStatus[], after: readonly Head[], out: TurnEffect[]): RollOffer {
     const { rolls } = this.#electors;
     const message = { kind: "offer", id: this.#id, round: ++this.#round, rolls, after } as const;
     for (const { address: to } of members) out.push({ type: "send", to, message });
@@ -163,12 +164,12 @@ export class Renewal {
   }
 
   /** Including this node. */
-  #members(now: Now): TurnMember[] {
+  #members(now: Now): MemberStatus[] {
     const { self, elector } = this.#view;
     return [{ address: self, name: self, state: "up", elector }, ...this.#view.members(now)];
   }
 
-  #isRunning({ address, state, isSuspect }: TurnMember): boolean {
+  #isRunning({ address, state, isSuspect }: MemberStatus): boolean {
     return state === "up" && isSuspect !== true && this.#view.stallOf(address) === null;
   }
 }
@@ -185,6 +186,6 @@ function latestOfEach(heads: readonly Head[]): Head[] {
   return [...new Map(ascending.map((head) => [head.actor, head])).values()];
 }
 
-function electorsAmong(members: readonly TurnMember[]): number[] {
+function electorsAmong(members: readonly MemberStatus[]): number[] {
   return [...new Set(members.flatMap(({ elector }) => elector ?? []))].sort((a, b) => a - b);
 }

@@ -1,8 +1,8 @@
 /** Selects the members that a wait must ask. */
 import { hashText } from "../base/hash.ts";
 import type { ActorId, Address } from "../base/ids.ts";
-import type { Absence } from "../members/record.ts";
 import type { Replica } from "../node/replica.ts";
+import { addressesOf } from "../members/member-view.ts";
 
 export type PeersWanted = number | "all" | "decided";
 
@@ -15,32 +15,31 @@ export function isRegional({ regional }: Replica, actor: ActorId): boolean {
 
 /** The members that get this author's versions, this node among them. */
 export function audienceOf(replica: Replica, actor: ActorId, wanted: PeersWanted): Address[] {
-  const { region } = replica.membership.identity;
-  const isOfRegion = isRegional(replica, actor);
-  return replica.membership
-    .members()
-    .filter((member) => {
-      if (isOfRegion && member.region !== region) return false;
-      // A member that is cut off may be writing the same rows.
-      return member.state === "down" ? wanted === "decided" : member.state !== "left";
-    })
-    .map(({ address }) => address);
+  const { members } = replica;
+  // A member that is cut off may be writing the same rows.
+  const all = wanted === "decided" ? members.possiblyRunning() : members.running();
+  return addressesOf(receiversOf(replica, actor, all));
 }
 
 /**
  * The members that are down or stopped, and that would get the actor's versions. A stopped one counts only while it is
  * listed, or the former hosts of a fleet that scales would outnumber those that run.
  */
-export function absentFrom(replica: Replica, actor: ActorId, nowMs: number): Absence[] {
-  const { records, membership } = replica;
-  const isOfRegion = isRegional(replica, actor);
-  records.followMoves();
-  return records
-    .absences()
-    .filter(({ region }) => !isOfRegion || region === membership.identity.region)
-    .filter((one) => one.state !== "moved" && !records.isPast(nowMs, one))
-    .filter((one) => one.state !== "left" || !records.patience.isLong(nowMs, one))
-    .toArray();
+export function absentFrom(replica: Replica, actor: ActorId, nowMs: number): Address[] {
+  const { listedMs } = replica.records.patience;
+  const absent = replica.members
+    .absent(nowMs)
+    .filter(({ state, awayMs }) => state === "down" || awayMs < listedMs);
+  return addressesOf(receiversOf(replica, actor, absent));
+}
+
+function receiversOf<T extends { readonly region: string }>(
+  replica: Replica,
+  actor: ActorId,
+  members: T[],
+): T[] {
+  const { region } = replica.membership.identity;
+  return isRegional(replica, actor) ? members.filter((one) => one.region === region) : members;
 }
 
 /** A digest of the addresses, equal on two nodes if they would ask the same members. */

@@ -27,7 +27,7 @@ export interface WaitRequest extends Awaited {
 
 export interface WaitsOptions {
   readonly replica: Replica;
-  readonly join: Pick<JoinWatch, "isCurrent" | "unmet">;
+  readonly join: Pick<JoinWatch, "isCurrent">;
   readonly majority: Majority;
   /** Whether the store holds one of these versions without having applied it. */
   readonly isQuarantined: (actor: ActorId, from: number, to: number) => boolean;
@@ -307,7 +307,7 @@ export class Waits {
     }
     const members = digestOf([
       ...audienceOf(replica, actor, "decided"),
-      ...this.#join.unmet(nowMs),
+      ...replica.members.unmet(nowMs),
     ]);
     out.push({
       type: "send",
@@ -353,9 +353,7 @@ export class Waits {
 
   /** How many absent members a wait for all cannot do without, now that the others have confirmed (WT13). */
   #missed(nowMs: number, { actor, peers, applied }: Wait): number {
-    const absent = absentFrom(this.#replica, actor, nowMs).filter(
-      ({ address }) => !applied.has(address),
-    );
+    const absent = absentFrom(this.#replica, actor, nowMs).filter((one) => !applied.has(one));
     const isMajority = isRegional(this.#replica, actor)
       ? applied.size + 1 > absent.length
       : this.#majority.hasMajority(nowMs, applied);

@@ -106,13 +106,7 @@ export class KeeperHost {
   #view(): CatalogView {
     const { name, address } = this.#node;
     return {
-      memberAt: (at) => {
-        const { replica } = this.#node;
-        const member = replica?.membership.memberOf(at);
-        return (
-          member && { ...member, actorId: member.actor, silence: replica?.silenceOf(at) ?? null }
-        );
-      },
+      memberAt: (at) => this.#node.replica?.members.describe(at),
       holderOf: (node) => this.#rowsOf(node).holder,
       hasRows: (node) => [...this.#rowsOf(node).instances.values()].some(isOwned),
       hasRemovals: (node) => this.#rowsOf(node).removals.size > 0,

@@ -4,9 +4,8 @@ import { type History, historyWith } from "../../core/lineage/greeting.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { Replica } from "../../core/node/replica.ts";
-import { membersInView } from "../../core/sequence/members-in-view.ts";
 import { Allocator } from "../../core/sequence/allocator.ts";
-import type { Envelope, MemberView } from "../../core/sequence/peers.ts";
+import type { Envelope, AllocatorView } from "../../core/sequence/peers.ts";
 import { Ranges, type SavedRanges } from "../../core/sequence/ranges.ts";
 import type { Check } from "../host/check.ts";
 import type { SimNode } from "../host/node.ts";
@@ -221,7 +220,7 @@ export class Numbers implements Check, Histories {
   }
 }
 
-function viewOf(node: SimNode, away: readonly Address[]): MemberView {
+function viewOf(node: SimNode, away: readonly Address[]): AllocatorView {
   const { address: self, seeds, contacts, waits } = node;
   const replica = node.replica as Replica;
   const seedCount = contacts !== undefined && waits?.life.isComplete === true ? 0 : seeds.length;
@@ -230,7 +229,7 @@ function viewOf(node: SimNode, away: readonly Address[]): MemberView {
     self,
     seeds: seedCount,
     hasJoined: seedCount === 0 || (!membership.joining && membership.size > 1),
-    ...membersInView(replica, away),
+    ...replica.members.addressLists(away),
     unheard: waits?.life.restoredWithout,
   };
 }

@@ -256,10 +256,12 @@ export class SimNode extends Host {
   #stop(): void {
     const alive = this.replica?.membership.aliveAddresses() ?? [];
     if (alive.length > 0) this.#remembered = sampleMembers(alive);
-    this.formerMembers = this.waits?.toSave() ?? [];
+    const { nowUs } = this.#kernel;
+    const monoMs = this.clock.monotonicMs(nowUs);
+    const former = this.waits === null ? [] : this.replica?.members.toSave(monoMs);
+    this.formerMembers = former ?? this.formerMembers;
     if (this.#world.scenario?.fleet !== undefined && this.replica !== null) {
-      const { nowUs } = this.#kernel;
-      const at = { monoMs: this.clock.monotonicMs(nowUs), wallMs: this.clock.read(nowUs) };
+      const at = { monoMs, wallMs: this.clock.read(nowUs) };
       this.#away = { absent: this.replica.absentMembers(at), retired: this.replica.retired.list() };
     }
     this.waits = null;

@@ -5,12 +5,10 @@
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { Replica } from "../../core/node/replica.ts";
-import type { FormerMember } from "../../core/members/record.ts";
 import type { Seeds } from "../../core/life/arrival.ts";
 import { LifeCycle } from "../../core/life/life-cycle.ts";
 import { noRolls } from "../../core/turn/electors.ts";
 import { Reach } from "../../core/turn/reach.ts";
-import { ReplicaView } from "../../core/turn/replica-view.ts";
 import type { WaitResult } from "../../core/wait/port.ts";
 import { WaitDriver } from "../../core/wait/wait-driver.ts";
 import type { WaitRequest } from "../../core/wait/waits.ts";
@@ -41,7 +39,6 @@ export class NodeWaits {
     this.#node = node;
     this.life = new LifeCycle(this.#nowMs, {
       replica,
-      former: node.formerMembers,
       isComplete: node.isComplete,
       isRestored: node.isRestored,
       sharedVersions: 0,
@@ -49,13 +46,12 @@ export class NodeWaits {
       isReseeded: false,
       activity: () => 0,
     });
-    const view = new ReplicaView(replica, this.life, this.#nowMs);
     this.life.isNewCluster = node.newCluster !== "unset";
     this.#waits = new WaitDriver({
       replica,
       join: this.life,
       // Light nodes run no migrations, so all members are electors.
-      majority: new Reach(replica, view, () => noRolls),
+      majority: new Reach(replica, () => noRolls),
       isQuarantined: (actor, from, to) =>
         store.quarantined > 0 &&
         store
@@ -83,10 +79,6 @@ export class NodeWaits {
     this.#handedOver = done;
     this.life.leave(this.#nowMs);
     this.#step();
-  }
-
-  toSave(): readonly FormerMember[] {
-    return this.life.join.toSave(this.#nowMs);
   }
 
   /** @param isWarm the node is assumed to have been running with the others */

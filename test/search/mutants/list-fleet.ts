@@ -114,7 +114,7 @@ export const fleetMutants: readonly Mutant[] = [
   {
     name: "careless-stopped-peer-is-gone",
     file: "core/life/departure.ts",
-    find: "recalled.some((one) => isIn(group, one))",
+    find: "unlisted.some((one) => isIn(group, one))",
     replace: "unmet.length > 0",
     fault: "a node that has restarted while its peers were stopped says nothing of an only copy",
     ...careless,

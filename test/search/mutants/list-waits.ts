@@ -27,8 +27,8 @@ export const waitMutants: readonly Mutant[] = [
   {
     name: "wait-decides-without-the-down",
     file: "core/wait/audience.ts",
-    find: '? wanted === "decided" :',
-    replace: "? false :",
+    find: 'wanted === "decided" ?',
+    replace: "false ?",
     fault: "each side of a partition decides by itself",
     ...sales,
   },

@@ -42,7 +42,7 @@ export const joining: readonly Regression[] = [
     mutant: {
       name: "life-ignores-recalled-region",
       file: "core/life/arrival.ts",
-      find: "[...members, ...recalled]",
+      find: "[...members, ...unlisted]",
       replace: "members",
     },
     symptom: /takes writes without the row .* of near/,
@@ -68,7 +68,7 @@ export const joining: readonly Regression[] = [
     mutant: {
       name: "life-running-members-are-not-named",
       file: "core/life/known-members.ts",
-      find: "[membership.identity, ...all.members.filter(isUp)]",
+      find: "[membership.identity, ...members.others().filter(isRunning)]",
       replace: "[membership.identity]",
     },
     symptom: /takes writes without the row .* of near/,
@@ -78,9 +78,8 @@ export const joining: readonly Regression[] = [
     mutant: {
       name: "life-hearsay-is-not-passed-on",
       file: "core/life/known-members.ts",
-      find: "({ hasMoved }) => hasMoved !== true",
-      replace:
-        "({ hasMoved, address }) => hasMoved !== true && membership.memberOf(address) !== undefined",
+      find: "members.absent(nowMs)",
+      replace: "members.absent(nowMs).filter(({ address }) => membership.memberOf(address))",
     },
     symptom: /takes writes without the row .* of near/,
   },

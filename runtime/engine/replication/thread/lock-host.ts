@@ -31,9 +31,8 @@ export class LockHost {
     main: MainThread,
     send: (to: Address, message: LockMessage) => void,
   ) {
-    const nowMs = performance.now();
-    const view = new ViewForLocks(host.replica, life, nowMs);
-    this.#machine = new Locks(view, majority, new SystemRng(), nowMs);
+    const view = new ViewForLocks(host.replica, life);
+    this.#machine = new Locks(view, majority, new SystemRng(), performance.now());
     this.#host = host;
     this.#main = main;
     this.#send = send;

@@ -67,8 +67,8 @@ import type { StoreFailures } from "../store-failures.ts";
 import type { MemberErasure } from "../../../../core/collect/inquiry.ts";
 import type { PurgeHost } from "./purge-host.ts";
 import type { StallHost } from "./stall-host.ts";
-import { isUp } from "../../../../core/life/copies.ts";
 import { readClocks } from "../../../base/process/clock.ts";
+import { isRunning } from "../../../../core/members/member-view.ts";
 
 /** The components of a node. Each is null until it has started. */
 export interface NodeParts {
@@ -279,7 +279,7 @@ export class NetRequests {
 
   askLive(names: readonly string[]): Promise<LiveAnswers> {
     const membership = this.#parts.host?.replica.membership;
-    const up = (membership?.members() ?? []).filter(isUp).map(({ address }) => address);
+    const up = (membership?.members() ?? []).filter(isRunning).map(({ address }) => address);
     const peers = up.filter((address) => address !== membership?.identity.address);
     return this.questions.askLive(peers, names);
   }
@@ -537,20 +537,20 @@ export class NetRequests {
     const away = (await this.#storeInfo())?.reserve?.away ?? [];
     const members = [
       ...withoutFormerAddresses(host.replica.membership.members()),
-      ...host.absentMembers().filter(({ hasMoved }) => hasMoved !== true),
+      ...host.replica.members.absent(performance.now()),
     ];
     const isWanted = ({ name, address }: RosterEntry): boolean =>
       name === wanted || address === wanted;
     const named = members.filter(isWanted);
-    if (named.length > 0 && named.every(isUp)) {
-      const predecessors = [...members.filter((one) => !isUp(one)), ...away]
+    if (named.length > 0 && named.every(isRunning)) {
+      const predecessors = [...members.filter((one) => !isRunning(one)), ...away]
         .filter((one) => isWanted(one) || lastAddressOf(one.address) === wanted)
         .map(({ address }) => address)
         .filter((address) => !named.some((one) => one.address === address));
       return { type: "running", predecessors: [...new Set(predecessors)] };
     }
     const absent = new Set(
-      (named.length > 0 ? named.filter((one) => !isUp(one)) : away.filter(isWanted)).map(
+      (named.length > 0 ? named.filter((one) => !isRunning(one)) : away.filter(isWanted)).map(
         ({ address }) => address,
       ),
     );
@@ -559,7 +559,7 @@ export class NetRequests {
     const awaited =
       life && isAlone ? [...life.seeds.others, ...life.join.seeds, ...life.awaited] : [];
     if (named.length === 0 && awaited.includes(wanted as Address)) absent.add(wanted as Address);
-    const isNews = absent.values().some((address) => !host.replica.retired.has(address));
+    const isNews = absent.values().some((address) => !host.replica.members.hasEnded(address));
     if (
       isNews &&
       !force &&

@@ -105,7 +105,7 @@ function endedMembers({ replica }: ReplicaHost): string[] {
 }
 
 function tooOldMembers({ replica }: ReplicaHost): string[] {
-  const running = replica.membership.members().filter(({ state }) => state === "alive");
+  const running = replica.members.alive();
   return running.filter((one) => isTooOld(one, replica.collection)).map(({ name }) => name);
 }
 
@@ -123,13 +123,11 @@ function headsToList(members: readonly string[]): (actor: ActorId) => boolean {
 const unlistedMs = { from: 5000, to: 86_400_000 };
 
 function unlistedMembers(host: ReplicaHost): NonNullable<NetStatus["unlisted"]> {
-  const { membership } = host.replica;
-  return host
-    .absentMembers()
+  return host.replica.members
+    .unlisted(performance.now())
     .filter(
       ({ state, awayMs }) =>
         state === "down" && awayMs >= unlistedMs.from && awayMs < unlistedMs.to,
     )
-    .filter(({ address }) => membership.memberOf(address) === undefined)
     .map(({ address, name = address, state }) => ({ addr: address, name, state }));
 }

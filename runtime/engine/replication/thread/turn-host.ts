@@ -31,9 +31,9 @@ export class TurnHost {
     main: MainThread,
     send: (to: Address, message: TurnMessage) => void,
   ) {
-    const view = new ReplicaView(host.replica, life, performance.now());
+    const view = new ReplicaView(host.replica, life);
     this.#machine = new Turn(view, new SystemRng(), known.rolls);
-    this.reach = new Reach(host.replica, view, () => this.#machine.rolls);
+    this.reach = new Reach(host.replica, () => this.#machine.rolls);
     this.#host = host;
     this.#main = main;
     this.#send = send;

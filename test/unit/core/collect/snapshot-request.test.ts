@@ -5,14 +5,9 @@ import { SnapshotRequest } from "../../../../core/collect/snapshot-request.ts";
 import type { Effect, Now } from "../../../../core/node/event.ts";
 
 test("CT11: after 15 s a node asks any member that is not behind it, since those ahead may have gone", () => {
-  const [self, ahead, level, behind, down] = [1, 2, 3, 4, 5].map((n) => address(`10.0.0.${n}:1`));
-  const members = [self, level, behind, down].map((one) => ({
-    address: one,
-    state: one === down ? "down" : "alive",
-  }));
+  const [ahead, level, behind] = [2, 3, 4].map((n) => address(`10.0.0.${n}:1`));
   const options = {
-    self,
-    members: { members: () => members },
+    members: { alivePeers: () => [{ address: level }, { address: behind }] },
     ids: { next: () => 1 },
     rng: { below: () => 0 },
   };

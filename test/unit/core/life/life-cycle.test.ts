@@ -24,7 +24,6 @@ class Fleet extends Cluster {
   attach(n: number, isComplete: boolean, sharedVersions = 0, isRestored = false) {
     const life = new LifeCycle(this.nowMs, {
       replica: this.node(n).replica,
-      former: [],
       isReseeded: false,
       activity: () => 0,
       isComplete,

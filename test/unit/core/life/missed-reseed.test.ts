@@ -29,12 +29,12 @@ test("RD16: of two members at any stages of a row of reseeds, exactly the earlie
 test("RD16: a member's notice lasts until that member is back or forgotten", () => {
   const missed = new MissedReseed(null, notice);
   missed.admitted(other);
-  missed.review(new Set([other]));
+  missed.review({ hasEnded: (one) => one === other });
   expect(missed.why).toContain(`patina reseed --join ${notice.id}`);
   missed.admitted(peer);
   expect(missed.why).toBeNull();
   missed.hear(notice, "member");
-  missed.review(new Set([peer]));
+  missed.review({ hasEnded: (one) => one === peer });
   expect(missed.why).toBeNull();
 });
 

@@ -115,8 +115,8 @@ export class LockingFleet implements Check {
 
   #start(node: SimNode): Process {
     const nowMs = this.#fleet.nowMs + node.clock.originMs;
-    const view = new ReplicaView(node.replica!, node.waits!.life, nowMs);
-    const majority = new Reach(node.replica!, view, () => noRolls);
+    const view = new ReplicaView(node.replica!, node.waits!.life);
+    const majority = new Reach(node.replica!, () => noRolls);
     const locks = new Locks(view, majority, this.#rng, nowMs);
     const process = { node, view, locks, requests: new Map(), written: view.ownHeads().shared };
     this.#processes.set(node, process);

@@ -4,10 +4,11 @@ import { actorId, address } from "../../../../core/base/ids.ts";
 import { Locks, type LockView } from "../../../../core/locks/locks.ts";
 import type { LockEffect } from "../../../../core/locks/port.ts";
 import { maxRemembered, Takeovers } from "../../../../core/locks/takeovers.ts";
-import type { OwnHeads, TurnMember } from "../../../../core/turn/port.ts";
+import type { OwnHeads } from "../../../../core/turn/port.ts";
 import type { Reach } from "../../../../core/turn/reach.ts";
 import type { LockAsk } from "../../../../core/wire/lock-messages.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
+import type { MemberStatus } from "../../../../core/members/member-view.ts";
 
 const peer = address("10.0.0.2:8787");
 const head = (digit: string, version: number) => ({ actor: actorId(digit.repeat(32)), version });
@@ -25,7 +26,7 @@ const ask: LockAsk = {
 };
 
 /** A node that has started at time 0, and lists the peer in this state, if at all. */
-function nodeWith(state: TurnMember["state"] | null, own?: () => OwnHeads): Locks {
+function nodeWith(state: MemberStatus["state"] | null, own?: () => OwnHeads): Locks {
   const view: LockView = {
     self: address("10.0.0.1:8787"),
     elector: 1,

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { type Address, actorId, address, nodeId } from "../../../../core/base/ids.ts";
 import type { Interval } from "../../../../core/base/interval-set.ts";
 import { Allocator } from "../../../../core/sequence/allocator.ts";
-import type { MemberView } from "../../../../core/sequence/peers.ts";
+import type { AllocatorView } from "../../../../core/sequence/peers.ts";
 import { Ranges } from "../../../../core/sequence/ranges.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import { author, Cluster, list, max } from "./cluster.ts";
@@ -241,7 +241,7 @@ test("SQ04: a borrower that is restored again and again finds small numbers abov
 });
 
 /** The member list of the nodes `names`, which are at the addresses `places`. */
-function membersAt(names: string, places: string): Pick<MemberView, "members"> {
+function membersAt(names: string, places: string): Pick<AllocatorView, "members"> {
   const members = list(places).map((at, i) => {
     const name = names.charAt(i);
     return {
@@ -341,7 +341,7 @@ test("SQ15: a roster that changes at every step causes no flood of claims (seed 
   const { view } = leader.peers;
   const borrow = { kind: "borrow", id: 1, from: 5e6, max, count: 1, mayClaim: true } as const;
   leader.step(10_000, { view, heard: [[address("b"), borrow]] }, []);
-  const claimsAt = (nowMs: number, more: Partial<MemberView>) =>
+  const claimsAt = (nowMs: number, more: Partial<AllocatorView>) =>
     leader
       .step(nowMs, { view: { ...view, ...more }, heard: [] }, [])
       .sends.filter(([to, { kind }]) => to === "b" && kind === "claim").length;

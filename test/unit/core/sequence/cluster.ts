@@ -2,7 +2,7 @@
 import { type Address, actorId, address } from "../../../../core/base/ids.ts";
 import type { Interval } from "../../../../core/base/interval-set.ts";
 import { Allocator, type AllocatorInput } from "../../../../core/sequence/allocator.ts";
-import type { MemberView } from "../../../../core/sequence/peers.ts";
+import type { AllocatorView } from "../../../../core/sequence/peers.ts";
 import { Ranges } from "../../../../core/sequence/ranges.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
@@ -34,7 +34,7 @@ export class Cluster {
   }
 
   /** Runs one side of a partition, whose membership lists no others unless `more` does. */
-  run(names: Iterable<string>, more: Partial<MemberView> = {}, ms = 5000): void {
+  run(names: Iterable<string>, more: Partial<AllocatorView> = {}, ms = 5000): void {
     const side = list(names);
     const due = new Map<string, number>();
     const mail = new Map(side.map((name) => [name, [] as AllocatorInput["heard"][number][]]));
@@ -70,7 +70,7 @@ export class Cluster {
   }
 
   /** Whether this side gets numbers that nobody has had. */
-  claims(side: string, more: Partial<MemberView> = {}, ms = 65_000): boolean {
+  claims(side: string, more: Partial<AllocatorView> = {}, ms = 65_000): boolean {
     const from = (this.windows[0] as Interval)[0] + 10_000_000;
     this.windows = [[from, max]];
     this.run(side, more, ms);

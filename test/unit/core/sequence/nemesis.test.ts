@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { type ActorId, actorId, address } from "../../../../core/base/ids.ts";
 import { IntervalSet } from "../../../../core/base/interval-set.ts";
 import { Allocator, type AllocatorInput } from "../../../../core/sequence/allocator.ts";
-import type { MemberView } from "../../../../core/sequence/peers.ts";
+import type { AllocatorView } from "../../../../core/sequence/peers.ts";
 import { Ranges, type SavedRanges } from "../../../../core/sequence/ranges.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import { defineModule } from "../../../../sim/module/api.ts";
@@ -46,7 +46,7 @@ class Fleet {
     let mandate = mandateOf(ranges);
     /** Lost with the process, as in the network thread. */
     const unread: AllocatorInput["heard"][number][] = [];
-    const view = (): MemberView => {
+    const view = (): AllocatorView => {
       const heard = [...heardMs].flatMap(([peer, ms]) => (node.nowMs - ms < 1000 ? peer : []));
       const up = heard.filter((peer) => !stalledPeers.has(peer)).map(at);
       const stalled = heard.filter((peer) => stalledPeers.has(peer)).map(at);

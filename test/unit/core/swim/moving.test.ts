@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { address, nodeId, rebuiltNodeId } from "../../../../core/base/ids.ts";
 import { Electorate } from "../../../../core/collect/electorate.ts";
-import { LastRun } from "../../../../core/members/last-run.ts";
 import { MemberRecords } from "../../../../core/members/member-records.ts";
 import { Patience } from "../../../../core/members/patience.ts";
 import { RetiredMembers } from "../../../../core/members/retired.ts";
@@ -11,6 +10,7 @@ import { nothingCollected } from "../../../../core/node/collection.ts";
 import type { Identity } from "../../../../core/swim/identity.ts";
 import { withoutFormerAddresses } from "../../../../core/swim/whereabouts.ts";
 import { identity, record, Solo } from "./solo.ts";
+import { MemberView } from "../../../../core/members/member-view.ts";
 
 const [a, b, c] = [identity("a"), identity("b"), identity("c")];
 const now = { monoMs: 0, wallMs: 1e12 };
@@ -75,7 +75,13 @@ test("SW39: a clone under another name does not stand for its original", () => {
 function afterRestart(...found: Identity[]) {
   const solo = new Solo().start();
   const [{ membership, self }, records, former] = [solo, recordsOf(solo), [a, b]];
-  const electorate = new Electorate(records, 1);
+  const members = new MemberView({
+    membership,
+    records,
+    silenceOf: () => null,
+    stallOf: () => null,
+  });
+  const electorate = new Electorate({ members, records, witnesses: 1 });
   const known = former.map((one) => one.address);
   records.start(now, { type: "start", seeds: [], known, former });
   electorate.started();
@@ -87,9 +93,8 @@ function afterRestart(...found: Identity[]) {
   }
   const round = { ...nothingCollected, members: [self, a, b] };
   return {
-    unmet: new LastRun(membership, records, former).unmet(0),
-    purgeAt: (monoMs: number) =>
-      electorate.participants({ ...now, monoMs }, membership.members(), round),
+    unmet: members.unmet(0),
+    purgeAt: (monoMs: number) => electorate.participants({ ...now, monoMs }, round),
   };
 }
 

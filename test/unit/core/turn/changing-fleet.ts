@@ -2,11 +2,12 @@
 import { type Address, actorId } from "../../../../core/base/ids.ts";
 import type { Now } from "../../../../core/node/event.ts";
 import { obstacleTo } from "../../../../core/turn/majority.ts";
-import type { HeldTurn, TurnEffect, TurnMember, TurnView } from "../../../../core/turn/port.ts";
+import type { HeldTurn, TurnEffect, TurnView } from "../../../../core/turn/port.ts";
 import { Turn, turnTickMs } from "../../../../core/turn/turn.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import type { Head, Rolls } from "../../../../core/wire/turn-messages.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
+import type { MemberStatus } from "../../../../core/members/member-view.ts";
 
 /** Each migration must have seen all earlier ones, so one number says which of them a host holds. */
 const actor = actorId("a".repeat(32));
@@ -101,7 +102,7 @@ export class ChangingFleet {
   }
 
   #viewOf(host: Host): TurnView {
-    const memberOf = (other: Host): TurnMember[] => {
+    const memberOf = (other: Host): MemberStatus[] => {
       if (other === host || other.state === "ended") return [];
       const state = other.side === host.side ? other.state : "down";
       return [{ address: addressOf(other), name: "", elector: other.elector, state }];

@@ -89,11 +89,7 @@ export class MigratingFleet implements Check {
   }
 
   #start(node: SimNode): Process {
-    const view = new ReplicaView(
-      node.replica!,
-      node.waits!.life,
-      this.#fleet.nowMs + node.clock.originMs,
-    );
+    const view = new ReplicaView(node.replica!, node.waits!.life);
     const process: Process = {
       node,
       view,

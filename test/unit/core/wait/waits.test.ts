@@ -2,12 +2,10 @@
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import type { PeersWanted } from "../../../../core/wait/audience.ts";
-import type { FormerMember } from "../../../../core/members/record.ts";
 import { JoinWatch } from "../../../../core/life/join-watch.ts";
 import { maxWaits } from "../../../../core/wait/version-waits.ts";
 import { noRolls } from "../../../../core/turn/electors.ts";
 import { Reach } from "../../../../core/turn/reach.ts";
-import { ReplicaView } from "../../../../core/turn/replica-view.ts";
 import type { WaitEffect, WaitMessage, WaitResult } from "../../../../core/wait/port.ts";
 import { Waits } from "../../../../core/wait/waits.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
@@ -26,25 +24,21 @@ class Process {
   readonly #cluster: Cluster;
   readonly #n: number;
 
-  /** @param former given for a node that has just restarted */
-  constructor(cluster: Cluster, n: number, former?: readonly FormerMember[]) {
+  constructor(cluster: Cluster, n: number, hasRestarted = false) {
     const { replica } = cluster.node(n);
     this.#cluster = cluster;
     this.#n = n;
     this.join = new JoinWatch(cluster.nowMs, {
       replica,
-      former: former ?? [],
       isReseeded: false,
       activity: () => 0,
     });
     this.join.seeds = [at(9)];
-    if (former === undefined) this.join.end();
+    if (!hasRestarted) this.join.end();
     const rng = createRng(`${n}/${replica.membership.identity.epoch}`);
-    const state = { phase: "ready", why: null, hasData: true, unreadable: null } as const;
-    const view = new ReplicaView(replica, { state, unmet: (nowMs) => this.join.unmet(nowMs) }, 0);
     this.waits = new Waits({
       replica,
-      majority: new Reach(replica, view, () => noRolls),
+      majority: new Reach(replica, () => noRolls),
       join: this.join,
       isQuarantined: () => this.isQuarantined,
       rng,
@@ -441,13 +435,13 @@ describe("a decision", () => {
 
 describe("after a restart", () => {
   function restartedApart() {
-    const { cluster, a } = written();
+    const { cluster } = written();
     cluster.run(100);
     cluster.cut([0], [1, 2]);
     cluster.put(1, "sold meanwhile");
-    const former = a.join.toSave(cluster.nowMs);
+    const former = cluster.node(0).replica.members.toSave(cluster.nowMs)!;
     cluster.restart(0, [], former);
-    const again = new Process(cluster, 0, former);
+    const again = new Process(cluster, 0, true);
     cluster.run(6000);
     return { cluster, again };
   }
@@ -461,7 +455,8 @@ describe("after a restart", () => {
       { wanted: 1, applied: 0 },
       { wanted: 2, applied: 0 },
     ]);
-    expect(again.join.toSave(cluster.nowMs).map(({ address }) => address)).toEqual([at(1), at(2)]);
+    const saved = cluster.node(0).replica.members.toSave(cluster.nowMs);
+    expect(saved?.map(({ address }) => address)).toEqual([at(1), at(2)]);
     expect(again.join.isCurrent(cluster.nowMs + dayMs)).toBe(false);
     expect(again.join.isCurrent(cluster.nowMs + dayMs + 5000)).toBe(true);
   });
@@ -483,9 +478,8 @@ describe("after a restart", () => {
       const { cluster } = written([2]);
       const former = [{ ...identityOf(1), epoch }, identityOf(2)];
       cluster.restart(0, [], former);
-      const again = new Process(cluster, 0, former);
       cluster.run(1000);
-      expect(again.join.unmet(cluster.nowMs)).toEqual(unmet);
+      expect(cluster.node(0).replica.members.unmet(cluster.nowMs)).toEqual(unmet);
     }
   });
 });

@@ -48,21 +48,12 @@ export class MemberReports {
   }
 
   report(about: Address): void {
-    const member = this.#parts.host?.replica.membership.memberOf(about);
+    const member = this.#parts.host?.replica.members.describe(about);
     if (member === undefined) return;
-    const { name, actor, address, state, incarnation, region, epoch } = member;
-    const rttMs = this.rtts.get(address) ?? null;
     const stall = this.#parts.stalls?.announcedBy(about);
     const description: MemberInfo = {
-      name,
-      actorId: actor,
-      addr: address,
-      state,
-      incarnation,
-      region,
-      rttMs,
-      epoch,
-      silence: this.#parts.host?.replica.silenceOf(about) ?? null,
+      ...member,
+      rttMs: this.rtts.get(about) ?? null,
       ...(stall && { stall: { cause: stall.cause, detail: stall.detail } }),
     };
     this.#parts.reports.send({ type: "members", list: [description] });

@@ -3,7 +3,6 @@ import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
 import { Decrees } from "../../../../../core/decree/decrees.ts";
-import { isUp } from "../../../../../core/life/copies.ts";
 import { endable, isSuperseded } from "../../../../../core/members/exclusions.ts";
 import type { Absence } from "../../../../../core/members/record.ts";
 import type { Member } from "../../../../../core/swim/roster.ts";
@@ -40,6 +39,7 @@ import {
   subjectOfKey,
   voidOwnKey,
 } from "../../../security/void-keys.ts";
+import { isRunning } from "../../../../../core/members/member-view.ts";
 
 const confirmMs = 5000;
 const pollMs = 100;
@@ -94,7 +94,7 @@ export class DecreeHost {
       {
         members: () =>
           this.#others()
-            .filter(isUp)
+            .filter(isRunning)
             .map(({ address }) => address),
         isProven: (decree) => isProven(decree, this.#cluster, this.#authorities),
         hasExpired: (decree) => hasExpired(decree, Date.now()),
@@ -135,7 +135,7 @@ export class DecreeHost {
 
   /** Whether there are other members, of which none could learn that this node's key is void. */
   get isCutOff(): boolean {
-    return !this.#others().some(isUp) && this.#namesOf(() => true).length > 0;
+    return !this.#others().some(isRunning) && this.#namesOf(() => true).length > 0;
   }
 
   /** The last step of leaving. It cannot be undone. */
@@ -275,7 +275,7 @@ export class DecreeHost {
     const isUnconfirmed = ({ address }: Pick<Member, "address">): boolean =>
       !this.#machine.isConfirmedBy(address);
     const untilMs = performance.now() + confirmMs;
-    while (performance.now() < untilMs && this.#others().filter(isUp).some(isUnconfirmed)) {
+    while (performance.now() < untilMs && this.#others().filter(isRunning).some(isUnconfirmed)) {
       await sleep(pollMs);
       this.#machine.publish(performance.now(), []);
     }

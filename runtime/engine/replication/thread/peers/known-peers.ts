@@ -85,8 +85,8 @@ export interface KnownPeersOptions {
   alive(): readonly Address[];
   /** The absent members; null until the replica has started. */
   absent(): readonly AbsentMember[] | null;
-  /** The members that `wait=decided` must still wait for after a restart. */
-  members(): readonly FormerMember[];
+  /** The members that `wait=decided` must still wait for after a restart; null until the replica has started. */
+  members(): readonly FormerMember[] | null;
   /** The members that are gone for good; null until the replica has started. */
   retired?(): readonly RetiredMember[] | null;
   /** See `LifeCycle.sharedVersions`. */
@@ -206,7 +206,7 @@ export class KnownPeers {
     const seen = [...this.#seen].map(([one, ms]) => [one, Math.min(ms, nowMs)] as const);
     const all = new Map([...seen, ...alive.map((one) => [one, nowMs] as const)]);
     this.#seen = latest(all);
-    const members = this.#options.members();
+    const members = this.#options.members() ?? this.members;
     const excluded = this.#options.excluded?.() ?? undefined;
     const reseed = this.#options.reseed?.() ?? undefined;
     const count = all.size + this.#absent.length + members.length + this.members.length;

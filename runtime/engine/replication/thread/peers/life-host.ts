@@ -1,7 +1,7 @@
 /** Hosts the node's life cycle: gives it the seeds, the peers of earlier runs and the time, and reports its state. */
 import { Alarm } from "../../../../base/process/alarm.ts";
 import type { Address } from "../../../../../core/base/ids.ts";
-import type { MemberView } from "../../../../../core/sequence/peers.ts";
+import type { AllocatorView } from "../../../../../core/sequence/peers.ts";
 import type { HandedOver } from "../../../../../core/life/departure.ts";
 import { LifeCycle, type LifeState } from "../../../../../core/life/life-cycle.ts";
 import { MissedReseed, type Relation } from "../../../../../core/life/missed-reseed.ts";
@@ -15,7 +15,6 @@ import { SeedWatch } from "./seed-watch.ts";
 import type { Cause } from "../../../transport/transport.ts";
 import { assert } from "../../../../../core/base/assert.ts";
 import type { DecreeHost } from "./decree-host.ts";
-import { membersInView } from "../../../../../core/sequence/members-in-view.ts";
 import type { Admission } from "./admission.ts";
 import type { SavedLineage } from "../../../../../core/lineage/lineage.ts";
 import { isStrangerReason } from "../../../transport/control.ts";
@@ -84,7 +83,7 @@ export class LifeHost {
       alive: () => membership.aliveAddresses(),
       absent: () => (begun ? host.absentMembers() : null),
       retired: () => (begun ? host.replica.retired.list() : null),
-      members: () => this.life.join.toSave(performance.now()),
+      members: () => host.replica.members.toSave(performance.now()),
       sharedVersions: () => this.life.sharedVersions,
       excluded: () => options.exclusion?.toSave ?? null,
       reseed: () => this.#missedReseed.ofMember,
@@ -103,7 +102,6 @@ export class LifeHost {
     const known = lastSeen.filter((address) => address !== self && !gone.has(address));
     this.life = new LifeCycle(this.#beganMs, {
       replica: host.replica,
-      former: this.known.members,
       isComplete: options.isComplete,
       isRestored: options.isRestored,
       sharedVersions: this.known.sharedVersions,
@@ -180,11 +178,11 @@ export class LifeHost {
     this.#pollSoon();
   }
 
-  /** @param away see `membersInView` */
-  view(away: readonly Address[]): MemberView {
+  /** @param away see `AllocatorOutput.away` */
+  view(away: readonly Address[]): AllocatorView {
     const { self, host, net, admission } = this.#options;
-    const { membership } = host.replica;
-    const listed = membersInView(host.replica, away);
+    const { membership, members } = host.replica;
+    const listed = members.addressLists(away);
     const hasPeers = !membership.joining && membership.size > 1 && !this.life.hasOnlyBackup;
     // The first view is taken when the schema has a sequence. Members that left before that own no numbers.
     const isLater = performance.now() > this.#settledMs + schemaKnownMs;
@@ -198,7 +196,7 @@ export class LifeHost {
       hasJoined: hasNoSeeds || (hasPeers && admission.lineage?.isInCluster === true),
       claims: admission.lineage?.claims ?? [],
       ...listed,
-      down: [...listed.down, ...this.life.unmet(performance.now())],
+      down: [...listed.down, ...members.unmet(performance.now())],
       left: listed.left.filter((address) => !leftEarlier.includes(address)),
       remembered: [...this.#seeds, ...this.known.saved],
       unheard: this.life.restoredWithout,
@@ -233,8 +231,8 @@ export class LifeHost {
   }
 
   #relation(peer: Address): Relation {
-    const { membership, retired } = this.#options.host.replica;
-    if (retired.has(peer)) return "stranger";
+    const { membership, members } = this.#options.host.replica;
+    if (members.hasEnded(peer)) return "stranger";
     if (this.#knows(peer)) return "member";
     // An empty node has missed nothing, and the refusal tells it how to join.
     const isAlone = membership.aliveCount === 0 && this.life.isComplete;
@@ -298,7 +296,7 @@ export class LifeHost {
   }
 
   #settled(nowMs: number): void {
-    const { reports } = this.#options;
+    const { host, reports } = this.#options;
     this.#settledMs = nowMs;
     const { gaveUp: versions } = this.life.join.readiness;
     if (versions > 0) {
@@ -307,7 +305,7 @@ export class LifeHost {
     }
     const silent = this.life.foundedWithout ?? [];
     if (silent.length > 0) reports.log("warn", foundedMessage, { silent });
-    const members = this.life.unmet(nowMs);
+    const members = host.replica.members.unmet(nowMs);
     if (members.length > 0) reports.log("warn", unmetMessage, { members });
   }
 

@@ -6,7 +6,6 @@ import type { Address } from "../../../../../core/base/ids.ts";
 import type { Replica } from "../../../../../core/node/replica.ts";
 import { shownMembers, withoutFormerAddresses } from "../../../../../core/swim/whereabouts.ts";
 import type { HostMessage } from "../../../../../core/wire/host-messages.ts";
-import { readClocks } from "../../../../base/process/clock.ts";
 import type {
   AskedMember,
   AskOptions,
@@ -129,18 +128,17 @@ export class MemberPoll {
   /** All members but those that have left for good or were forgotten. */
   #targets(): Target[] {
     const { replica } = this.#options;
-    const { membership, records } = replica;
+    const { membership, members } = replica;
     const listed = shownMembers(withoutFormerAddresses(membership.members())).map(
       ({ name, address, region, actor, state }) => ({ name, address, region, actor, state }),
     );
-    const unlisted = replica
-      .absentMembers(readClocks())
-      .filter(({ address, hasMoved }) => hasMoved !== true && !membership.memberOf(address))
+    const unlisted = members
+      .unlisted(performance.now())
       .map(({ address, name = address, region, state }) => {
         return { name, address, region, actor: null, state };
       });
     return [...listed, ...unlisted]
-      .filter(({ address, state }) => state === "alive" || !records.hasEnded(address))
+      .filter(({ address, state }) => state === "alive" || !members.hasEnded(address))
       .map(({ name, address, region, actor, state }): Target => {
         const isSelf = address === membership.identity.address;
         const member = { name, addr: address, region, actorId: actor, isSelf };

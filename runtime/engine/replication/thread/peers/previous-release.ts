@@ -8,9 +8,9 @@ import type { Now } from "../../../../../core/node/event.ts";
 import type { Replica } from "../../../../../core/node/replica.ts";
 import { protocolOf } from "../../../../../core/swim/identity.ts";
 import { mayAnswer } from "../../../../../core/turn/patience.ts";
-import type { TurnMember } from "../../../../../core/turn/port.ts";
 import { ReplicaView } from "../../../../../core/turn/replica-view.ts";
 import { encodeHost, type HostMessage, hostKinds } from "../../../../../core/wire/host-messages.ts";
+import type { MemberStatus } from "../../../../../core/members/member-view.ts";
 
 const previousProtocolVersion = 1;
 
@@ -51,12 +51,12 @@ export function withoutDisguise(bytes: Uint8Array): Uint8Array {
 export class ViewForLocks extends ReplicaView {
   readonly #replica: Replica;
 
-  constructor(replica: Replica, life: LifeCycle, nowMs: number) {
-    super(replica, life, nowMs);
+  constructor(replica: Replica, life: LifeCycle) {
+    super(replica, life);
     this.#replica = replica;
   }
 
-  override members(now: Now): TurnMember[] {
+  override members(now: Now): MemberStatus[] {
     return super
       .members(now)
       .filter((one) => !(mayAnswer(one) && mayRunPrevious(this.#replica, one.address)));

@@ -1,7 +1,7 @@
 /** Gives `cluster-numbers.ts` in the writer process its messages, its timer and the members. Idle without sequences. */
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { AllocatorInput } from "../../../../../core/sequence/allocator.ts";
-import type { MemberView } from "../../../../../core/sequence/peers.ts";
+import type { AllocatorView } from "../../../../../core/sequence/peers.ts";
 import type { RangeMessage } from "../../../../../core/wire/range-messages.ts";
 import type { NodeParts } from "../net-requests.ts";
 import { handOverMs } from "../../../../../core/sequence/succession.ts";
@@ -16,7 +16,7 @@ const retryMs = 500;
 
 export class RangeRelay {
   /** Null until the node has begun to join. */
-  view: (away: readonly Address[]) => MemberView | null = () => null;
+  view: (away: readonly Address[]) => AllocatorView | null = () => null;
   /** As the writer last reported it. */
   mandate: Mandate | null = null;
   readonly #parts: NodeParts;

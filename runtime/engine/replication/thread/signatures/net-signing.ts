@@ -6,7 +6,7 @@ import { Signing } from "./signing.ts";
 import type { SigningKey } from "../../../writer/signing-key.ts";
 import type { Opened } from "../../../writer/client/store-client.ts";
 import type { NodeParts } from "../net-requests.ts";
-import { isUp } from "../../../../../core/life/copies.ts";
+import { isRunning } from "../../../../../core/members/member-view.ts";
 
 /**
  * @param parts the node's components; its replica and transport may be set later
@@ -59,7 +59,7 @@ export function makeSigning(
     },
     isUp: (actor) => {
       const members = parts.host?.replica.membership.members() ?? [];
-      return members.some((member) => member.actor === actor && isUp(member));
+      return members.some((member) => member.actor === actor && isRunning(member));
     },
     vouched: ({ address, name }, { name: author, certificate }) => {
       const fields = { author, issuer: certificate.issuer, from: address, name };

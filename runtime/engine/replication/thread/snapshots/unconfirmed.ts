@@ -87,9 +87,8 @@ export class UnconfirmedSnapshots {
       : `${state}: waiting for ${listed(absent.map(nameOf))}; start it, or run patina members forget if it is gone for good`;
   }
 
-  #witnesses({ membership, records }: Replica): Witness[] {
-    const [self, members] = [membership.identity, membership.members()];
-    const all = witnessesAmong(self, members, records, performance.now(), this.#isReseeded);
+  #witnesses(replica: Replica): Witness[] {
+    const all = witnessesAmong(replica, performance.now(), this.#isReseeded);
     return all.map((one) => ({ ...one, name: this.names.get(one.address) }));
   }
 }
