@@ -33,9 +33,8 @@ export function groupsOf(replica: Replica): Group[] {
   ];
 }
 
-/** Release 0.4.0 did not save the regions of members, so such a member may be in any group. */
-export function isIn(group: Group, { region }: { readonly region?: string | undefined }): boolean {
-  return group.region === null || (region ?? group.region) === group.region;
+export function isIn(group: Group, { region }: Pick<Member, "region">): boolean {
+  return group.region === null || region === group.region;
 }
 
 /** The members that have neither stopped nor begun to. */

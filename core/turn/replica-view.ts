@@ -11,20 +11,20 @@ import type { MemberStatus } from "../members/member-view.ts";
 import { electorOf } from "../members/record.ts";
 
 export class ReplicaView implements TurnView {
-  readonly #replica: Replica;
+  protected readonly replica: Replica;
   readonly #life: Pick<LifeCycle, "state">;
 
   constructor(replica: Replica, life: Pick<LifeCycle, "state">) {
-    this.#replica = replica;
+    this.replica = replica;
     this.#life = life;
   }
 
   get self(): Address {
-    return this.#replica.membership.identity.address;
+    return this.replica.membership.identity.address;
   }
 
   get elector(): number {
-    return electorOf(this.#replica.membership.identity) as number;
+    return electorOf(this.replica.membership.identity) as number;
   }
 
   get isReady(): boolean {
@@ -32,11 +32,11 @@ export class ReplicaView implements TurnView {
   }
 
   get isOutdated(): boolean {
-    return this.#replica.outdated;
+    return this.replica.outdated;
   }
 
   ownHeads(committed: readonly Head[] = []): OwnHeads {
-    const replica = this.#replica;
+    const replica = this.replica;
     const headOf = (actor: ActorId): Head => {
       const known = committed.find((head) => head.actor === actor)?.version ?? 0;
       return { actor, version: Math.max(known, replica.booksOf(actor)?.held.max ?? 0) };
@@ -46,26 +46,26 @@ export class ReplicaView implements TurnView {
   }
 
   members(now: Now): MemberStatus[] {
-    return this.#replica.members.statuses(now.monoMs);
+    return this.replica.members.statuses(now.monoMs);
   }
 
   holds(head: Head): boolean {
-    return this.#replica.holds(head);
+    return this.replica.holds(head);
   }
 
   stallOf(member: Address): Stall | null {
-    return this.#replica.stallOf(member);
+    return this.replica.stallOf(member);
   }
 
   heads(): Head[] {
-    return this.#replica.ledger
+    return this.replica.ledger
       .actors()
       .map(({ actor, held }) => ({ actor, version: held.max ?? 0 }))
       .filter(({ version }) => version > 0);
   }
 
   absentDigest(): number {
-    const { members } = this.#replica;
+    const { members } = this.replica;
     const present = members.running().filter((one) => members.stateOf(one) === "up");
     const spokenFor = new Set(present.map(({ actor }) => actor));
     const others = this.heads().filter(({ actor }) => !spokenFor.has(actor));
@@ -73,7 +73,7 @@ export class ReplicaView implements TurnView {
   }
 
   isInRegion(member: Address): boolean {
-    const { membership } = this.#replica;
+    const { membership } = this.replica;
     return membership.regionOf(member) === membership.identity.region;
   }
 }

@@ -278,9 +278,7 @@ export class NetRequests {
   }
 
   askLive(names: readonly string[]): Promise<LiveAnswers> {
-    const membership = this.#parts.host?.replica.membership;
-    const up = (membership?.members() ?? []).filter(isRunning).map(({ address }) => address);
-    const peers = up.filter((address) => address !== membership?.identity.address);
+    const peers = this.#parts.host?.replica.membership.peerAddresses().sort() ?? [];
     return this.questions.askLive(peers, names);
   }
 

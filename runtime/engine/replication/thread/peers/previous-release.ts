@@ -3,7 +3,6 @@
  * go once a cluster need not run that release beside this one; `oldestProtocolVersion` then rises.
  */
 import type { Address } from "../../../../../core/base/ids.ts";
-import type { LifeCycle } from "../../../../../core/life/life-cycle.ts";
 import type { Now } from "../../../../../core/node/event.ts";
 import type { Replica } from "../../../../../core/node/replica.ts";
 import { protocolOf } from "../../../../../core/swim/identity.ts";
@@ -49,16 +48,9 @@ export function withoutDisguise(bytes: Uint8Array): Uint8Array {
 
 /** That release has no locks of sessions, so its running members are not asked for any (LK02). */
 export class ViewForLocks extends ReplicaView {
-  readonly #replica: Replica;
-
-  constructor(replica: Replica, life: LifeCycle) {
-    super(replica, life);
-    this.#replica = replica;
-  }
-
   override members(now: Now): MemberStatus[] {
     return super
       .members(now)
-      .filter((one) => !(mayAnswer(one) && mayRunPrevious(this.#replica, one.address)));
+      .filter((one) => !(mayAnswer(one) && mayRunPrevious(this.replica, one.address)));
   }
 }
