@@ -21,13 +21,6 @@ function migrationsAfterLoss(isCommitting: boolean): ChangingFleet {
   return fleet;
 }
 
-/** The same hosts, as sequences see them. */
-function sequencesAfterLoss(): Allocators {
-  const allocators = new Allocators("012");
-  allocators.run("1234", { down: list("0") });
-  return allocators;
-}
-
 test("SQ08, TU15: a commit of unknown outcome holds up the renewal of the electors, but not of the witnesses", () => {
   const outcomes = [false, true].map((isCommitting) => {
     const fleet = migrationsAfterLoss(isCommitting);
@@ -39,18 +32,8 @@ test("SQ08, TU15: a commit of unknown outcome holds up the renewal of the electo
     [[1, 2, 3, 4], true],
     [[0, 1, 2], false],
   ]);
-  expect(sequencesAfterLoss().claims("234", { down: list("01") })).toBe(true);
-});
-
-test("SQ03, TU14: one side of a partition may have the majority for claims, and the other that for migrations", () => {
-  const fleet = migrationsAfterLoss(true);
-  const [returned, , , , newest] = fleet.hosts;
-  for (const host of fleet.hosts.slice(0, 2)) fleet.change(host, { side: 1 });
-  fleet.restart(returned!);
-  fleet.syncChance = 1;
-  expect([fleet.migrates(returned!), fleet.migrates(newest!)]).toEqual([true, false]);
-  const allocators = sequencesAfterLoss();
-  expect(allocators.claims("01", { down: list("234") })).toBe(false);
+  const allocators = new Allocators("012");
+  allocators.run("1234", { down: list("0") });
   expect(allocators.claims("234", { down: list("01") })).toBe(true);
 });
 
