@@ -7,7 +7,7 @@ import { Fleet, forgetAfterMs, listedMs } from "./fleet.ts";
 function viewOfLast(fleet: Fleet) {
   const { members } = fleet.node(0).replica;
   const { nowMs } = fleet;
-  const { up, stalled, down, left, forgotten } = members.addressLists([]);
+  const { members: _, ...lists } = members.addressLists([]);
   const answers = {
     running: addressesOf(members.running()),
     possiblyRunning: addressesOf(members.possiblyRunning()),
@@ -15,7 +15,7 @@ function viewOfLast(fleet: Fleet) {
     absent: addressesOf(members.absent(nowMs)),
     unlisted: addressesOf(members.unlisted(nowMs)),
     unmet: members.unmet(nowMs),
-    ...{ up, stalled, down, left, forgotten },
+    ...lists,
   };
   const names = Object.entries(answers).filter(([, all]) => all.includes(address("n2")));
   const status = members.statuses(nowMs).find(({ name }) => name === "n2");

@@ -105,7 +105,7 @@ test("SW39: after all have restarted elsewhere, nothing waits for their former a
 
 test("SW38: after a restart, strangers at known addresses end no wait and make no majority", () => {
   const { unmet, purgeAt } = afterRestart(at(c, "a"), at(identity("d"), "b"));
-  expect(unmet).toMatchObject([{ address: "a/a" }, { address: "b/b" }]);
+  expect(unmet).toEqual(["a/a", "b/b"]);
   expect(purgeAt(0)).toMatchObject({ why: "a/a is down" });
   expect(purgeAt(2000)).toMatchObject({ why: "most members are gone" });
 });
