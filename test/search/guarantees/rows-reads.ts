@@ -31,8 +31,8 @@ export const readsRows: readonly Row[] = [
       {
         name: "min-version-gives-up-in-silence",
         file: `${thread}/net-requests.ts`,
-        find: "peers: null, timeoutMs }))?.applied === 1;",
-        replace: "peers: null, timeoutMs })) !== undefined;",
+        find: "waits.wait(request, done)",
+        replace: "waits.wait(request, () => done({ wanted: 1, applied: 1 }))",
         fault: "a read whose wait has timed out is answered from old rows",
       },
       {
@@ -131,8 +131,8 @@ export const readsRows: readonly Row[] = [
       {
         name: "wait-all-needs-no-majority",
         file: `${thread}/net-requests.ts`,
-        find: "isOfClient: tables !== undefined,",
-        replace: 'isOfClient: tables !== undefined && peers !== "all",',
+        find: "isOfClient: tables !== undefined",
+        replace: 'isOfClient: tables !== undefined && peers !== "all"',
         fault: "wait=all succeeds on a node that is cut off",
       },
       {
