@@ -38,3 +38,8 @@ export interface Size {
   readonly width: number;
   readonly height: number;
 }
+
+export interface Box extends Size {
+  readonly left: number;
+  readonly top: number;
+}

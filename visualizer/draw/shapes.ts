@@ -3,6 +3,8 @@ import type { Standing } from "../model/kinds.ts";
 import type { Ctx } from "./ctx.ts";
 import type { Palette } from "./palette.ts";
 
+type Point = readonly [x: number, y: number];
+
 export function diamond(ctx: Ctx, x: number, y: number, r: number): void {
   ctx.moveTo(x, y - r);
   ctx.lineTo(x + r, y);
@@ -28,6 +30,23 @@ export function cross(ctx: Ctx, x: number, y: number, r: number): void {
 export function circle(ctx: Ctx, x: number, y: number, r: number): void {
   ctx.moveTo(x + r, y);
   ctx.arc(x, y, r, 0, Math.PI * 2);
+}
+
+/** Strokes a straight line in the current colour and width. With `dash`, later lines are solid. */
+export function strokeLine(ctx: Ctx, from: Point, to: Point, dash?: readonly number[]): void {
+  if (dash !== undefined) ctx.setLineDash([...dash]);
+  ctx.beginPath();
+  ctx.moveTo(...from);
+  ctx.lineTo(...to);
+  ctx.stroke();
+  if (dash !== undefined) ctx.setLineDash([]);
+}
+
+/** Limits drawing to a rectangle, until the next `restore`. */
+export function clipTo(ctx: Ctx, x: number, y: number, width: number, height: number): void {
+  ctx.beginPath();
+  ctx.rect(x, y, width, height);
+  ctx.clip();
 }
 
 /** A membership state: circle alive, barred ring silent, triangle suspect, cross down, hollow square left, dot unknown. */
@@ -84,9 +103,7 @@ export function hatch(
   gap = 6,
 ): void {
   ctx.save();
-  ctx.beginPath();
-  ctx.rect(x, y, width, height);
-  ctx.clip();
+  clipTo(ctx, x, y, width, height);
   ctx.strokeStyle = colour;
   ctx.lineWidth = 1;
   ctx.beginPath();

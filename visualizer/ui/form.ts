@@ -1,5 +1,5 @@
 /** Labelled fields of the dialogs. */
-import { type Child, h } from "./dom.ts";
+import { type Child, h, type Props } from "./dom.ts";
 
 export function field(label: string, control: HTMLElement, hint = ""): HTMLElement {
   // A list's choices would count as part of the label around it.
@@ -13,19 +13,13 @@ export function field(label: string, control: HTMLElement, hint = ""): HTMLEleme
   );
 }
 
-export function textInput(
-  value: string,
-  props: Readonly<Record<string, string | number>> = {},
-): HTMLInputElement {
+export function textInput(value: string, props: Props = {}): HTMLInputElement {
   const input = h("input", { type: "text", autocomplete: "off", spellcheck: "false", ...props });
   input.value = value;
   return input;
 }
 
-export function numberInput(
-  value: number | null,
-  props: Readonly<Record<string, string | number>> = {},
-): HTMLInputElement {
+export function numberInput(value: number | null, props: Props = {}): HTMLInputElement {
   const input = h("input", { type: "number", ...props });
   input.value = value === null ? "" : String(value);
   return input;

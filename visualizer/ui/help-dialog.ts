@@ -3,7 +3,7 @@ import { type KeyAction, keyActions } from "../app/keys.ts";
 import type { Ctx } from "../draw/ctx.ts";
 import { milestoneGlyph } from "../draw/milestone-glyph.ts";
 import { type Palette, planeDash } from "../draw/palette.ts";
-import { cross, hatch, sickGlyph, stateGlyph } from "../draw/shapes.ts";
+import { cross, hatch, sickGlyph, stateGlyph, strokeLine } from "../draw/shapes.ts";
 import { planeNames, stateNames } from "../model/kinds.ts";
 import { milestoneKinds, milestoneText } from "../model/milestones.ts";
 import { markSigns } from "../views/space-time/draw-marks.ts";
@@ -100,12 +100,7 @@ function signs(palette: Palette): HTMLElement[] {
 function line(ctx: Ctx, colour: string, width: number, dash: readonly number[]): void {
   ctx.strokeStyle = colour;
   ctx.lineWidth = width;
-  ctx.setLineDash([...dash]);
-  ctx.beginPath();
-  ctx.moveTo(4, 10);
-  ctx.lineTo(36, 10);
-  ctx.stroke();
-  ctx.setLineDash([]);
+  strokeLine(ctx, [4, 10], [36, 10], dash);
 }
 
 function stroke(ctx: Ctx, colour: string, path: () => void): void {

@@ -80,8 +80,7 @@ export class Segments<T extends string> {
   }
 
   update(value: T): void {
-    for (const [key, button] of this.#buttons)
-      button.setAttribute("aria-pressed", key === value ? "true" : "false");
+    for (const [key, button] of this.#buttons) toggle(button, key === value);
   }
 }
 

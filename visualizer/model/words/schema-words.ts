@@ -1,5 +1,5 @@
 /** What a commit does to the cluster's schema, in words, read from its rows (`core/schema/schema-rows.ts`). */
-import { getOrAdd } from "../../../core/base/get-or-add.ts";
+import { memoizeWeakly } from "../../../core/base/memoize.ts";
 import { canaryKind } from "../../../core/schema/canary.ts";
 import { objectKinds, schemaTable } from "../../../core/schema/schema-rows.ts";
 import { Policies } from "../policies.ts";
@@ -7,14 +7,11 @@ import { sideObject, type Trace } from "../trace.ts";
 
 const maxPhrases = 3;
 const schemaKinds: ReadonlySet<string> = new Set([...objectKinds, "column", "constraint"]);
-const found = new WeakMap<Trace, ReadonlyMap<number, string>>();
 
 /** By version id, for those that change the schema: "adds column note to kv". */
-export function schemaChanges(trace: Trace): ReadonlyMap<number, string> {
-  return getOrAdd(found, trace, () => readChanges(trace));
-}
+export const schemaChanges = memoizeWeakly(readChanges);
 
-function readChanges(trace: Trace): Map<number, string> {
+function readChanges(trace: Trace): ReadonlyMap<number, string> {
   const { rows, versions } = trace;
   const changes = new Map<number, string>();
   const table = rows.tables.findIndex(({ name }) => name === schemaTable);

@@ -8,9 +8,11 @@ import {
   forceY,
   geoEqualEarth,
   type GeoProjection,
+  type SimulationNodeDatum,
 } from "d3";
 import type { Loaded } from "../../app/loaded.ts";
 import type { Layout } from "../../app/state.ts";
+import type { Box } from "../../draw/ctx.ts";
 import { Kind } from "../../model/kinds.ts";
 import { regionPlaces } from "./world.ts";
 
@@ -28,14 +30,7 @@ export interface Places extends Spots {
   readonly nameWidth: number;
 }
 
-export interface Frame {
-  readonly left: number;
-  readonly top: number;
-  readonly width: number;
-  readonly height: number;
-}
-
-function nodeRadius(count: number, frame: Frame): number {
+function nodeRadius(count: number, frame: Box): number {
   const room = Math.min(frame.width, frame.height);
   return Math.max(2.5, Math.min(20, (room * 0.9) / Math.max(6, count) + 2));
 }
@@ -43,7 +38,7 @@ function nodeRadius(count: number, frame: Frame): number {
 /**
  * Names are centred below their nodes; two at about the same height share the space between them.
  */
-function nameRoom({ lanes }: Loaded, frame: Frame, { x, y }: Spots): number {
+function nameRoom({ lanes }: Loaded, frame: Box, { x, y }: Spots): number {
   let room = frame.width / 2;
   for (const [i, n] of lanes.entries()) {
     const [atX, atY] = [x[n] as number, y[n] as number];
@@ -61,7 +56,7 @@ function nameRoom({ lanes }: Loaded, frame: Frame, { x, y }: Spots): number {
 const nameHeight = 32;
 const minNameWidth = 24;
 
-export function placeNodes(loaded: Loaded, layout: Layout, frame: Frame): Places {
+export function placeNodes(loaded: Loaded, layout: Layout, frame: Box): Places {
   const nodes = loaded.trace.nodes.length;
   const places = {
     x: new Float64Array(nodes).fill(Number.NaN),
@@ -85,11 +80,11 @@ export function placeNodes(loaded: Loaded, layout: Layout, frame: Frame): Places
 /** The most nodes whose names fit without a ring layout. */
 const maxNamed = 60;
 
-function ringPerimeter({ width, height }: Frame): number {
+function ringPerimeter({ width, height }: Box): number {
   return (Math.PI * (width + height)) / 2;
 }
 
-function placeRing({ lanes }: Loaded, frame: Frame, { x, y, radius }: Spots): void {
+function placeRing({ lanes }: Loaded, frame: Box, { x, y, radius }: Spots): void {
   const cx = frame.left + frame.width / 2;
   const cy = frame.top + frame.height / 2;
   // A wide frame gets an oval: names find room at the sides.
@@ -102,7 +97,7 @@ function placeRing({ lanes }: Loaded, frame: Frame, { x, y, radius }: Spots): vo
   }
 }
 
-export function worldProjection(frame: Frame): GeoProjection {
+export function worldProjection(frame: Box): GeoProjection {
   return geoEqualEarth().fitExtent(
     [
       [frame.left + 24, frame.top + 30],
@@ -124,7 +119,7 @@ export function worldProjection(frame: Frame): GeoProjection {
  * Nodes of one region are arranged in a sunflower pattern around it; nodes without a known region
  * in a row below.
  */
-function placeMap(loaded: Loaded, frame: Frame, { x, y, radius }: Spots): void {
+function placeMap(loaded: Loaded, frame: Box, { x, y, radius }: Spots): void {
   const project = worldProjection(frame);
   const inRegion = new Map<string, number>();
   const golden = Math.PI * (3 - Math.sqrt(5));
@@ -150,7 +145,10 @@ function placeMap(loaded: Loaded, frame: Frame, { x, y, radius }: Spots): void {
 
 /** Neighbouring regions give each other room, and stay near their places. */
 function moveApart(lanes: readonly number[], { x, y, radius }: Spots): void {
-  const bodies: Body[] = lanes.map((n) => ({ x: x[n] as number, y: y[n] as number }));
+  const bodies: SimulationNodeDatum[] = lanes.map((n) => ({
+    x: x[n] as number,
+    y: y[n] as number,
+  }));
   const homes = bodies.map((body) => ({ ...body }));
   forceSimulation(bodies)
     .force("collide", forceCollide(radius * 1.6 + 4))
@@ -164,20 +162,14 @@ function moveApart(lanes: readonly number[], { x, y, radius }: Spots): void {
   }
 }
 
-interface Body {
-  index?: number;
-  x?: number;
-  y?: number;
-}
-
 /** Events counted for the pull between nodes, at most; spread over the run. */
 const maxCounted = 200_000;
 const ticks = 160;
 
 /** d3-force starts from a fixed spiral and a fixed random stream: the same trace gives the same picture. */
-function placeForce(loaded: Loaded, frame: Frame, { x, y, radius }: Spots): void {
+function placeForce(loaded: Loaded, frame: Box, { x, y, radius }: Spots): void {
   const { lanes, laneOf } = loaded;
-  const bodies: Body[] = lanes.map(() => ({}));
+  const bodies: SimulationNodeDatum[] = lanes.map(() => ({}));
   const pairs = busiestPairs(loaded);
   const most = pairs[0]?.count ?? 1;
   const links = pairs.map(({ a, b, count }) => ({

@@ -1,10 +1,10 @@
 /** The cluster at the cursor: nodes as an observer sees them, partitions as hulls, messages moving. */
 import { polygonHull } from "d3";
-import type { Ctx, Size } from "../../draw/ctx.ts";
+import { type Box, type Ctx, type Size } from "../../draw/ctx.ts";
 import { fitStart, fitText } from "../../draw/labels.ts";
 import { type LegendItem, lineSign } from "../../draw/legend.ts";
 import { font, type Palette } from "../../draw/palette.ts";
-import { circle, cross, hatch, sickGlyph, stateGlyph } from "../../draw/shapes.ts";
+import { circle, cross, hatch, sickGlyph, stateGlyph, strokeLine } from "../../draw/shapes.ts";
 import { regionNameAt } from "../../model/regions.ts";
 import { behind } from "../../model/convergence.ts";
 import { formatCount, formatTime } from "../../model/format.ts";
@@ -24,7 +24,7 @@ import { CanvasView } from "../canvas-view.ts";
 import { hiddenPlanes, messageLook, messageSigns } from "../signs.ts";
 import { type VisibleMessages, visibleMessages } from "../space-time/messages.ts";
 import type { Actions, Scene } from "../view.ts";
-import { type Frame, type Places, placeNodes, worldProjection } from "./layout.ts";
+import { type Places, placeNodes, worldProjection } from "./layout.ts";
 import { treeLinks } from "./links.ts";
 import { landDots } from "./world.ts";
 
@@ -67,7 +67,7 @@ export class ClusterView extends CanvasView {
     const { palette, state, loaded } = scene;
     ctx.fillStyle = palette.panel;
     ctx.fillRect(0, 0, size.width, size.height);
-    const frame: Frame = { left: 0, top: 0, width: size.width, height: size.height };
+    const frame: Box = { left: 0, top: 0, width: size.width, height: size.height };
     const key = [loaded, state.layout, size.width, size.height];
     if (key.some((part, i) => part !== this.#placesKey[i])) {
       this.#places = placeNodes(loaded, state.layout, frame);
@@ -102,7 +102,7 @@ export class ClusterView extends CanvasView {
     ctx.fillText(`at ${formatTime(scene.state.t)}`, size.width - 8, 18);
   }
 
-  #drawWorld(ctx: Ctx, frame: Frame, palette: Palette): void {
+  #drawWorld(ctx: Ctx, frame: Box, palette: Palette): void {
     this.#land ??= landDots(3);
     const project = worldProjection(frame);
     const r = Math.max(1, Math.min(3, frame.width / 420));
@@ -249,12 +249,7 @@ export class ClusterView extends CanvasView {
       ctx.strokeStyle = colour;
       ctx.fillStyle = colour;
       ctx.lineWidth = 1.5;
-      ctx.setLineDash(dash);
-      ctx.beginPath();
-      ctx.moveTo(sx, sy);
-      ctx.lineTo(hx, hy);
-      ctx.stroke();
-      ctx.setLineDash([]);
+      strokeLine(ctx, [sx, sy], [hx, hy], dash);
       ctx.beginPath();
       if (dropped && share >= 0.5) {
         ctx.strokeStyle = palette.drop;
@@ -496,9 +491,6 @@ function drawLegend(
     if (count === 0) continue;
     stateGlyph(ctx, name, 20, y, 5, palette);
     ctx.fillStyle = palette.ink;
-    ctx.font = font(11);
-    ctx.textAlign = "left";
-    ctx.textBaseline = "middle";
     ctx.fillText(
       `${count} ${state.observer < 0 && !live && name === "alive" ? "running" : name}`,
       32,
@@ -536,10 +528,5 @@ function witnesses({ told, trace }: Scene["loaded"]): string {
 function drawSample(ctx: Ctx, y: number, dash: readonly number[], palette: Palette): void {
   ctx.strokeStyle = dash.length === 0 ? palette.planes.gossip : palette.soft;
   ctx.lineWidth = dash.length === 0 ? 2 : 1;
-  ctx.setLineDash([...dash]);
-  ctx.beginPath();
-  ctx.moveTo(14, y);
-  ctx.lineTo(32, y);
-  ctx.stroke();
-  ctx.setLineDash([]);
+  strokeLine(ctx, [14, y], [32, y], dash);
 }

@@ -2,9 +2,10 @@
  * A world coarse enough to be drawn as dots: the continents as a few dozen corners each, placed by
  * hand, and where the simulator's regions lie. Longitude, latitude, in degrees.
  */
+import { polygonContains } from "d3";
 
-type Point = readonly [longitude: number, latitude: number];
-type Outline = readonly Point[];
+type Point = [longitude: number, latitude: number];
+type Outline = Point[];
 
 /** Corners as "longitude,latitude" in degrees. */
 const outlines: readonly Outline[] = [
@@ -84,18 +85,7 @@ export function landDots(step: number): Point[] {
   const dots: Point[] = [];
   for (let latitude = -56; latitude <= 80; latitude += step)
     for (let longitude = -178; longitude < 180; longitude += step)
-      if (outlines.some((outline) => inside(outline, longitude, latitude)))
+      if (outlines.some((outline) => polygonContains(outline, [longitude, latitude])))
         dots.push([longitude, latitude]);
   return dots;
-}
-
-/** Even-odd rule, on the plane of longitude and latitude. */
-function inside(outline: Outline, x: number, y: number): boolean {
-  let odd = false;
-  for (let i = 0, j = outline.length - 1; i < outline.length; j = i++) {
-    const [xi, yi] = outline[i] as readonly [number, number];
-    const [xj, yj] = outline[j] as readonly [number, number];
-    if (yi > y !== yj > y && x < ((xj - xi) * (y - yi)) / (yj - yi) + xi) odd = !odd;
-  }
-  return odd;
 }

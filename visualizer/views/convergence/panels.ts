@@ -1,10 +1,11 @@
 /** The charts of the convergence view: each draws itself into a box over the shared window of time. */
 import { scaleLinear } from "d3-scale";
 import { area as areaShape, curveStepAfter, line as lineShape } from "d3-shape";
-import type { Ctx } from "../../draw/ctx.ts";
+import { type Box, type Ctx } from "../../draw/ctx.ts";
 import { fitStart } from "../../draw/labels.ts";
 import { areaSign, type LegendItem, lineSign } from "../../draw/legend.ts";
 import { font, type Palette } from "../../draw/palette.ts";
+import { strokeLine } from "../../draw/shapes.ts";
 import { behind, stepAt } from "../../model/convergence.ts";
 import { planeText } from "../../model/words/describe.ts";
 import { formatBytes, formatShort } from "../../model/format.ts";
@@ -13,13 +14,6 @@ import { isNetworkFault, statusesAt } from "../../model/timeline.ts";
 import { lastAt } from "../../model/trace.ts";
 import { buildTraffic, type Traffic } from "../../model/traffic.ts";
 import type { Scene } from "../view.ts";
-
-export interface Box {
-  readonly left: number;
-  readonly top: number;
-  readonly width: number;
-  readonly height: number;
-}
 
 export interface Chart {
   readonly title: string;
@@ -87,12 +81,7 @@ function legend(
     x -= ctx.measureText(text).width + 6;
     ctx.strokeStyle = colour;
     ctx.lineWidth = 2.5;
-    ctx.setLineDash(dash);
-    ctx.beginPath();
-    ctx.moveTo(x - spacing.sample, y);
-    ctx.lineTo(x, y);
-    ctx.stroke();
-    ctx.setLineDash([]);
+    strokeLine(ctx, [x - spacing.sample, y], [x, y], dash);
     x -= spacing.sample + spacing.gap;
   }
 }
@@ -353,10 +342,7 @@ function strokeSteps(
   ctx.lineWidth = 1.75;
   ctx.setLineDash(dash);
   ctx.beginPath();
-  lineShape<readonly [number, number]>(
-    (p) => p[0],
-    (p) => p[1],
-  )
+  lineShape<readonly [number, number]>()
     .curve(curveStepAfter)
     .context(ctx as CanvasRenderingContext2D)([...points]);
   ctx.stroke();

@@ -1,14 +1,13 @@
 /** The spread of one write: share of nodes that hold it over the time since its commit. */
 import { scaleLinear } from "d3-scale";
-import type { Ctx } from "../../draw/ctx.ts";
+import { type Box, type Ctx } from "../../draw/ctx.ts";
 import { font, type Palette } from "../../draw/palette.ts";
-import { circle, diamond } from "../../draw/shapes.ts";
+import { circle, diamond, strokeLine } from "../../draw/shapes.ts";
 import { countUpTo } from "../../model/count-up-to.ts";
 import { versionName } from "../../model/words/describe.ts";
 import { formatDuration, formatTime } from "../../model/format.ts";
 import { type Reach, reachOf, reachQuantile } from "../../model/reach.ts";
 import type { Scene } from "../view.ts";
-import type { Box } from "./panels.ts";
 
 export function drawReach(ctx: Ctx, box: Box, scene: Scene): void {
   const { loaded, state, palette } = scene;
@@ -82,12 +81,7 @@ function drawQuantiles(
   for (const [i, { p, at, text: time }] of told.entries()) {
     ctx.strokeStyle = palette.copper;
     ctx.lineWidth = 1;
-    ctx.setLineDash([3, 3]);
-    ctx.beginPath();
-    ctx.moveTo(x(at), y(p));
-    ctx.lineTo(x(at), plot.top + plot.height);
-    ctx.stroke();
-    ctx.setLineDash([]);
+    strokeLine(ctx, [x(at), y(p)], [x(at), plot.top + plot.height], [3, 3]);
     ctx.fillStyle = palette.copper;
     ctx.beginPath();
     diamond(ctx, x(at), y(p), 4);

@@ -1,7 +1,7 @@
 /** Convergence: how far apart the nodes are over time, at what cost, and how one write spreads. */
-import type { Ctx, Size } from "../../draw/ctx.ts";
+import { type Box, type Ctx, type Size } from "../../draw/ctx.ts";
 import type { LegendItem } from "../../draw/legend.ts";
-import { font } from "../../draw/palette.ts";
+import { strokeLine } from "../../draw/shapes.ts";
 import { behind, stepAt } from "../../model/convergence.ts";
 import { formatCount, formatTime } from "../../model/format.ts";
 import { sickLines, statusesAt } from "../../model/timeline.ts";
@@ -13,7 +13,6 @@ import { attachGestures, type TimeArea } from "../time-gestures.ts";
 import type { Actions, Scene } from "../view.ts";
 import {
   behindChart,
-  type Box,
   bytesChart,
   type Chart,
   chartSigns,
@@ -126,14 +125,10 @@ export class ConvergenceView extends CanvasView {
       if (at < left || at > left + width) return;
       ctx.strokeStyle = colour;
       ctx.lineWidth = thick;
-      ctx.beginPath();
-      ctx.moveTo(at, 4);
-      ctx.lineTo(at, bottom);
-      ctx.stroke();
+      strokeLine(ctx, [at, 4], [at, bottom]);
     };
     line(x, palette.accent, 1.5);
     if (this.#hoverX >= left) line(this.#hoverX, palette.soft, 0.75);
-    ctx.font = font(11, 600);
   }
 
   #hover(x: number, y: number): void {

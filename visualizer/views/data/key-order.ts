@@ -1,14 +1,11 @@
+import { memoizeWeakly } from "../../../core/base/memoize.ts";
 import { untagValue } from "../../../core/trace/tagged-value.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { compareValues } from "../../../core/crdt/value-order.ts";
 import type { Loaded } from "../../app/loaded.ts";
 
-const cache = new WeakMap<Loaded, Int32Array[]>();
-
 /** Rows by table, in primary-key order. */
-export function rowsByTable(loaded: Loaded): readonly Int32Array[] {
-  const known = cache.get(loaded);
-  if (known !== undefined) return known;
+export const rowsByTable = memoizeWeakly((loaded: Loaded): readonly Int32Array[] => {
   const { rows } = loaded.trace;
   const keys: Value[][] = [];
   const lists: number[][] = rows.tables.map(() => []);
@@ -16,12 +13,10 @@ export function rowsByTable(loaded: Loaded): readonly Int32Array[] {
     keys.push(loaded.rows.key(row).map(valueOf));
     lists[rows.table[row] as number]?.push(row);
   }
-  const sorted = lists.map((list) =>
+  return lists.map((list) =>
     Int32Array.from(list.sort((a, b) => compareKeys(keys[a] ?? [], keys[b] ?? []))),
   );
-  cache.set(loaded, sorted);
-  return sorted;
-}
+});
 
 function valueOf(json: unknown): Value {
   const untagged = untagValue(json);

@@ -307,14 +307,10 @@ function drawLegend(ctx: Ctx, scene: Scene, g: Grid, size: Size, palette: Palett
     stateGlyph(ctx, name, x, y, 4.5, palette);
     const text = `${stride > 1 ? "about " : ""}${count} ${name}`;
     ctx.fillStyle = palette.soft;
-    ctx.font = font(11);
-    ctx.textAlign = "left";
-    ctx.textBaseline = "middle";
     ctx.fillText(text, x + 10, y);
     x += ctx.measureText(text).width + 30;
   }
   ctx.fillStyle = palette.soft;
-  ctx.font = font(11);
   const drawn = Math.ceil(g.count / Math.max(1, Math.floor(1 / g.cell)));
   if (drawn < lanes.length) ctx.fillText(`${drawn} of ${lanes.length} nodes shown`, g.left, 28);
   ctx.fillText(

@@ -3,7 +3,7 @@ import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { fitText } from "../../draw/labels.ts";
 import { font, type Palette } from "../../draw/palette.ts";
-import { hatch } from "../../draw/shapes.ts";
+import { clipTo, hatch } from "../../draw/shapes.ts";
 import {
   type FaultBand,
   isOnLanes,
@@ -35,9 +35,7 @@ export function drawLanes(
     palette,
   );
   ctx.save();
-  ctx.beginPath();
-  ctx.rect(g.left, g.top, g.right - g.left, g.bottom - g.top);
-  ctx.clip();
+  clipTo(ctx, g.left, g.top, g.right - g.left, g.bottom - g.top);
   for (const band of loaded.index.timeline.bands) drawBand(ctx, loaded, band, g, palette);
   const [first, last] = g.visibleLanes;
   ctx.strokeStyle = palette.faint;

@@ -1,5 +1,5 @@
 /** Messages as lines from send to receive, cut where they were dropped. */
-import { getOrAdd } from "../../../core/base/get-or-add.ts";
+import { memoizeWeakly } from "../../../core/base/memoize.ts";
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
 import type { Palette } from "../../draw/palette.ts";
@@ -44,15 +44,11 @@ export function lineOf(loaded: Loaded, event: number, g: Geometry): Line | null 
   return { x0, y0, x1: x0 + lean, y1: y0 + (y1 - y0) * share };
 }
 
-const sets = new WeakMap<readonly number[], ReadonlySet<number>>();
-
 /**
  * Cached, because a side may have a thousand nodes and is asked for each lost message in each
  * frame.
  */
-function setOf(group: readonly number[]): ReadonlySet<number> {
-  return getOrAdd(sets, group, () => new Set(group));
-}
+const setOf = memoizeWeakly((group: readonly number[]): ReadonlySet<number> => new Set(group));
 
 /** How far a dropped message gets: to a dead receiver, to the wall of a partition, or else between two lanes. */
 function dropShare({ trace, index, lanes, laneOf }: Loaded, drop: number): number {

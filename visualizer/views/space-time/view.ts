@@ -6,7 +6,7 @@ import type { AppState } from "../../app/state.ts";
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { drawLegend, type LegendItem, legendRow, legendRows } from "../../draw/legend.ts";
 import { font } from "../../draw/palette.ts";
-import { circle } from "../../draw/shapes.ts";
+import { circle, clipTo, strokeLine } from "../../draw/shapes.ts";
 import { buildCone, type Cone, outcomesOf } from "../../model/causality.ts";
 import { fieldsOf, titleOf } from "../../model/words/describe.ts";
 import { formatTime } from "../../model/format.ts";
@@ -73,9 +73,7 @@ export class SpaceTimeView extends CanvasView {
     this.root.dataset["marks"] = String(last - first);
     drawLanes(ctx, size, loaded, g, palette, detail.opacity);
     ctx.save();
-    ctx.beginPath();
-    ctx.rect(g.left, g.top - 4, g.right - g.left, g.bottom - g.top + 8);
-    ctx.clip();
+    clipTo(ctx, g.left, g.top - 4, g.right - g.left, g.bottom - g.top + 8);
     drawMessages(ctx, loaded, detail, g, palette);
     drawMarks(ctx, loaded, detail, g, palette);
     drawPeak(ctx, loaded, g, palette);
@@ -134,9 +132,7 @@ export class SpaceTimeView extends CanvasView {
     const g = this.#geometry;
     if (g === null) return;
     ctx.save();
-    ctx.beginPath();
-    ctx.rect(g.left, 0, g.right - g.left, size.height);
-    ctx.clip();
+    clipTo(ctx, g.left, 0, g.right - g.left, size.height);
     this.#drawLoop(ctx, g, scene);
     this.#drawSelection(ctx, g, scene);
     if (this.#hovered >= 0) this.#highlight(ctx, g, scene, this.#hovered, scene.palette.ink, 2);
@@ -218,10 +214,7 @@ export class SpaceTimeView extends CanvasView {
     const n = trace.node[event] as number;
     const x = g.x(trace.t[event] as number);
     if (n < 0) {
-      ctx.beginPath();
-      ctx.moveTo(x, g.top);
-      ctx.lineTo(x, g.bottom);
-      ctx.stroke();
+      strokeLine(ctx, [x, g.top], [x, g.bottom]);
       return;
     }
     ctx.fillStyle = scene.palette.panel;
@@ -301,10 +294,7 @@ function drawCursor(ctx: Ctx, g: Geometry, { state, palette }: Scene): void {
   if (x < g.left - 1 || x > g.right + 1) return;
   ctx.strokeStyle = palette.accent;
   ctx.lineWidth = 1.5;
-  ctx.beginPath();
-  ctx.moveTo(x, axisHeight - 6);
-  ctx.lineTo(x, g.bottom);
-  ctx.stroke();
+  strokeLine(ctx, [x, axisHeight - 6], [x, g.bottom]);
   const text = formatTime(state.t, cursorResolution(g));
   ctx.font = font(11, 600);
   const width = ctx.measureText(text).width + 12;

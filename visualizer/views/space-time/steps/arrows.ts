@@ -1,6 +1,6 @@
 /** Messages as arrows from step to step. One that does not arrive in a shown step may be only a stub. */
 import type { Ctx } from "../../../draw/ctx.ts";
-import { circle, cross } from "../../../draw/shapes.ts";
+import { circle, cross, strokeLine } from "../../../draw/shapes.ts";
 import type { Column } from "../../../model/steps/axis.ts";
 import type { Flight } from "../../../model/steps/flights.ts";
 import { messageLook } from "../../signs.ts";
@@ -82,12 +82,7 @@ export function drawArrows(
     ctx.strokeStyle = colour;
     ctx.fillStyle = colour;
     ctx.lineWidth = sort !== "cause" ? 1 : fate === "arrived" ? 1.5 : 2.75;
-    ctx.setLineDash([...dash]);
-    ctx.beginPath();
-    ctx.moveTo(x0, y0);
-    ctx.lineTo(x1, y1);
-    ctx.stroke();
-    ctx.setLineDash([]);
+    strokeLine(ctx, [x0, y0], [x1, y1], dash);
     ctx.beginPath();
     if (sort === "stub") {
       ctx.globalAlpha = 1;

@@ -2,6 +2,7 @@
 import type { Ctx, Size } from "../../../draw/ctx.ts";
 import { fitStart } from "../../../draw/labels.ts";
 import { font } from "../../../draw/palette.ts";
+import { clipTo } from "../../../draw/shapes.ts";
 import type { Column } from "../../../model/steps/axis.ts";
 import { sideObject } from "../../../model/trace.ts";
 import type { Scene } from "../../view.ts";
@@ -59,9 +60,7 @@ export function drawPicture(
   const { loaded, palette } = scene;
   const clipped = (top: number, draw: () => void): void => {
     ctx.save();
-    ctx.beginPath();
-    ctx.rect(g.left, top, g.right - g.left, g.bottom - top);
-    ctx.clip();
+    clipTo(ctx, g.left, top, g.right - g.left, g.bottom - top);
     draw();
     ctx.restore();
   };

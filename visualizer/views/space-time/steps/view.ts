@@ -3,6 +3,7 @@ import type { Ctx, Size } from "../../../draw/ctx.ts";
 import { type Figure, type FigureWidth, figureWidths, stacked } from "../../../draw/figure.ts";
 import { drawLegend, type LegendItem, legendRow, legendRows } from "../../../draw/legend.ts";
 import { font } from "../../../draw/palette.ts";
+import { clipTo } from "../../../draw/shapes.ts";
 import { Kind } from "../../../model/kinds.ts";
 import { isMessage } from "../../../model/trace.ts";
 import { h } from "../../../ui/dom.ts";
@@ -114,9 +115,7 @@ export class StepsView extends CanvasView {
     if (this.#picture === null) return;
     const { g, cards, arrows } = this.#picture;
     const { selection, loop } = state;
-    ctx.beginPath();
-    ctx.rect(g.left, g.top, g.right - g.left, g.bottom - g.top);
-    ctx.clip();
+    clipTo(ctx, g.left, g.top, g.right - g.left, g.bottom - g.top);
     ctx.strokeStyle = palette.accent;
     ctx.fillStyle = palette.accent;
     ctx.lineWidth = 3;
