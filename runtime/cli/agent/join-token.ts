@@ -63,7 +63,7 @@ export async function listCommand(flags: Flags, terminal: Terminal): Promise<Exi
     expires,
   ]);
   const { formatTable } = await import("../common/table.ts");
-  const lines = formatTable([["id", "role", "name", "uses", "expires"], ...rows], []);
+  const lines = formatTable([["id", "role", "name", "uses", "expires"], ...rows]);
   terminal.print(flags.json === true ? JSON.stringify({ tokens }) : lines.join("\n"));
   return exitCodes.ok;
 }

@@ -8,7 +8,6 @@ import type { Terminal } from "../common/terminal.ts";
 
 export interface LeaveFlags extends NodeFlags {
   readonly force?: true;
-  readonly json?: true;
 }
 
 /** @throws CliError */

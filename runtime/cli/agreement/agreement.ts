@@ -21,7 +21,7 @@ export async function agreementCommand(
     const { voters, prefixes, state } = group;
     const rows = voters.map((voter) => [voter.name, voter.addr, voter.state]);
     lines.push(
-      ...formatTable([["voter", "address", "state"], ...rows], []),
+      ...formatTable([["voter", "address", "state"], ...rows]),
       "",
       `prefixes: ${prefixes.join(" ")}`,
     );

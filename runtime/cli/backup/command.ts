@@ -28,12 +28,7 @@ export const add: AddCommand = (program) => {
     .description("Restores a backup into a temporary folder and checks every row.")
     .argument("[source]", "the backup, as for patina restore (default: backup.target)")
     .configOptions()
-    .option(
-      "--at <TIME>",
-      "use the newest backup made by this time (UTC unless a zone is given), or this long " +
-        "ago, such as 10m",
-    )
-    .option("--name <NAME>", "use the backup with this name, as shown by patina backup list")
+    .backupOptions()
     .outputOptions()
     .examples("patina backup verify s3://backups/payments")
     .loads(async () => (await import("./verify.ts")).backupVerifyCommand);

@@ -16,12 +16,7 @@ export const add: AddCommand = (program) => {
         "restore its regional rows",
     )
     .configOptions()
-    .option(
-      "--at <TIME>",
-      "use the newest backup made by this time (UTC unless a zone is given), or this long " +
-        "ago, such as 10m",
-    )
-    .option("--name <NAME>", "use the backup with this name, as shown by patina backup list")
+    .backupOptions()
     .option("--other-cluster", "accept a backup with another cluster id or cluster name")
     .option(
       "--join <ID>",

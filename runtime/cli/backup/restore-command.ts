@@ -12,12 +12,7 @@ export const add: AddCommand = (program) => {
     )
     .option("--dir <DIR>", "the node's folder, as for patina agent; it is created if necessary")
     .configOptions()
-    .option(
-      "--at <TIME>",
-      "use the newest backup made by this time (UTC unless a zone is given), or this long " +
-        "ago, such as 10m",
-    )
-    .option("--name <NAME>", "use the backup with this name, as shown by patina backup list")
+    .backupOptions()
     .option("--other-cluster", "accept a backup with another cluster id or cluster name")
     .option("--replace", "write into an existing database, and keep a copy of its former contents")
     .outputOptions()

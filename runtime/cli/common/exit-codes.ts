@@ -69,6 +69,15 @@ export function systemReason(error: unknown): string {
   }
 }
 
+/** The result of `work`, which uses a path that the user gave. @throws CliError (exit 2): `what`, and the system's reason */
+export function orUsageError<T>(what: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw usageError(`${what}: ${systemReason(error)}`);
+  }
+}
+
 /** A full or failing disk may recover, so it gets a code after which service managers try again. */
 export function fileError(what: string, error: unknown): CliError {
   const isDisk = ["ENOSPC", "EDQUOT", "EIO"].includes((error as NodeJS.ErrnoException).code ?? "");

@@ -9,14 +9,15 @@ import { type ConnectionOptions, PatinaError } from "../../client/connection.ts"
 import { otherDatabaseHint } from "../../engine/config/database-marks.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { readText } from "../../engine/config/read-text.ts";
-import { CliError, type ExitCode, exitCodes, systemReason, usageError } from "./exit-codes.ts";
+import { CliError, type ExitCode, exitCodes, orUsageError, usageError } from "./exit-codes.ts";
+import type { CommonFlags } from "./patina-command.ts";
 import { projectOf, tokenFileName } from "./project-files.ts";
 import { localUrl } from "./served-url.ts";
 import { runningConfigOf } from "./config-source.ts";
 import { headersForNode } from "./meant-node.ts";
 import { type NodeAccess, type TokenFile, withTokenReader } from "./token-file.ts";
 
-export interface NodeFlags {
+export interface NodeFlags extends CommonFlags {
   readonly allowIncomplete?: true;
   readonly apiAddr?: string;
   readonly apiCa?: string;
@@ -140,11 +141,7 @@ function tokenFileBeside(configFile: string | undefined): TokenFile | undefined 
 }
 
 function readOption(option: string, path: string): string {
-  try {
-    return readText(path);
-  } catch (error) {
-    throw usageError(`${option}: cannot read ${path}: ${systemReason(error)}`);
-  }
+  return orUsageError(`${option}: cannot read ${path}`, () => readText(path));
 }
 
 /** Runs `work` with a client, and converts a PatinaError to a one-line message and an exit code. @throws CliError */

@@ -13,14 +13,14 @@ import {
   writeSync,
 } from "node:fs";
 import { crc32, deflateRawSync, constants as zlib } from "node:zlib";
-import { systemReason, usageError } from "./exit-codes.ts";
+import { orUsageError } from "./exit-codes.ts";
 
 /** Bytes gathered before they are compressed and written. */
 const blockBytes = 1 << 20;
 
 /** @throws CliError (exit 2) naming `option`, the path and the reason, when `path` cannot be written. Leaves no file behind. */
 export function assertWritable(option: string, path: string): void {
-  try {
+  orUsageError(`${option}: cannot write ${path}`, () => {
     const there = statSync(path, { throwIfNoEntry: false });
     if (there === undefined) {
       closeSync(openSync(path, "wx"));
@@ -30,9 +30,7 @@ export function assertWritable(option: string, path: string): void {
     } else {
       accessSync(path, constants.W_OK);
     }
-  } catch (error) {
-    throw usageError(`${option}: cannot write ${path}: ${systemReason(error)}`);
-  }
+  });
 }
 
 /**

@@ -98,6 +98,15 @@ export class PatinaCommand extends Command {
     );
   }
 
+  /** For commands that choose one backup from a folder or bucket. */
+  backupOptions(): this {
+    return this.option(
+      "--at <TIME>",
+      "use the newest backup made by this time (UTC unless a zone is given), or this long " +
+        "ago, such as 10m",
+    ).option("--name <NAME>", "use the backup with this name, as shown by patina backup list");
+  }
+
   /** For commands that serve a web page. */
   pageOptions(): this {
     return this.option(

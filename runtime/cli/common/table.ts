@@ -5,8 +5,8 @@ import { shownLine } from "../../engine/observe/terminal-escape.ts";
 export type Align = "left" | "right";
 type Cells = readonly string[];
 
-/** Lines have no trailing spaces, and no cell spans two lines. */
-export function formatTable(given: readonly Cells[], aligns: readonly Align[]): string[] {
+/** Lines have no trailing spaces, and no cell spans two lines. A column without an alignment is flush left. */
+export function formatTable(given: readonly Cells[], aligns: readonly Align[] = []): string[] {
   const rows = given.map((row) => row.map(shownLine));
   const widths = widthsOf(rows);
   return rows.map((row) => padded(row, widths, aligns).join("  ").trimEnd());

@@ -66,7 +66,7 @@ export function configShow(flags: ConfigShowFlags, terminal: Terminal): ExitCode
     const shown = [key, "=", JSON.stringify(redacted(key, value))];
     return flags.origin === true ? [...shown, origin] : shown;
   });
-  for (const line of formatTable(rows, ["left", "left", "left", "left"])) terminal.print(line);
+  for (const line of formatTable(rows)) terminal.print(line);
   return exitCodes.ok;
 }
 

@@ -20,7 +20,6 @@ import { ConsulSync, type Counts, NameInUseError } from "./consul-sync.ts";
 export interface SyncFlags extends NodeFlags {
   readonly consulAddr?: string;
   readonly once?: true;
-  readonly json?: true;
 }
 
 const pollEveryMs = 1000;

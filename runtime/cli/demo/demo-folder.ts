@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { NodeStartError } from "../../lab/cluster/node-process.ts";
 import { WaitTimeout } from "../../lab/cluster/until.ts";
 import { runningPid } from "../../node/pid-file.ts";
-import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { CliError, exitCodes, orUsageError, usageError } from "../common/exit-codes.ts";
 
 /** A file that marks a folder as a demo's, so that no other folder is ever removed. */
 const markerName = "patina-demo";
@@ -34,11 +34,7 @@ export function prepareFolder(dir: string): void {
 }
 
 export function createFolder(dir: string): void {
-  try {
-    mkdirSync(dir, { recursive: true });
-  } catch (error) {
-    throw usageError(`--dir: cannot create ${dir}: ${systemReason(error)}`);
-  }
+  orUsageError(`--dir: cannot create ${dir}`, () => mkdirSync(dir, { recursive: true }));
 }
 
 /** Gives a failure of the nodes in `dir` its message and exit code. */

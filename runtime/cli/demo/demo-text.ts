@@ -102,7 +102,7 @@ function verdict(story: DemoStory, paint: Paint): string[] {
   return [
     `${paintMark} ${paint("bold", words)}`,
     "",
-    ...formatTable(rows, ["left", "left"]).map((line) => `  ${line}`),
+    ...formatTable(rows).map((line) => `  ${line}`),
     "",
     ...trafficTable(result).map((line) => `  ${line}`),
     "",
@@ -182,9 +182,7 @@ function trafficTable(result: RunResult): string[] {
 
 function hashLines(story: DemoStory): string[] {
   const shown = story.nodes.slice(0, maxNodesShown).map(({ name, hash }) => [name, hash]);
-  const lines = formatTable([["node", "state hash"], ...shown], ["left", "left"]).map(
-    (line) => `  ${line}`,
-  );
+  const lines = formatTable([["node", "state hash"], ...shown]).map((line) => `  ${line}`);
   const rest = story.nodes.slice(maxNodesShown);
   if (rest.length > 0) {
     const same = rest.filter(({ hash }) => hash === story.nodes[0]?.hash).length;

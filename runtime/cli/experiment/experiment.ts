@@ -20,7 +20,7 @@ import {
   type Shard,
 } from "../../../experiments/framework/results.ts";
 import { nearest } from "../../../core/base/nearest.ts";
-import { type ExitCode, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { type ExitCode, exitCodes, orUsageError, usageError } from "../common/exit-codes.ts";
 import { formatTable } from "../common/table.ts";
 import { mergeShards, readShard } from "./experiment-merge.ts";
 import { runCells } from "./experiment-run.ts";
@@ -188,11 +188,7 @@ function refreshOverview(folder: string, all: readonly Experiment[], terminal: T
 }
 
 function makeFolder(folder: string): void {
-  try {
-    mkdirSync(folder, { recursive: true });
-  } catch (error) {
-    throw usageError(`--out: cannot write ${folder}: ${systemReason(error)}`);
-  }
+  orUsageError(`--out: cannot write ${folder}`, () => mkdirSync(folder, { recursive: true }));
 }
 
 function writeShard(part: Shard, flags: RunFlags, terminal: Terminal): void {

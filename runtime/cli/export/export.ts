@@ -54,7 +54,6 @@ export interface ExportFlags extends NodeFlags, PartialFlags {
   readonly query?: string;
   readonly gzip?: true;
   readonly force?: true;
-  readonly json?: true;
 }
 
 const extensions: Readonly<Record<string, Format>> = {

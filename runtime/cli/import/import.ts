@@ -271,7 +271,7 @@ async function dryRun(run: Run, format: Format, missing: readonly SchemaObject[]
     terminal.print(`${about.slice(0, -1)},"tables":[${parts.join(",")}]}`);
     return;
   }
-  for (const line of formatTable(facts, ["left", "left"])) terminal.print(line);
+  for (const line of formatTable(facts)) terminal.print(line);
   for (const { sql, notes = [] } of missing)
     terminal.print(`\n${notes.map((note) => `-- ${note}\n`).join("")}${sql};`);
   for (const [name, { count, first }] of tables) {

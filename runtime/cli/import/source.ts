@@ -38,7 +38,6 @@ export interface ImportFlags extends NodeFlags, PartialFlags {
   readonly decimal?: "point" | "comma";
   readonly dates?: "dmy" | "mdy" | "text";
   readonly keepText?: true;
-  readonly json?: true;
 }
 
 /** Where rows go. Use one object for all rows of a table: neighbours that share it are sent in one statement. */

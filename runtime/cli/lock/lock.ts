@@ -9,7 +9,6 @@ import { PatinaError } from "../../client/patina-error.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { cliErrorOf, nodeAccessOf, type NodeFlags } from "../common/find-node.ts";
-import type { CommonFlags } from "../common/patina-command.ts";
 import type { Terminal } from "../common/terminal.ts";
 import type { Job, Report } from "./holder.ts";
 import { passedSignals, stopProcesses, whyNotRunnable } from "./processes.ts";
@@ -17,7 +16,7 @@ import { passedSignals, stopProcesses, whyNotRunnable } from "./processes.ts";
 export async function lockCommand(
   name: string,
   command: readonly string[],
-  flags: NodeFlags & CommonFlags & { readonly ttl: number; readonly wait?: number },
+  flags: NodeFlags & { readonly ttl: number; readonly wait?: number },
   terminal: Terminal,
 ): Promise<ExitCode> {
   if (process.platform === "win32") throw usageError("patina lock does not run on Windows");

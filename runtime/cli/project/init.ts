@@ -14,7 +14,7 @@ import {
   CliError,
   type ExitCode,
   exitCodes,
-  systemReason,
+  orUsageError,
   usageError,
 } from "../common/exit-codes.ts";
 import { ignoreInGit } from "../common/git-ignore.ts";
@@ -147,12 +147,7 @@ async function filesFor(hosts: readonly Host[], flags: InitFlags): Promise<FileT
 }
 
 function checkedSchema(path: string): string {
-  let text: string;
-  try {
-    text = readText(path);
-  } catch (error) {
-    throw usageError(`cannot read ${path}: ${systemReason(error)}`);
-  }
+  const text = orUsageError(`cannot read ${path}`, () => readText(path));
   const split = splitSchema([{ name: path, text }]);
   if (!split.ok) throw new CliError(exitCodes.schemaRefused, formatRefusal(split.refusal));
   return text;

@@ -8,7 +8,6 @@ import { type NodeFlags, withNode } from "../common/find-node.ts";
 
 export interface QuarantineFlags extends NodeFlags {
   readonly retry?: true;
-  readonly json?: true;
 }
 
 /** @throws CliError */

@@ -19,7 +19,6 @@ import { typedStatement } from "./typed-statement.ts";
 export interface SubscribeFlags extends NodeFlags {
   /** Passes every parameter as TEXT. */
   readonly text?: true;
-  readonly json?: true;
 }
 
 type Row = readonly Value[];

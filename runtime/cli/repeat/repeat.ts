@@ -17,6 +17,7 @@ import {
   CliError,
   type ExitCode,
   exitCodes,
+  orUsageError,
   systemReason,
   usageError,
 } from "../common/exit-codes.ts";
@@ -213,11 +214,7 @@ function readSchedule(path: string): ScheduleFile {
 }
 
 function prepareFolder(out: string): void {
-  try {
-    mkdirSync(out, { recursive: true });
-  } catch (error) {
-    throw usageError(`--out: cannot create ${out}: ${systemReason(error)}`);
-  }
+  orUsageError(`--out: cannot create ${out}`, () => mkdirSync(out, { recursive: true }));
   assertWritable("--out", join(out, shrunkName));
 }
 

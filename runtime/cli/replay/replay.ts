@@ -4,7 +4,7 @@ import type { LiveSources } from "./live-proxy.ts";
 import { startReplayServer } from "./server.ts";
 import { singleFile } from "./single-file.ts";
 import { whyNoTrace } from "./trace-file.ts";
-import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { CliError, exitCodes, orUsageError, usageError } from "../common/exit-codes.ts";
 import type { ExitCode } from "../common/exit-codes.ts";
 import { liveSources } from "./live-sources.ts";
 import { assertWritable, OutputFile } from "../common/output-file.ts";
@@ -50,12 +50,7 @@ export async function replayCommand(
 }
 
 function checkTrace(trace: string): void {
-  let why: string | null;
-  try {
-    why = whyNoTrace(trace);
-  } catch (error) {
-    throw usageError(`cannot read ${trace}: ${systemReason(error)}`);
-  }
+  const why = orUsageError(`cannot read ${trace}`, () => whyNoTrace(trace));
   if (why !== null) throw usageError(`${trace} is not a trace: ${why}`);
 }
 

@@ -72,7 +72,7 @@ function listed(title: string, rows: readonly string[][], total: number): string
   if (rows.length === 0) return [];
   const more = total - rows.length;
   const rest = more > 0 ? [`and ${formatCount(more)} more; --limit lists more`] : [];
-  return [title, ...[...formatTable(rows, []), ...rest].map((line) => `  ${line}`)];
+  return [title, ...[...formatTable(rows), ...rest].map((line) => `  ${line}`)];
 }
 
 function changeText({ old, new: next }: RevertAnswer["changes"][number]): string {

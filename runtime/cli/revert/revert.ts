@@ -18,7 +18,6 @@ export interface RevertFlags extends NodeFlags {
   readonly dryRun?: true;
   readonly allowIncomplete?: true;
   readonly limit?: number;
-  readonly json?: true;
 }
 
 /** A client that has written this recently has probably not been stopped. */

@@ -13,7 +13,7 @@ import { freePorts } from "../../lab/cluster/free-ports.ts";
 import type { RealNodeOptions } from "../../lab/real/real-node.ts";
 import type { RecordOptions } from "../../lab/real/recording.ts";
 import { endedText, type Link, type Listener, type Order } from "../../lab/real/reports.ts";
-import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { CliError, exitCodes, orUsageError, usageError } from "../common/exit-codes.ts";
 import { maxLocalNodes } from "./command.ts";
 import { nodeFolderMode } from "../../engine/store/file/private-files.ts";
 
@@ -21,11 +21,9 @@ const script = new URL("./protocol-process.ts", import.meta.url);
 
 /** Creates the folder, and returns the path of node `n`'s disk in it. */
 export function diskIn(dir: string, n: number): string {
-  try {
-    mkdirSync(dir, { recursive: true, mode: nodeFolderMode });
-  } catch (error) {
-    throw usageError(`--dir: cannot create ${dir}: ${systemReason(error)}`);
-  }
+  orUsageError(`--dir: cannot create ${dir}`, () =>
+    mkdirSync(dir, { recursive: true, mode: nodeFolderMode }),
+  );
   return join(dir, `n${n}.disk`);
 }
 

@@ -5,7 +5,7 @@ import { shellWord } from "../../../core/base/shell-word.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import { type RecordOptions, recordingSuffix, type Setup } from "../../lab/real/recording.ts";
-import { systemReason, usageError } from "../common/exit-codes.ts";
+import { orUsageError, usageError } from "../common/exit-codes.ts";
 import { moduleFingerprint } from "../sim/module-file.ts";
 import { withoutModuleDefaults } from "../sim/saved-scenario.ts";
 import { type RunFlags, usualRecordLimitMib } from "./command.ts";
@@ -38,12 +38,10 @@ export function recordOptionsOf(
 ): RecordOptions | null {
   if (flags.record === false) return null;
   const dir = flags.record ?? usualDir();
-  try {
+  orUsageError(`--record: cannot write to ${dir}`, () => {
     mkdirSync(dir, { recursive: true, mode: nodeFolderMode });
     accessSync(dir, constants.R_OK | constants.W_OK);
-  } catch (error) {
-    throw usageError(`--record: cannot write to ${dir}: ${systemReason(error)}`);
-  }
+  });
   // A node with --peers continues its recording, and --drive may share its folder.
   const taken = flags.drive === undefined ? recordingSuffix : `run${recordingSuffix}`;
   if (flags.peers === undefined && readdirSync(dir).some((name) => name.endsWith(taken)))

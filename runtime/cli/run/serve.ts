@@ -18,7 +18,7 @@ import {
   CliError,
   type ExitCode,
   exitCodes,
-  systemReason,
+  orUsageError,
   usageError,
 } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -93,13 +93,10 @@ function optionsOf(
   if (dir === undefined) throw usageError("--peers needs --dir, the folder for this node's disk");
   if (tls === undefined && !hosts.every(isLoopback))
     throw usageError("addresses beyond loopback need --tls; make certificates with patina tls");
-  const read = (name: string): string => {
-    try {
-      return readFileSync(join(tls ?? "", name), "utf8");
-    } catch (error) {
-      throw usageError(`--tls: cannot read ${name} in ${tls}: ${systemReason(error)}`);
-    }
-  };
+  const read = (name: string): string =>
+    orUsageError(`--tls: cannot read ${name} in ${tls}`, () =>
+      readFileSync(join(tls ?? "", name), "utf8"),
+    );
   return {
     n,
     peers: peers.map(address),

@@ -8,7 +8,6 @@ import { type NodeFlags, withNode } from "../common/find-node.ts";
 export interface CanaryFlags extends NodeFlags {
   readonly first?: string;
   readonly releaseAfter?: string;
-  readonly json?: true;
 }
 
 /** @throws CliError */

@@ -3,22 +3,18 @@ import { planLines } from "../../client/wire/plan-lines.ts";
 import { readSchemaFiles } from "../../engine/config/schema-files.ts";
 import { ConfigError } from "../../engine/config/config-error.ts";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";
-import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
+import { type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { isDevNode, type NodeFlags, withNode } from "../common/find-node.ts";
 import { ownStatements } from "./schema-model.ts";
 
-export interface SchemaFlags extends NodeFlags {
-  readonly json?: true;
-}
-
-export interface ApplyFlags extends SchemaFlags {
+export interface ApplyFlags extends NodeFlags {
   readonly plan?: string;
   readonly allowAbsent?: true;
   readonly allowDestructive?: true;
 }
 
-export interface UndoFlags extends SchemaFlags {
+export interface UndoFlags extends NodeFlags {
   readonly change?: string;
   readonly allowIncomplete?: true;
   readonly allowAbsent?: true;
@@ -28,7 +24,7 @@ export interface UndoFlags extends SchemaFlags {
 /** @throws CliError */
 export async function schemaPlanCommand(
   paths: readonly string[],
-  flags: SchemaFlags,
+  flags: NodeFlags,
   terminal: Terminal,
   isOfDump = false,
 ): Promise<ExitCode> {
@@ -101,10 +97,7 @@ function exitCodeAfter(changes: readonly string[]): ExitCode {
 }
 
 /** @throws CliError */
-export async function schemaAdoptCommand(
-  flags: SchemaFlags,
-  terminal: Terminal,
-): Promise<ExitCode> {
+export async function schemaAdoptCommand(flags: NodeFlags, terminal: Terminal): Promise<ExitCode> {
   const changes = await withNode(flags, (client) => client.adoptRows(), 0);
   if (flags.json === true) terminal.print(JSON.stringify({ changes }));
   else if (changes.length === 0) terminal.print("no rows are waiting on this node");
@@ -115,12 +108,11 @@ export async function schemaAdoptCommand(
 /** @throws CliError */
 export async function schemaTerminateCommand(
   session: string,
-  flags: SchemaFlags,
+  flags: NodeFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
   if (!/^[1-9]\d{0,9}$/.test(session))
-    throw new CliError(
-      exitCodes.usage,
+    throw usageError(
       `not a session's number: ${session}; patina status shows the session that blocks others`,
     );
   const changes = await withNode(flags, (client) => client.terminateSession(Number(session)));
@@ -130,7 +122,7 @@ export async function schemaTerminateCommand(
 }
 
 /** @throws CliError */
-export async function schemaShowCommand(flags: SchemaFlags, terminal: Terminal): Promise<ExitCode> {
+export async function schemaShowCommand(flags: NodeFlags, terminal: Terminal): Promise<ExitCode> {
   const all = await withNode(flags, (client) => client.schema());
   const statements = isDevNode(flags) ? ownStatements(all) : all;
   if (flags.json === true) terminal.print(JSON.stringify({ statements }));
@@ -143,6 +135,6 @@ export function filesOf(paths: readonly string[]): readonly SchemaSource[] {
     return readSchemaFiles(paths, "");
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    throw new CliError(exitCodes.usage, error.message);
+    throw usageError(error.message);
   }
 }

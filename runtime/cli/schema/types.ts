@@ -14,7 +14,6 @@ import { tablesOf, typesOf } from "./table-types.ts";
 
 export interface TypesFlags extends NodeFlags {
   readonly bigint?: true;
-  readonly json?: true;
 }
 
 type Rows = readonly (readonly Value[])[];

@@ -6,21 +6,17 @@ import {
   CliError,
   type ExitCode,
   exitCodes,
-  systemReason,
+  orUsageError,
   usageError,
 } from "../common/exit-codes.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
 
-interface ChangeFlags extends NodeFlags {
-  readonly json?: true;
-}
-
 const probes = ["http", "tcp", "grpc"] as const;
 const textOptions = ["name", "id", "address", "ttl", "interval", "timeout", ...probes] as const;
 
 export interface RegisterFlags
-  extends ChangeFlags,
+  extends NodeFlags,
     Readonly<Partial<Record<(typeof textOptions)[number], string>>> {
   readonly port?: number;
   readonly tag?: readonly string[];
@@ -37,13 +33,8 @@ export async function registerCommand(
     return await changeCommand("register", { service: serviceOf(flags) }, flags, terminal);
   const option = [...textOptions, "port", "tag", "meta"].find((name) => name in flags);
   if (option !== undefined) throw usageError(`--${option} cannot be used with definition files`);
-  const read = (name: string): object => {
-    try {
-      return { name, text: readText(name) };
-    } catch (error) {
-      throw usageError(`cannot read ${name}: ${systemReason(error)}`);
-    }
-  };
+  const read = (name: string): object =>
+    orUsageError(`cannot read ${name}`, () => ({ name, text: readText(name) }));
   return await changeCommand("register", { files: files.map(read) }, flags, terminal);
 }
 
@@ -70,7 +61,7 @@ function serviceOf(flags: RegisterFlags): object {
 export async function changeCommand(
   action: Parameters<PatinaClient["changeServices"]>[0],
   body: object,
-  flags: ChangeFlags,
+  flags: NodeFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
   const changes = await withNode(flags, (client) =>

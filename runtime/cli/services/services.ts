@@ -12,7 +12,6 @@ export interface ServicesFlags extends NodeFlags {
   readonly node?: string;
   readonly state?: string;
   readonly follow?: true;
-  readonly json?: true;
 }
 
 const counts = (names: readonly string[]): string =>

@@ -154,7 +154,7 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
         `${name} ${one.usage}`,
         one.about,
       ]);
-      for (const line of formatTable(rows, ["left", "left"])) terminal.print(line);
+      for (const line of formatTable(rows)) terminal.print(line);
       terminal.print("\nEnd SQL with a semicolon. Tab completes names; Ctrl-C ends a statement.");
     },
   },

@@ -4,7 +4,7 @@ import { widthOf } from "../common/table.ts";
 import type { RowWriter } from "../../client/wire/row-writer.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import type { modes } from "./command.ts";
-import { systemReason, usageError } from "../common/exit-codes.ts";
+import { orUsageError } from "../common/exit-codes.ts";
 import { dimNulls, rowWriter, tableCell, tableWriter } from "../common/row-format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import type { Session } from "./session.ts";
@@ -64,11 +64,9 @@ function lineWriter(names: readonly string[], terminal: Terminal): RowWriter {
 /** Empties the file, and prints data to it. Messages stay on the screen. @throws CliError */
 export function printingTo(path: string, terminal: Terminal): Terminal {
   const write = (text: string, flag: "w" | "a"): void => {
-    try {
-      writeFileSync(path, text, { flag, mode: ownerOnly });
-    } catch (error) {
-      throw usageError(`cannot write ${path}: ${systemReason(error)}`);
-    }
+    orUsageError(`cannot write ${path}`, () =>
+      writeFileSync(path, text, { flag, mode: ownerOnly }),
+    );
   };
   write("", "w");
   const print = (line: string): void => write(`${line}\n`, "a");

@@ -17,7 +17,6 @@ export interface SqlFlags extends NodeFlags {
   readonly yes?: true;
   readonly allowDestructive?: true;
   readonly allowAbsent?: true;
-  readonly json?: true;
 }
 
 /** @throws CliError */

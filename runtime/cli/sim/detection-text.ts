@@ -28,7 +28,7 @@ export function detectionLines({ detection, builtInDetection }: Detections): str
     text(detection),
     text(builtInDetection),
   ]);
-  return formatTable([["", "this module", "built-in"], ...cells], ["left", "left", "left"]);
+  return formatTable([["", "this module", "built-in"], ...cells]);
 }
 
 export function detectionWarnings({

@@ -212,7 +212,7 @@ function callsText({ made, ok, failed, unanswered }: NonNullable<ModuleTotals["c
   return `${formatCount(made)}: ${countsText({ ok, ...(unanswered > 0 && { unanswered }), failed })}`;
 }
 
-function countsText(counts: Readonly<Record<string, number>>): string {
+export function countsText(counts: Readonly<Record<string, number>>): string {
   return Object.entries(counts)
     .map(([name, count]) => `${formatCount(count)} ${name}`)
     .join(", ");

@@ -4,6 +4,7 @@
  */
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { drawScenario, randomSchemas } from "../../../sim/random-schema/scenario.ts";
 import { faultsShare, swarm, swarmScenario } from "../../../sim/built-in/swarm.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
@@ -14,7 +15,7 @@ import { buildScenario, findBuiltIn, suggestScenario } from "../../../sim/built-
 import { readText } from "../../engine/config/read-text.ts";
 import { type Changes, ScenarioBase } from "../../lab/study/change.ts";
 import { cellText } from "../../lab/study/design.ts";
-import { CliError, exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { CliError, exitCodes, orUsageError, usageError } from "../common/exit-codes.ts";
 import { programFaults, programFaultsScenario } from "../../../sim/built-in/program-faults.ts";
 import { sickHosts, sickHostsScenario } from "../../../sim/built-in/sick-hosts.ts";
 
@@ -59,11 +60,8 @@ export function openScenario(word: string): ScenarioSource {
       near === null ? "see `patina sim --list` for the built-in ones" : `did you mean ${near}?`;
     throw usageError(`unknown scenario ${word}: ${remedy}`);
   }
-  try {
-    return { kind: "file", path: word, text: readText(word), title: word };
-  } catch (error) {
-    throw usageError(`cannot read ${word}: ${systemReason(error)}`);
-  }
+  const text = orUsageError(`cannot read ${word}`, () => readText(word));
+  return { kind: "file", path: word, text, title: word };
 }
 
 /** The prefix of a scenario given inline as JSON, percent-encoded or not. */
@@ -123,9 +121,7 @@ function baseOf({ path, text, title }: Extract<Origin, { kind: "file" }>): Scena
   const key = `${path}\n${text}`;
   try {
     const folder = path.startsWith(inCommand) ? "." : dirname(path);
-    const base = bases.get(key) ?? new ScenarioBase(JSON.parse(text), title, folder);
-    bases.set(key, base);
-    return base;
+    return getOrAdd(bases, key, () => new ScenarioBase(JSON.parse(text), title, folder));
   } catch (error) {
     if (error instanceof ScenarioError) throw new CliError(exitCodes.configuration, error.message);
     if (/\.[cm]?[jt]s$/.test(path)) {

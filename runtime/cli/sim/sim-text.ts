@@ -7,7 +7,7 @@ import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import { neverHappened } from "./module-tally.ts";
-import { listed, ownFacts, runFacts, sweepFacts } from "./module-text.ts";
+import { countsText, listed, ownFacts, runFacts, sweepFacts } from "./module-text.ts";
 import type { TaskResult } from "./run-task.ts";
 import { eachKindFirst } from "./search/failure-kinds.ts";
 import type { SweepReport } from "./sweep-report.ts";
@@ -69,14 +69,14 @@ function windowFacts({ window }: RunResult): (readonly [string, string])[] {
           `${what} ${formatDuration(medianMs)} (median), ${formatDuration(p99Ms)} (99th ` +
             "percentile)",
         ];
-  return [
+  return listed("window", [
     `${formatDuration(fromMs)} to ${formatDuration(toMs)}: ${plural(messages, "message")} ` +
       `(${formatBytes(bytes)}), ${formatBytes(bytesPerNodeSec)}/s per node`,
     ...timed(`${plural(writes, "write")}, on the last node after`, spread),
     ...(calls === undefined
       ? []
       : timed(`${calls.ok} of ${plural(calls.made, "call")} ok, after`, calls)),
-  ].map((line, i) => [i === 0 ? "window" : "", line]);
+  ]);
 }
 
 function hashText(result: RunResult): string {
@@ -154,8 +154,7 @@ function trafficText(
 }
 
 function faultsText(faults: Readonly<Record<string, number>>): string {
-  const kinds = Object.entries(faults).map(([kind, count]) => `${formatCount(count)} ${kind}`);
-  return kinds.length === 0 ? "none" : kinds.join(", ");
+  return countsText(faults) || "none";
 }
 
 function failedRuns({ failedByKind = {} }: SweepReport): number {
@@ -257,5 +256,5 @@ function facts(
   of: RunResult | SweepReport,
 ): string[] {
   const shown = of.ownProtocol === true ? ownFacts(rows, of) : rows;
-  return formatTable(shown, ["left", "left"]).map((line) => `  ${line}`);
+  return formatTable(shown).map((line) => `  ${line}`);
 }

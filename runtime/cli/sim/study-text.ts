@@ -46,7 +46,7 @@ export function studyText(report: StudyReport, files: readonly string[], paint: 
     ...table.map((line, i) => `  ${i === 0 ? paint("bold", line) : line}`),
     paint("dim", `  ${caption}${lacks ? " n: the runs that have a value." : ""}`),
     "",
-    ...formatTable(facts, ["left", "left"]).map((line) => `  ${line}`),
+    ...formatTable(facts).map((line) => `  ${line}`),
     ...failedLines(
       keys.length === 0 ? report.failed : firsts.filter((first) => first !== undefined),
       report.failed.length,

@@ -8,7 +8,7 @@ import type { Plotted } from "../../lab/study/charts.ts";
 import type { Course } from "../../lab/study/course.ts";
 import { type PlotOptions, studyPlot } from "../../lab/study/plot.ts";
 import { studyCsv, summed } from "../../lab/study/summary.ts";
-import { exitCodes, systemReason, usageError } from "../common/exit-codes.ts";
+import { exitCodes, orUsageError, usageError } from "../common/exit-codes.ts";
 import { plural } from "../common/format.ts";
 import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
@@ -104,11 +104,7 @@ export function runPlotter(
 }
 
 function write(option: string, path: string, text: string): void {
-  try {
-    writeFileSync(path, text);
-  } catch (error) {
-    throw usageError(`${option}: cannot write ${path}: ${systemReason(error)}`);
-  }
+  orUsageError(`${option}: cannot write ${path}`, () => writeFileSync(path, text));
 }
 
 /** The files are written first: a closed pipe ends the process. */

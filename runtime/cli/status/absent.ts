@@ -16,10 +16,7 @@ export function absentLines(absent: readonly AbsentMember[], running: number): s
   return [
     "",
     "The cluster waits for these members until (UTC):",
-    ...formatTable(
-      [head, ...rows],
-      head.map(() => "left"),
-    ),
+    ...formatTable([head, ...rows]),
     mayBeCutOff
       ? "This node may be the one that is cut off. If they are really lost, see docs/operate/membership.md#removing-a-node"
       : "For a host that is gone for good, run: patina members forget NAME",

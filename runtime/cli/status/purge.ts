@@ -7,7 +7,6 @@ import type { Terminal } from "../common/terminal.ts";
 
 export interface PurgeFlags extends NodeFlags {
   readonly timeout?: number;
-  readonly json?: true;
 }
 
 /** @throws CliError */
@@ -17,8 +16,7 @@ export async function purgeCommand(flags: PurgeFlags, terminal: Terminal): Promi
   else {
     const head = ["NAME", "ADDR", "STATE", "REASON"];
     const rows = members.map((one) => [one.name ?? "-", one.addr, one.state, one.reason ?? "-"]);
-    for (const line of formatTable([head, ...rows], ["left", "left", "left", "left"]))
-      terminal.print(line);
+    for (const line of formatTable([head, ...rows])) terminal.print(line);
     const { length } = members.filter(({ state }) => state !== "erased" && state !== "forgotten");
     const advice = members.some(({ state }) => state === "absent")
       ? "start the absent ones, or run patina members forget NAME for those that are gone; then run"

@@ -16,7 +16,6 @@ export interface RevokeFlags extends NodeFlags {
   readonly signerCert?: string;
   readonly force?: true;
   readonly keepWrites?: true;
-  readonly json?: true;
 }
 
 /** Two are usual. A cut is proposed again if its signature came too late. */

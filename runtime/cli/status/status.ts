@@ -10,11 +10,6 @@ import type { Style, Terminal } from "../common/terminal.ts";
 
 export interface MembersFlags extends NodeFlags {
   readonly watch?: true;
-  readonly json?: true;
-}
-
-export interface StatusFlags extends NodeFlags {
-  readonly json?: true;
 }
 
 /** @throws CliError */
@@ -34,11 +29,7 @@ export async function membersCommand(flags: MembersFlags, terminal: Terminal): P
     else {
       const head = ["NAME", "ADDR", "STATE", "INCARNATION", "REGION", "RTT", "ACTOR"];
       const rows = [head, ...members.map(memberCells)];
-      for (const line of formatTable(
-        rows,
-        head.map(() => "left"),
-      ))
-        terminal.print(line);
+      for (const line of formatTable(rows)) terminal.print(line);
       const names = new Map(members.map(({ addr, name }) => [addr, name]));
       for (const { name, addr, silence } of members)
         if (silence)
@@ -83,7 +74,7 @@ function memberCells(member: Member): string[] {
 }
 
 /** @throws CliError */
-export async function statusCommand(flags: StatusFlags, terminal: Terminal): Promise<ExitCode> {
+export async function statusCommand(flags: NodeFlags, terminal: Terminal): Promise<ExitCode> {
   return await withNode(flags, async (client) => {
     const status = await client.status();
     if (flags.json === true) terminal.print(JSON.stringify(status));

@@ -6,14 +6,10 @@ import { formatTable } from "../common/table.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
 
-export interface SubsFlags extends NodeFlags {
-  readonly json?: true;
-}
-
 const head = ["CLIENTS", "LAG", "COST", "ROWS", "RUNS", "ID", "SQL"];
 
 /** @throws CliError */
-export async function subsCommand(flags: SubsFlags, terminal: Terminal): Promise<ExitCode> {
+export async function subsCommand(flags: NodeFlags, terminal: Terminal): Promise<ExitCode> {
   return await withNode(flags, async (client) => {
     const all = await client.subscriptions();
     const subscriptions = all.toSorted((a, b) => b.cost - a.cost || b.lag - a.lag);

@@ -2,15 +2,14 @@
 import type { Status } from "../../client/client.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
-import { withNode } from "../common/find-node.ts";
+import { type NodeFlags, withNode } from "../common/find-node.ts";
 import { formatDuration } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { unansweredLines } from "../common/unanswered.ts";
-import type { StatusFlags } from "./status.ts";
 
 /** @throws CliError */
-export async function syncStateCommand(flags: StatusFlags, terminal: Terminal): Promise<ExitCode> {
+export async function syncStateCommand(flags: NodeFlags, terminal: Terminal): Promise<ExitCode> {
   const options = { allHeads: true, askMembers: true };
   const status = await withNode(flags, (client) => client.status(options));
   const { actor_id, heads, gaps, lag, db, actor_names, asked = [] } = status;

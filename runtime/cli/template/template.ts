@@ -26,7 +26,6 @@ export interface TemplateFlags extends NodeFlags, FileOptions {
   /** The timeout for commands, in seconds. */
   readonly commandTimeout: number;
   readonly allowEmpty?: true;
-  readonly json?: true;
 }
 
 interface Shared {

@@ -45,7 +45,6 @@ import { readTextFile, writeFiles } from "./tls-files.ts";
 export interface ReplaceFlags extends NodeFlags {
   readonly dir?: string;
   readonly force?: true;
-  readonly json?: true;
 }
 
 interface OwnFiles {

@@ -12,7 +12,6 @@ import { unansweredLines } from "../common/unanswered.ts";
 export interface WhyFlags extends NodeFlags {
   readonly service?: string;
   readonly node?: string;
-  readonly json?: true;
 }
 
 /** @throws CliError */

@@ -73,25 +73,19 @@ interface Parts {
   readonly triggers: ReadonlyMap<string, readonly SchemaObject[]>;
 }
 
-const parsed = new WeakMap<readonly string[], Parts>();
-
 /** Parses each schema once. */
-export function partsOf(statements: readonly string[]): Parts {
-  const known = parsed.get(statements);
-  if (known !== undefined) return known;
+export const partsOf = memoizeWeakly((statements: readonly string[]): Parts => {
   const objects = objectsOf(statements);
   const constraints = constraintsOf(objects);
   const triggers = objects.filter(({ kind }) => kind === "trigger");
-  const parts = {
+  return {
     objects,
     sequences: sequencesOf(objects),
     constraints,
     foreignKeys: constraints.filter((one) => one.kind === "fkey"),
     triggers: Map.groupBy(triggers, (trigger) => foldCase(targetOf(trigger))),
   };
-  parsed.set(statements, parts);
-  return parts;
-}
+});
 
 export function constraintsOf(objects: readonly SchemaObject[]): Constraint[] {
   const taken = new Set(objects.map(({ name }) => name));

@@ -1,4 +1,5 @@
 /** The laws of a merge policy for given values. Each check throws an error with its counterexample. */
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import {
   checkedResult,
   type CustomPolicy,
@@ -28,9 +29,7 @@ export class PolicyChecks {
 
   join(a: PolicyValue, b: PolicyValue): PolicyValue {
     const key = `${keyOf(a)}${keyOf(b)}`;
-    const joined = this.#joins.get(key) ?? this.#joinAnew(a, b);
-    this.#joins.set(key, joined);
-    return joined;
+    return getOrAdd(this.#joins, key, () => this.#joinAnew(a, b));
   }
 
   equal(a: PolicyValue, b: PolicyValue): boolean {

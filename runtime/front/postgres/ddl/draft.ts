@@ -3,6 +3,7 @@
  * SQLite's text throughout, so tables from schema files, dumps and connections are all alike.
  */
 import type * as Pg from "libpg-query";
+import { memoizeWeakly } from "../../../../core/base/memoize.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { type SchemaObject, splitSchema } from "../../../../core/schema/schema-source.ts";
 import {
@@ -62,7 +63,7 @@ export function schemaStatement(objects: readonly SchemaObject[]): Statement {
   return { sql: changeSchemaSql, parameters };
 }
 
-const parsedConstraints = new WeakMap<SchemaObject, Constraint[]>();
+const parsedConstraints = memoizeWeakly((object: SchemaObject) => constraintsOf([object]));
 const maxNameBytes = 63;
 
 export class Draft extends Definitions implements DraftState {
@@ -181,8 +182,7 @@ export class Draft extends Definitions implements DraftState {
   constraints(table?: string): Constraint[] {
     return this.objects.flatMap((object) => {
       if (table !== undefined && !same(object.table, table)) return [];
-      if (!parsedConstraints.has(object)) parsedConstraints.set(object, constraintsOf([object]));
-      return parsedConstraints.get(object) ?? [];
+      return parsedConstraints(object);
     });
   }
 
