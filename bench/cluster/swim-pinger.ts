@@ -6,7 +6,7 @@
  */
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { type Address, address } from "../../core/base/ids.ts";
-import { decodeSwim, encodeSwim } from "../../core/wire/swim-messages.ts";
+import { beginPing, decodeSwim } from "../../core/wire/swim-messages.ts";
 import { Writer } from "../../core/wire/writer.ts";
 import { waitsOfThisThread } from "../../runtime/engine/transport/contention.ts";
 import { createTransport } from "../../runtime/engine/transport/create-transport.ts";
@@ -140,7 +140,9 @@ async function ping({
   setInterval(() => {
     seq = (seq + 1) % 65_536;
     sent.set(seq, moment());
-    transport.send(to, "swim", false, encodeSwim(writer, { kind: "ping", seq }));
+    beginPing(writer, 0, seq, 0, 0, 0);
+    writer.varint(0); // No records.
+    transport.send(to, "swim", false, writer.finish());
   }, everyMs);
   parentPort?.on("message", () => {
     const taken = answers.sort((a, b) => a - b);

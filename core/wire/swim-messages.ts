@@ -3,7 +3,7 @@
  * identity by the low half of its tag. Together with the sender's address, that is enough to notice that the identity
  * has changed.
  *
- * All messages are decoded into one reused object, so copy whatever you keep (`describe` does). `core/swim` writes the
+ * All messages are decoded into one reused object, so copy whatever you keep. `core/swim` writes the
  * same layouts through the functions here.
  */
 import {
@@ -14,16 +14,9 @@ import {
   decoderTable,
   type DecoderTable,
 } from "./envelope.ts";
-import type { MessageKind } from "./kinds.ts";
 import { maxFrameBytes } from "./limits.ts";
 import type { Reader } from "./reader.ts";
-import {
-  maxRecords,
-  type MemberRecord,
-  readUpdates,
-  RecordBatch,
-  writeRecordObject,
-} from "./swim-records.ts";
+import { maxRecords, readUpdates, RecordBatch } from "./swim-records.ts";
 import { WireError } from "./wire-error.ts";
 import type { Writer } from "./writer.ts";
 
@@ -287,97 +280,3 @@ export function beginMemberGroups(
   w.varint(count);
   for (let i = 0; i < groups; i++) if (listed?.[i] === 1) w.u8(i);
 }
-
-/** A message as plain data that can be kept: for transcripts, tests and hostile peers. */
-export interface SwimMessageText {
-  readonly kind: SwimKind;
-  readonly flags?: number;
-  readonly seq?: number;
-  readonly source?: number;
-  readonly target?: number;
-  readonly targetHi?: number;
-  readonly root?: number;
-  readonly size?: number;
-  readonly depth?: number;
-  readonly digests?: readonly number[];
-  readonly listed?: readonly number[];
-  readonly records?: readonly MemberRecord[];
-  readonly wants?: readonly number[];
-}
-
-export function describe(m: SwimMessage): SwimMessageText {
-  const records: MemberRecord[] = [];
-  for (let i = 0; i < m.records.length; i++) records.push(m.records.recordAt(i));
-  const news = { records, size: m.size };
-  const { kind, flags, seq, source, root, depth } = m;
-  const groups = 1 << depth;
-  const listed = Array.from(m.listed.keys()).filter((group) => m.listed[group] === 1);
-  switch (kind) {
-    case "ping":
-      return { kind, flags, seq, source, target: m.target, root, ...news };
-    case "ack":
-      return { kind, flags, seq, source, root, ...news };
-    case "nack":
-      return { kind, seq };
-    case "pingReq":
-      return { kind, seq, source, targetHi: m.targetHi, target: m.target };
-    case "gossip":
-    case "joinReply":
-      return { kind, flags, source, ...news };
-    case "memberDigest":
-      return { kind, source, depth, digests: Array.from(m.digests.subarray(0, groups)) };
-    case "memberGroups":
-      return { kind, flags, source, depth, listed, wants: m.wants.slice(), ...news };
-    case "join":
-      return { kind, ...news };
-  }
-}
-
-/** The inverse of `describe`. */
-export function encodeSwim(w: Writer, m: SwimMessageText): Uint8Array {
-  const { flags = 0, seq = 0, source = 0, target = 0, targetHi = 0, root = 0, depth = 0 } = m;
-  switch (m.kind) {
-    case "ping":
-      beginPing(w, flags, seq, source, target, root);
-      break;
-    case "ack":
-      beginAck(w, flags, seq, source, root);
-      break;
-    case "nack":
-      writeNack(w, seq);
-      return w.finish();
-    case "pingReq":
-      writePingReq(w, seq, source, targetHi, target);
-      return w.finish();
-    case "gossip":
-    case "joinReply":
-      beginNews(w, m.kind, flags, source);
-      break;
-    case "memberDigest":
-      beginMemberDigest(w, source, depth);
-      for (const digest of m.digests ?? []) w.u32(digest);
-      return w.finish();
-    case "memberGroups": {
-      const listed = new Uint8Array(1 << depth);
-      for (const group of m.listed ?? []) listed[group] = 1;
-      beginMemberGroups(w, source, depth, (flags & flagListing) === 0 ? null : listed);
-      break;
-    }
-    case "join":
-      beginMessage(w, "join");
-      break;
-  }
-  const records = m.records ?? [];
-  w.varint(records.length);
-  if (records.length > 0) w.varint(m.size ?? 0);
-  for (const record of records) writeRecordObject(w, record);
-  if (m.kind === "memberGroups") {
-    const wants = m.wants ?? [];
-    w.varint(wants.length / 2);
-    wants.forEach((half, index) => (index % 2 === 0 ? w.u16(half) : w.u32(half)));
-  }
-  return w.finish();
-}
-
-/** Re-exported from `kinds.ts`. */
-export type { MessageKind };

@@ -14,7 +14,7 @@ import type { Writer } from "./writer.ts";
 const stateBits = 0x03;
 const fullBit = 0x04;
 const accuserShift = 3;
-const states: readonly MemberState[] = ["alive", "suspect", "down", "left"];
+export const states: readonly MemberState[] = ["alive", "suspect", "down", "left"];
 
 /** The largest record: tag, head, incarnation, three accusers, age and identity, with room to grow. */
 const maxRecordBytes = 6 + 1 + 8 + 4 * maxAccusers + 8 + 2 + maxIdentityBytes + 256;
@@ -22,20 +22,6 @@ const minRecordBytes = 1 + 6 + 1 + 1;
 
 /** Far more members than any cluster that this program is designed for. */
 export const maxRecords = 1 << 17;
-
-/** A claim about a member, as plain data: for tests, transcripts and rare messages. */
-export interface MemberRecord {
-  readonly tagHi: number;
-  readonly tagLo: number;
-  readonly state: MemberState;
-  readonly incarnation: number;
-  /** For a suspect: the low halves of the accusers' tags; 0 stands for a second-hand report. */
-  readonly accusers: readonly number[];
-  /** For a member that is down or has left: the seconds since then. */
-  readonly ageSec: number;
-  /** The encoded identity (`core/swim/identity.ts`), or null in a short record. */
-  readonly body: Uint8Array | null;
-}
 
 /** The records of the message decoded last. */
 export class RecordBatch {
@@ -60,23 +46,6 @@ export class RecordBatch {
 
   accuserAt(index: number, which: number): number {
     return this.accusers[index * maxAccusers + which] as number;
-  }
-
-  /** A copy that outlives the next message. */
-  recordAt(index: number): MemberRecord {
-    const accusers: number[] = [];
-    for (let i = 0; i < (this.accuserCounts[index] as number); i++) {
-      accusers.push(this.accuserAt(index, i));
-    }
-    return {
-      tagHi: this.tagHi[index] as number,
-      tagLo: this.tagLo[index] as number,
-      state: this.stateAt(index),
-      incarnation: this.incarnations[index] as number,
-      accusers,
-      ageSec: this.agesSec[index] as number,
-      body: this.bodies[index]?.slice() ?? null,
-    };
   }
 
   /** Reads one length-prefixed record to the end of the batch. @throws WireError */
@@ -161,18 +130,4 @@ export function readUpdates(r: Reader, batch: RecordBatch): number {
   const size = r.varint();
   for (let i = 0; i < count; i++) batch.read(r);
   return Math.min(size, maxRecords);
-}
-
-export function writeRecordObject(w: Writer, record: MemberRecord): void {
-  writeRecord(
-    w,
-    record.tagHi,
-    record.tagLo,
-    states.indexOf(record.state),
-    record.incarnation,
-    { accusersAt: () => record.accusers.length, accuserAt: (_, i) => record.accusers[i] ?? 0 },
-    0,
-    record.ageSec,
-    record.body,
-  );
 }

@@ -25,14 +25,7 @@ import {
 import type { MessageKind } from "../../core/wire/kinds.ts";
 import { encodeRepair, type RepairMessage } from "../../core/wire/repair-messages.ts";
 import type { RowCells, Stamp } from "../../core/wire/row-state.ts";
-import {
-  decodeSwim,
-  describe,
-  encodeSwim,
-  flagListing,
-  type SwimMessageText,
-} from "../../core/wire/swim-messages.ts";
-import type { MemberRecord } from "../../core/wire/swim-records.ts";
+import { decodeSwim, flagListing } from "../../core/wire/swim-messages.ts";
 import {
   encodeAsk,
   encodeChunks,
@@ -46,6 +39,12 @@ import {
   HoldingsPageWriter,
 } from "../../core/wire/sync-messages.ts";
 import { Writer } from "../../core/wire/writer.ts";
+import {
+  describe,
+  encodeSwim,
+  type MemberRecord,
+  type SwimMessageText,
+} from "../unit/core/swim/message-text.ts";
 import { anyText, anyValue } from "./arbitraries.ts";
 import {
   anyActor,

@@ -1,17 +1,9 @@
 /** Writes down who says what to whom, in words that stay the same from run to run. */
 import type { Notice } from "../../../core/node/event.ts";
 import type { Identity } from "../../../core/swim/identity.ts";
-import {
-  decodeSwim,
-  describe,
-  flagIntroduce,
-  flagListing,
-  flagRelayed,
-  flagReliable,
-  type SwimMessageText,
-} from "../../../core/wire/swim-messages.ts";
-import type { MemberRecord } from "../../../core/wire/swim-records.ts";
+import { decodeSwim, flagIntroduce, flagListing, flagRelayed, flagReliable } from "../../../core/wire/swim-messages.ts";
 import type { SwimLab } from "../../../sim/labs/swim/lab.ts";
+import { describe, type MemberRecord, type SwimMessageText } from "../../unit/core/swim/message-text.ts";
 import { tag } from "../../unit/core/swim/solo.ts";
 
 export class Transcript {

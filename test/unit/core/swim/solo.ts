@@ -6,16 +6,10 @@ import { Directory } from "../../../../core/swim/directory.ts";
 import { type Identity, type Tag, tagOf, writeIdentity } from "../../../../core/swim/identity.ts";
 import { Membership } from "../../../../core/swim/membership.ts";
 import { minSuspicionMs } from "../../../../core/swim/scale.ts";
-import {
-  decodeSwim,
-  describe,
-  encodeSwim,
-  type SwimKind,
-  type SwimMessageText,
-} from "../../../../core/wire/swim-messages.ts";
-import type { MemberRecord } from "../../../../core/wire/swim-records.ts";
+import { decodeSwim, type SwimKind } from "../../../../core/wire/swim-messages.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
+import { describe, encodeSwim, type MemberRecord, type SwimMessageText } from "./message-text.ts";
 
 export interface Sent {
   readonly to: Address;
