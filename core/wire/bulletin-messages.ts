@@ -76,11 +76,9 @@ export function encodeBulletinMessage(message: BulletinMessage, nowMs: number): 
   w.u8(kinds[message.kind]);
   if (message.kind === "editions") {
     w.u8(Number(message.isReply));
-    w.varint(message.editions.length);
-    for (const edition of message.editions) writeEdition(w, edition);
+    w.list(message.editions, (edition) => writeEdition(w, edition));
   } else {
-    w.varint(message.bulletins.length);
-    for (const bulletin of message.bulletins) writeBulletin(w, bulletin, nowMs);
+    w.list(message.bulletins, (bulletin) => writeBulletin(w, bulletin, nowMs));
   }
   return w.finish();
 }
@@ -118,12 +116,11 @@ function writeBulletin(w: Writer, bulletin: Bulletin, nowMs: number): void {
     w.string(stall.detail.slice(0, maxDetailChars).toWellFormed());
     w.varint(Math.min(Math.max(0, Math.round(nowMs - stall.sinceMs)), Number.MAX_SAFE_INTEGER));
   }
-  w.varint(notes.length);
-  for (const { key, value, version } of notes) {
+  w.list(notes, ({ key, value, version }) => {
     w.string(key);
     w.string(value);
     w.varint(version === null ? 0 : 1 + version);
-  }
+  });
 }
 
 function readBulletin(r: Reader, nowMs: number): Bulletin {

@@ -43,12 +43,11 @@ export function encodeCensus(
 function payloadOf(versions: readonly VersionRange[], rows: Uint8Array): Uint8Array {
   const w = new Writer();
   w.u8(payloadFormats.census);
-  w.varint(versions.length);
-  for (const { actor, from, to } of versions) {
+  w.list(versions, ({ actor, from, to }) => {
     w.id(actor);
     w.varint(from);
     w.varint(to);
-  }
+  });
   w.bytes(rows);
   return w.finish();
 }

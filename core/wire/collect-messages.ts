@@ -11,7 +11,7 @@ import type { VersionRange } from "../node/store.ts";
 import { beginMessage, decoderTable, type DecoderTable, envelopeBytes } from "./envelope.ts";
 import { messageKinds, type MessageKind } from "./kinds.ts";
 import { maxAddressBytes, maxChunksPerVersion } from "./limits.ts";
-import type { Reader } from "./reader.ts";
+import { Reader } from "./reader.ts";
 import { readRanges, versionBound, writeRanges } from "./sync-messages.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
@@ -197,12 +197,11 @@ function writeFields(message: Exclude<CollectMessage, Standing>): void {
   } else if (message.type === "agree") {
     writeVersions(message.stable);
     writeVersions(message.all);
-    body.varint(message.regions.length);
-    for (const { mark, era, members } of message.regions) {
+    body.list(message.regions, ({ mark, era, members }) => {
       body.string(mark);
       body.varint(era);
       writeParticipants(members);
-    }
+    });
     body.u8(Number(message.region !== null));
     if (message.region === null) return;
     writeVersions(message.region.stable);
@@ -220,29 +219,26 @@ function writeFields(message: Exclude<CollectMessage, Standing>): void {
 }
 
 function writeParticipants(members: readonly Participant[]): void {
-  body.varint(members.length);
-  for (const { address, nodeId } of members) {
+  body.list(members, ({ address, nodeId }) => {
     body.string(address);
     body.id(nodeId);
-  }
+  });
 }
 
 function writeHeld(actors: readonly HeldOfActor[]): void {
-  body.varint(actors.length);
-  for (const { actor, held, coming } of actors) {
+  body.list(actors, ({ actor, held, coming }) => {
     body.id(actor);
     writeRanges(body, held, 1);
     writeRanges(body, coming, 1);
-  }
+  });
 }
 
 function writeParts(parts: readonly HeldPart[]): void {
-  body.varint(parts.length);
-  for (const { actor, version, lacks } of parts) {
+  body.list(parts, ({ actor, version, lacks }) => {
     body.id(actor);
     body.varint(version);
     writeRanges(body, lacks, 0);
-  }
+  });
 }
 
 function readParts(r: Reader): { readonly parts?: readonly HeldPart[] } {
@@ -256,12 +252,11 @@ function readParts(r: Reader): { readonly parts?: readonly HeldPart[] } {
 }
 
 function writeVersions(ranges: readonly VersionRange[]): void {
-  body.varint(ranges.length);
-  for (const { actor, from, to } of ranges) {
+  body.list(ranges, ({ actor, from, to }) => {
     body.id(actor);
     body.varint(from);
     body.varint(to - from);
-  }
+  });
 }
 
 function readVersions(r: Reader): VersionRange[] {
@@ -382,12 +377,7 @@ export function isCollect(bytes: Uint8Array): boolean {
 export function isIntact(bytes: Uint8Array): boolean {
   const at = envelopeBytes;
   if (bytes.length < at + 4) return false;
-  const told =
-    (bytes[at] as number) * 0x100_0000 +
-    (((bytes[at + 1] as number) << 16) |
-      ((bytes[at + 2] as number) << 8) |
-      (bytes[at + 3] as number));
-  return told === checksum(bytes.subarray(at + 4));
+  return new Reader(bytes, at).u32() === checksum(bytes.subarray(at + 4));
 }
 
 /** FNV-1a. */

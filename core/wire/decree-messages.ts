@@ -47,16 +47,12 @@ export function encodeDecreeMessage(message: DecreeMessage): Uint8Array {
   w.u8(channelVersion);
   w.u8(kinds[message.kind]);
   if (message.kind === "decrees") {
-    w.varint(message.decrees.length);
-    for (const decree of message.decrees) {
+    w.list(message.decrees, (decree) => {
       writeRuling(w, decree);
       w.bytes(decree.proof);
-    }
+    });
   } else w.string(message.digest);
-  if (message.kind === "answer") {
-    w.varint(message.buckets.length);
-    for (const digest of message.buckets) w.string(digest);
-  }
+  if (message.kind === "answer") w.list(message.buckets, (digest) => w.string(digest));
   return w.finish();
 }
 

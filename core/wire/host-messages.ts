@@ -131,8 +131,7 @@ export function encodeHost(message: HostMessage): Uint8Array {
     if (message.members !== undefined) w.varint(message.members);
     if (message.isLeaving === true) w.u8(1);
   } else if (message.kind === "schema") {
-    w.varint(message.statements.length);
-    for (const statement of message.statements) w.string(statement);
+    w.list(message.statements, (statement) => w.string(statement));
   } else if (message.kind === "ranges") {
     writeRangeMessage(w, message.message);
   } else if (message.kind === "turn") {
@@ -141,14 +140,12 @@ export function encodeHost(message: HostMessage): Uint8Array {
     writeLockMessage(w, message.message);
   } else if (message.kind === "askLive") {
     const names = message.names.slice(0, maxNames);
-    w.varint(names.length);
-    for (const name of names) w.string(name.slice(0, maxNameBytes / 3));
+    w.list(names, (name) => w.string(name.slice(0, maxNameBytes / 3)));
   } else if (message.kind === "live") {
-    w.varint(message.queries.length);
-    for (const { id, sql } of message.queries) {
+    w.list(message.queries, ({ id, sql }) => {
       w.string(id);
       w.string(sql);
-    }
+    });
   } else if (message.kind === "question" || message.kind === "answer") {
     w.bytes(message.body);
   } else if (message.kind === "askSnapshot") {
@@ -215,19 +212,16 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
       return { kind: "askSchema", id: r.varint() };
     case hostKinds.schema: {
       const id = r.varint();
-      const count = r.varint();
-      if (count > maxStatements) throw new WireError("too many statements");
-      const statements: string[] = [];
-      for (let i = 0; i < count; i++) statements.push(r.string(maxStatementBytes));
+      const statements = r.list(1, maxStatements, () => r.string(maxStatementBytes));
       return { kind: "schema", id, statements };
     }
     case hostKinds.askLive: {
       const id = r.varint();
-      return { kind: "askLive", id, names: listOf(r, maxNames, () => r.string(maxNameBytes)) };
+      return { kind: "askLive", id, names: r.list(1, maxNames, () => r.string(maxNameBytes)) };
     }
     case hostKinds.live: {
       const id = r.varint();
-      const queries = listOf(r, maxLiveQueries, () => {
+      const queries = r.list(1, maxLiveQueries, () => {
         return { id: r.string(maxNameBytes), sql: r.string(maxLiveSqlChars * 3) };
       });
       return { kind: "live", id, queries };
@@ -246,10 +240,4 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
     default:
       return null;
   }
-}
-
-function listOf<T>(r: Reader, most: number, read: () => T): T[] {
-  const count = r.varint();
-  if (count > most) throw new WireError(`list has ${count} items, the limit is ${most}`);
-  return Array.from({ length: count }, read);
 }

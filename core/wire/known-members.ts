@@ -17,8 +17,7 @@ const flags = { hasLeft: 1, hasNodeId: 2 };
 const flagBits = 2;
 
 export function writeKnownMembers(w: Writer, members: readonly KnownMember[]): void {
-  w.varint(members.length);
-  for (const member of members) writeKnownMember(w, member);
+  w.list(members, (member) => writeKnownMember(w, member));
 }
 
 export function writeKnownMember(w: Writer, member: KnownMember): void {

@@ -79,8 +79,7 @@ const codecs: {
   },
   addresses: {
     write(w, addresses) {
-      w.varint(addresses.length);
-      for (const address of addresses) w.string(address);
+      w.list(addresses, (address) => w.string(address));
     },
     read: (r) => r.list(1, maxItems, () => r.string(maxAddressBytes) as Address),
   },

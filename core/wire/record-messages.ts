@@ -34,11 +34,10 @@ const flags = { hasName: 1, hasNodeId: 2 };
 
 export function writeRecordMessage(w: Writer, message: RecordMessage): void {
   const { members, step, digests = [], hasAbsent = false, absent = [] } = message;
-  w.varint(members.length);
-  for (const { address, epoch, incarnation, atMs } of members) {
+  w.list(members, ({ address, epoch, incarnation, atMs }) => {
     w.string(address);
     for (const number of [epoch, incarnation, atMs]) w.varint(number);
-  }
+  });
   w.u8(steps.indexOf(step));
   w.u8(Number(hasAbsent));
   for (const { name, nodeId } of members) {
@@ -46,14 +45,12 @@ export function writeRecordMessage(w: Writer, message: RecordMessage): void {
     if (name !== undefined) w.string(name);
     if (nodeId !== undefined) w.id(nodeId);
   }
-  w.varint(digests.length);
-  for (const digest of digests) w.u32(digest);
-  w.varint(absent.length);
-  for (const one of absent) {
+  w.list(digests, (digest) => w.u32(digest));
+  w.list(absent, (one) => {
     writeKnownMember(w, one);
     w.varint(one.era);
     w.u8(Number(one.isUnmet === true));
-  }
+  });
 }
 
 export function readRecordMessage(r: Reader): RecordMessage {

@@ -66,39 +66,34 @@ export function encodeRepair(message: RepairMessage): Uint8Array {
   writeHash(writer, message.holdings);
   switch (message.type) {
     case "tableDigests":
-      writer.varint(message.digests.length);
-      for (const [table, hash] of message.digests) {
+      writer.list(message.digests, ([table, hash]) => {
         writer.string(table);
         writeHash(writer, hashOfHex(hash));
-      }
+      });
       break;
     case "tablesDiffer":
       writer.u8(message.comparable ? 1 : 0);
-      writer.varint(message.tables.length);
-      for (const table of message.tables) writer.string(table);
+      writer.list(message.tables, (table) => writer.string(table));
       break;
     case "rangeDigests":
       writer.string(message.table);
       writer.bytes(message.to);
-      writer.varint(message.ranges.length);
-      for (const { from, rows, hash } of message.ranges) {
+      writer.list(message.ranges, ({ from, rows, hash }) => {
         writer.bytes(from);
         writer.varint(rows);
         writeHash(writer, hashOfHex(hash));
-      }
+      });
       break;
     case "rangesDiffer":
       writer.u8(message.comparable ? 1 : 0);
-      writer.varint(message.ranges.length);
-      for (const range of message.ranges) writer.varint(range);
+      writer.list(message.ranges, (range) => writer.varint(range));
       break;
     case "rows":
       writer.u8(message.answer ? 1 : 0);
       writer.string(message.table);
       writer.bytes(message.from);
       writer.bytes(message.to);
-      writer.varint(message.rows.length);
-      for (const row of message.rows) writeRowState(writer, row);
+      writer.list(message.rows, (row) => writeRowState(writer, row));
       break;
   }
   return writer.finish();

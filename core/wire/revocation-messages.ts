@@ -51,17 +51,12 @@ export const maxProofBytes = 32 * 1024;
 /** All revocations travel in one message. A usual one takes about a kilobyte. */
 export const maxRevocationBytes = 4 * 1024 * 1024;
 
-function writeList<T>(w: Writer, list: readonly T[], write: (one: T) => void): void {
-  w.varint(list.length);
-  for (const one of list) write(one);
-}
-
 function readList<T>(r: Reader, read: () => T): T[] {
-  return Array.from({ length: r.count(4, maxRevocationBytes / 16) }, read);
+  return r.list(4, maxRevocationBytes / 16, read);
 }
 
 function writeVersions(w: Writer, ranges: readonly VersionRange[]): void {
-  writeList(w, ranges, ({ actor, from, to }) => {
+  w.list(ranges, ({ actor, from, to }) => {
     w.id(actor);
     w.varint(from);
     w.varint(to);
@@ -82,7 +77,7 @@ export function encodeStatement(statement: Statement): Uint8Array {
   w.varint(statement.generation);
   w.varint(statement.atMs);
   w.string(statement.region);
-  writeList(w, statement.authors, (actor) => w.id(actor));
+  w.list(statement.authors, (actor) => w.id(actor));
   writeVersions(w, statement.kept);
   return w.finish();
 }
@@ -107,7 +102,7 @@ export function encodeRevocationMessage(message: RevocationMessage): Uint8Array 
   w.string(message.digest);
   w.string(message.about);
   if (message.kind === "ask") {
-    writeList(w, message.revocations, (one) => {
+    w.list(message.revocations, (one) => {
       w.bytes(encodeStatement(one));
       w.bytes(one.proof);
     });

@@ -194,12 +194,10 @@ export function readTurnMessage(r: Reader): TurnMessage | null {
 
 function writeRolls(w: Writer, rolls: Rolls | null): void {
   const all = rolls === null ? [] : [rolls.inForce, ...rolls.pending];
-  w.varint(all.length);
-  for (const { term, electors } of all) {
+  w.list(all, ({ term, electors }) => {
     w.varint(term);
-    w.varint(electors.length);
-    for (const elector of electors) w.u32(elector);
-  }
+    w.list(electors, (elector) => w.u32(elector));
+  });
 }
 
 function readRolls(r: Reader): Rolls | null {
@@ -212,8 +210,7 @@ function readRolls(r: Reader): Rolls | null {
 }
 
 export function writeNames(w: Writer, names: readonly string[]): void {
-  w.varint(names.length);
-  for (const name of names) w.string(name);
+  w.list(names, (name) => w.string(name));
 }
 
 export function readNames(r: Reader): string[] {
@@ -221,11 +218,10 @@ export function readNames(r: Reader): string[] {
 }
 
 export function writeHeads(w: Writer, heads: readonly Head[]): void {
-  w.varint(heads.length);
-  for (const { actor, version } of heads) {
+  w.list(heads, ({ actor, version }) => {
     w.id(actor);
     w.varint(version);
-  }
+  });
 }
 
 export function readHeads(r: Reader): Head[] {

@@ -148,6 +148,12 @@ export class Writer {
     this.raw(source);
   }
 
+  /** A varint count, then the items, as `Reader.list` reads them. */
+  list<T>(items: readonly T[], writeItem: (item: T) => void): void {
+    this.varint(items.length);
+    for (const item of items) writeItem(item);
+  }
+
   /** A varint length in bytes, then UTF-8; a lone surrogate goes out as U+FFFD. */
   string(text: string): void {
     const units = text.length;
