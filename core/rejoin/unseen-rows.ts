@@ -2,6 +2,7 @@
  * Decides, for each slot that a store wrote while it was left behind, whether its latest state may be merged into a
  * snapshot. A life may, unless the snapshot's side has had its insert and no longer has the life.
  */
+import { getOrAdd } from "../base/get-or-add.ts";
 import { encodeKeyText } from "../crdt/key.ts";
 import { birthOf } from "../crdt/life.ts";
 import { VersionSet } from "../sync/version-set.ts";
@@ -65,12 +66,8 @@ export class UnseenRows {
     this.#theirs = new KnownVersions(VersionSet.heldIn(into.holdings()));
     this.#waiting = VersionSet.of(from.waitingVersions());
     for (const version of unseen) {
-      for (const change of version.rows) {
-        const name = slotNameOf(change);
-        const writes = this.#writes.get(name);
-        if (writes === undefined) this.#writes.set(name, [{ version, change }]);
-        else writes.push({ version, change });
-      }
+      for (const change of version.rows)
+        getOrAdd(this.#writes, slotNameOf(change), () => []).push({ version, change });
     }
   }
 

@@ -1,4 +1,5 @@
 /** Reads the versions that a left-behind store wrote or received and that a snapshot lacks. */
+import { getOrAdd } from "../base/get-or-add.ts";
 import { type ActorId, compareIds } from "../base/ids.ts";
 import { compareHlc, formatHlc, type Hlc } from "../clock/hlc.ts";
 import { decodeKey, encodeKey } from "../crdt/key.ts";
@@ -72,10 +73,7 @@ function entryOf(
   version: number,
   isAbridged: boolean,
 ): UnseenVersion {
-  const name = stampName(stamp);
-  const entry = versions.get(name) ?? { ...stamp, version, rows: [], isAbridged };
-  versions.set(name, entry);
-  return entry;
+  return getOrAdd(versions, stampName(stamp), () => ({ ...stamp, version, rows: [], isAbridged }));
 }
 
 /**

@@ -346,7 +346,7 @@ export class TableParser {
         else if (this.#takeWord("NO")) this.#word("ACTION");
         else this.#next++;
       } else if (this.#takeWord("MATCH")) this.#name("a match type");
-      else if (this.#isWord("NOT") && this.#wordAfter("DEFERRABLE")) {
+      else if (this.#isWord("NOT") && this.#isWord("DEFERRABLE", 1)) {
         this.#next += 2;
         this.#deferrable();
       } else if (this.#takeWord("DEFERRABLE")) this.#deferrable();
@@ -443,10 +443,6 @@ export class TableParser {
   #isWord(word: string, ahead = 0): boolean {
     const token = this.#tokens[this.#next + ahead];
     return token?.kind === "name" && token.quote === "" && upperCase(token.name) === word;
-  }
-
-  #wordAfter(word: string): boolean {
-    return this.#isWord(word, 1);
   }
 
   #takeWord(word: string): boolean {

@@ -51,7 +51,7 @@ const unsigned: Kind = {
   open: (actor) => new SqliteStore({ path: ":memory:", actor, schema, thresholds }),
   snapshot(of, actor) {
     const path = join(mkdtempSync(join(folder, "copy-")), "db");
-    (of as SqliteStore).backupTo(path);
+    (of as SqliteStore).file.backupTo(path);
     return new SqliteStore({ path, actor, schema, thresholds, synchronous: "normal", lock: false });
   },
 };

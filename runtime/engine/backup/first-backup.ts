@@ -1,4 +1,5 @@
 /** Checks a node's first backup against those that its cluster has made before. */
+import { closing } from "../../base/closing.ts";
 import { openReader } from "../store/local/reader.ts";
 import { clusterText, listBackups } from "./find-backup.ts";
 import { beginsAnew, type Lineage, sampleAuthors } from "./lineage.ts";
@@ -21,13 +22,8 @@ export async function unrelatedBackup(
     if (error instanceof BackupError) return [];
     throw error;
   });
-  const db = openReader(path);
-  let authors: string[];
-  try {
-    authors = sampleAuthors(db);
-  } finally {
-    db.close();
-  }
+  using db = closing(openReader(path));
+  const authors = sampleAuthors(db);
   const cluster = clusterText(about.cluster);
   const earlier = found.find(
     ({ head }) =>

@@ -9,6 +9,8 @@
 import { rmSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
 import Database from "better-sqlite3";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
+import { closing } from "../../base/closing.ts";
 import type { LiveRequest } from "../service/live.ts";
 import type { LiveChange, LiveRow } from "../../client/wire/live-row.ts";
 import type { Db, Statement } from "../../base/sqlite/db.ts";
@@ -285,10 +287,8 @@ export class LiveLog {
 
   #pages(n: number, at: number): LiveRow[] {
     const sql = "SELECT rows FROM page WHERE n = ? AND at_change = ? ORDER BY page";
-    const pages = this.#statement(sql).all(n, at) as {
-      readonly rows: string;
-    }[];
-    return pages.flatMap(({ rows }) => {
+    const pages = this.#statement(sql).pluck().all(n, at) as string[];
+    return pages.flatMap((rows) => {
       return rows.split("\n").map((line): LiveRow => {
         const space = line.indexOf(" ");
         return { row: Number(line.slice(0, space)), cells: line.slice(space + 1) };
@@ -322,11 +322,7 @@ export class LiveLog {
   }
 
   #statement(sql: string): Statement {
-    const known = this.#prepared.get(sql);
-    if (known !== undefined) return known;
-    const statement = this.#db.prepare(sql) as Statement;
-    this.#prepared.set(sql, statement);
-    return statement;
+    return getOrAdd(this.#prepared, sql, () => this.#db.prepare(sql) as Statement);
   }
 }
 
@@ -407,9 +403,8 @@ function begun(db: Db, boot: string): Db {
 
 /** Whether the file has every change that was sent: it was closed cleanly, or the machine has not rebooted. */
 function isUsable(path: string, boot: string): boolean {
-  let db: Db | null = null;
   try {
-    db = new Database(path, { fileMustExist: true, timeout: busyMs });
+    using db = closing(new Database(path, { fileMustExist: true, timeout: busyMs }));
     if (db.pragma("user_version", { simple: true }) !== layout) return false;
     const life = db.prepare("SELECT boot, clean FROM life").get() as {
       readonly boot: string;
@@ -418,7 +413,5 @@ function isUsable(path: string, boot: string): boolean {
     return life.clean === 1 || (boot !== "" && life.boot === boot);
   } catch {
     return false;
-  } finally {
-    db?.close();
   }
 }

@@ -19,10 +19,7 @@ export class BackupRun {
 
   /** @param to a new file that receives a consistent copy of the database at `from`. */
   constructor(from: string, to: string, origin: BackupOrigin | null) {
-    let finish: () => void = () => {};
-    const ended = new Promise<void>((resolve) => {
-      finish = resolve;
-    });
+    const { promise: ended, resolve: finish } = Promise.withResolvers<void>();
     let written = false;
     const cleanUp = noteBackupFile(from, to);
     this.#child = new Child<ReaderCommand, ReaderAnswer>({

@@ -1,4 +1,5 @@
 /** Decides whether a database is damaged. It reads every page, and compares each index with its table. */
+import { closing } from "../../base/closing.ts";
 import type { Db } from "../../base/sqlite/db.ts";
 import { classOfCode } from "../../base/sqlite/error-class.ts";
 import { isAboutRow } from "../../base/sqlite/store-error.ts";
@@ -12,9 +13,8 @@ export type DamageVerdict =
 const harmless = /^(?:ok$|CHECK constraint|\S+ value in |In RTree|fts5|.* inverted index for FTS)/;
 
 export function findDamage(path: string): DamageVerdict {
-  let db: Db | undefined;
   try {
-    db = openReader(path);
+    using db = closing(openReader(path));
     const why = firstFinding(db);
     return why === null ? { type: "intact" } : { type: "damaged", why };
   } catch (error) {
@@ -23,8 +23,6 @@ export function findDamage(path: string): DamageVerdict {
       type: classOfCode(sqlite ?? code) === "damaged" ? "damaged" : "unknown",
       why: message,
     };
-  } finally {
-    db?.close();
   }
 }
 

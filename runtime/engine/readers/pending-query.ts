@@ -37,8 +37,7 @@ export class PendingQuery {
   /** Called when it is over. */
   ended: () => void = () => {};
   readonly #owner: QueryOwner;
-  #resolve: (result: ReaderResult) => void = () => {};
-  #reject: (error: ServiceError) => void = () => {};
+  readonly #answer = Promise.withResolvers<ReaderResult>();
   /** The rows received so far, in case the query must resume in another reader. */
   #sent: SentRows | null = null;
   #batch: readonly Row[] | null = null;
@@ -50,10 +49,7 @@ export class PendingQuery {
     this.askedMs = askedMs;
     this.deadlineMs = askedMs + (request.timeoutMs ?? Infinity);
     this.#owner = owner;
-    this.result = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
+    this.result = this.#answer.promise;
   }
 
   /** @param id identifies this attempt at the query. */
@@ -90,7 +86,7 @@ export class PendingQuery {
     else {
       this.begun = true;
       const workedMs = (): number => this.workedMs;
-      this.#resolve({
+      this.#answer.resolve({
         columns: answer.columns ?? [],
         batches: this.#batches(),
         workedMs,
@@ -104,7 +100,7 @@ export class PendingQuery {
     if (this.over) return;
     this.#end();
     if (!this.begun) {
-      this.#reject(error);
+      this.#answer.reject(error);
       return;
     }
     this.#batch = null;

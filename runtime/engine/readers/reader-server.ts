@@ -3,6 +3,7 @@
  * the newest state. The process reads its messages between steps, so a query that is cancelled while queued never
  * starts.
  */
+import { closing } from "../../base/closing.ts";
 import { beginWork } from "../../base/process/clock.ts";
 import { assert } from "../../../core/base/assert.ts";
 import type { Value } from "../../../core/crdt/value.ts";
@@ -205,15 +206,11 @@ export class ReaderServer {
 
   /** A new connection has the writer's statistics, and so returns rows in the order in which the writer will. */
   #rehearse(id: number, rehearsal: Rehearsal, schemaVersion: number | undefined): void {
-    const db = openReader(this.#path, { cacheKiB });
-    try {
-      const version = db.exec("BEGIN").pragma("schema_version", { simple: true });
-      if (schemaVersion !== undefined && schemaVersion !== version) throw otherSchema;
-      const rehearsed = rehearse(db, rehearsal);
-      this.#answer({ type: "rows", id, columns: [], rows: [], sent: null, rehearsed });
-    } finally {
-      db.close();
-    }
+    using db = closing(openReader(this.#path, { cacheKiB }));
+    const version = db.exec("BEGIN").pragma("schema_version", { simple: true });
+    if (schemaVersion !== undefined && schemaVersion !== version) throw otherSchema;
+    const rehearsed = rehearse(db, rehearsal);
+    this.#answer({ type: "rows", id, columns: [], rows: [], sent: null, rehearsed });
   }
 
   #more(id: number, columns: readonly string[] | null): void {

@@ -3,6 +3,7 @@
  * for. A stored credential is parsed and verified when a version needs its key, and not before.
  */
 import type { KeyObject, X509Certificate } from "node:crypto";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { ActorId } from "../../../core/base/ids.ts";
 import { CertificateError, parseCertificates, pathTo } from "./certificate-info.ts";
 import { type Credential, parseCredential, tryParse } from "./credentials.ts";
@@ -175,16 +176,11 @@ export class Authors {
 
   /** @param keyIds all that may count against this limit */
   #count(limit: string, keyIds: Iterable<string>): number {
-    let counted = this.#counted.get(limit);
-    if (counted === undefined) {
-      counted = new Set();
-      for (const keyId of keyIds) {
-        const stored = this.#verifyStored(keyId);
-        if (stored !== null && limitOf(stored) === limit) counted.add(keyId);
-      }
-      this.#counted.set(limit, counted);
-    }
-    return counted.size;
+    const isCounted = (keyId: string): boolean => {
+      const stored = this.#verifyStored(keyId);
+      return stored !== null && limitOf(stored) === limit;
+    };
+    return getOrAdd(this.#counted, limit, () => new Set([...keyIds].filter(isCounted))).size;
   }
 
   #add(verified: Verified): void {

@@ -7,6 +7,7 @@
  * Bytes of a seal: format (1), id of the key (8), link to the previous chunk or zeros (24), signature (64; P-384: 96).
  */
 import { createHash, hash, type KeyObject } from "node:crypto";
+import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Chunk } from "../../../core/node/store.ts";
 import { longSignatureBytes, signatureBytes, signBytes } from "./signatures.ts";
@@ -159,11 +160,6 @@ export class Signer {
   }
 
   #keyId(actor: ActorId): Buffer {
-    let id = this.#keyIds.get(actor);
-    if (id === undefined) {
-      id = keyIdOf(this.#publicKey, actor);
-      this.#keyIds.set(actor, id);
-    }
-    return id;
+    return getOrAdd(this.#keyIds, actor, () => keyIdOf(this.#publicKey, actor));
   }
 }

@@ -23,6 +23,7 @@ import type {
   Want,
 } from "../../../core/node/store.ts";
 import { targetChunkBytes } from "../../../core/wire/limits.ts";
+import { closing } from "../../base/closing.ts";
 import type { ApplyOptions } from "./schema/apply-schema.ts";
 import { addHoldingsFunction } from "./schema/corrosion-views.ts";
 import { MisspeltPolicyError } from "./schema/misspelt-policies.ts";
@@ -77,8 +78,6 @@ import { ConflictList } from "./conflict-list.ts";
 import { convertReleasedFile } from "./database/first-opening.ts";
 import { readStripped } from "./database/stripped-versions.ts";
 import { copyBeforeUpgrade } from "./copies/upgrade-copy.ts";
-import type { Copied } from "./copies/backup.ts";
-import type { CheckpointOptions, WalCheckpoint } from "./database/upkeep.ts";
 import { openHistory } from "./open-history.ts";
 import type { HistoryRecorder } from "./history/recorder.ts";
 import { GuardedWork } from "./guarded-work.ts";
@@ -622,12 +621,8 @@ export class SqliteStore implements Store {
   #dryRunSchema(sources: readonly SchemaSource[], options: ApplyOptions): void {
     const { actor } = this;
     const schema = storedStatements(this.#engine.db);
-    const copy = new SqliteStore({ path: ":memory:", actor, schema });
-    try {
-      copy.#tables.change(sources, options);
-    } finally {
-      copy.close();
-    }
+    using copy = closing(new SqliteStore({ path: ":memory:", actor, schema }));
+    copy.#tables.change(sources, options);
   }
 
   /** The cluster's schema, and how much of it this node has applied. */
@@ -728,32 +723,6 @@ export class SqliteStore implements Store {
   /** Saves the node's identity epoch, which must never decrease. */
   saveEpoch(epoch: number): void {
     this.#engine.saveEpoch(epoch);
-  }
-
-  // Shortcuts for the methods of `file`.
-
-  sizeBytes(): number {
-    return this.file.sizeBytes();
-  }
-
-  walBytes(): number {
-    return this.file.walBytes();
-  }
-
-  checkpointWal(options?: CheckpointOptions): WalCheckpoint {
-    return this.file.checkpointWal(options);
-  }
-
-  vacuum(): void {
-    this.file.vacuum();
-  }
-
-  vacuumSome(pages: number): number {
-    return this.file.vacuumSome(pages);
-  }
-
-  backupTo(to: string): Copied {
-    return this.file.backupTo(to);
   }
 
   close(): void {

@@ -14,7 +14,7 @@ import { isAlive } from "../clocks/clock-cell.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { quickCheck } from "../file/quick-check.ts";
 import type { Engine } from "../database/engine.ts";
-import { KeyRange } from "../merge/key-range.ts";
+import { allRows } from "../merge/key-range.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 import { describeKey } from "../tables/row-table.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -133,9 +133,8 @@ function checkTable(
   const where = plan.schema.name;
   const sum = new StateSum();
   let dead = 0;
-  const everything = new Uint8Array(0);
   try {
-    for (const rows of new KeyRange(engine, plan, everything, everything).batches(true)) {
+    for (const rows of allRows(engine, plan, true)) {
       for (const row of rows) {
         if (row.alive) addRow(plan.rules, row, sum);
         else dead++;

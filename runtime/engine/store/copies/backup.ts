@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
+import { closing } from "../../../base/closing.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { quickCheck } from "../file/quick-check.ts";
 import {
@@ -54,14 +55,12 @@ export function backupDatabase(
   origin: BackupOrigin | null = null,
 ): Copied {
   refuseTarget(to);
-  const source = connect(from, { readonly: true });
+  using source = closing(connect(from, { readonly: true }));
   try {
     checkLayout(source, from);
     return copyFrom(source, to, origin);
   } catch (error) {
     throw toOpenError(to, error);
-  } finally {
-    source.close();
   }
 }
 
@@ -238,33 +237,25 @@ function connect(path: string, options: { readonly readonly: boolean }): Db {
 function check(path: string, name: string): Candidate {
   if (statSync(path).size === 0)
     throw new StoreOpenError(`${name} is empty (0 bytes); ${useAnother}`);
-  const db = connect(path, { readonly: false });
-  try {
-    checkLayout(db, name);
-    const checksum = verifyChecksum(db);
-    const found = checksum === "invalid" ? ["its checksum does not match"] : quickCheck(db, 1);
-    if (found.length === 0) return { ...contentsOf(db), path, hasChecksum: checksum === "valid" };
-    throw new StoreOpenError(`${name} is damaged (${found.join("; ")}); ${useAnother}`);
-  } finally {
-    db.close();
-  }
+  using db = closing(connect(path, { readonly: false }));
+  checkLayout(db, name);
+  const checksum = verifyChecksum(db);
+  const found = checksum === "invalid" ? ["its checksum does not match"] : quickCheck(db, 1);
+  if (found.length === 0) return { ...contentsOf(db), path, hasChecksum: checksum === "valid" };
+  throw new StoreOpenError(`${name} is damaged (${found.join("; ")}); ${useAnother}`);
 }
 
 /** Marks the file as a backup. @param origin null removes any metadata and checksum. */
 function markAsBackup(path: string, origin: BackupOrigin | null): void {
-  const db = connect(path, { readonly: false });
-  try {
-    db.pragma("journal_mode = DELETE");
-    db.prepare("UPDATE patina_state SET backup = 1").run();
-    if (origin === null) {
-      dropOrigin(db);
-      dropChecksum(db);
-    } else {
-      writeOrigin(db, origin);
-      writeChecksum(db);
-    }
-  } finally {
-    db.close();
+  using db = closing(connect(path, { readonly: false }));
+  db.pragma("journal_mode = DELETE");
+  db.prepare("UPDATE patina_state SET backup = 1").run();
+  if (origin === null) {
+    dropOrigin(db);
+    dropChecksum(db);
+  } else {
+    writeOrigin(db, origin);
+    writeChecksum(db);
   }
 }
 

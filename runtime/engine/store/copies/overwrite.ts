@@ -8,6 +8,7 @@
 import { renameSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
+import { closing } from "../../../base/closing.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { StoreOpenError, toOpenError } from "../database/open-database.ts";
 import { writePlace } from "../database/stored-state.ts";
@@ -86,19 +87,15 @@ async function attempt(
   const prepared = version();
   if (aside !== null) await copyAside(path, aside);
   prepare();
-  const from = new Database(source, { fileMustExist: true });
-  try {
-    matchPageSize(from, target);
-    // Otherwise the node would take its own file for a copy.
-    writePlace(from, fileIdentity(path));
-    // The backup interface has a connection of its own, which needs the lock.
-    target.exec("ROLLBACK");
-    if (await copyPages(from, path, () => version() === prepared)) return true;
-    writePlace(from, fileIdentity(source));
-    return false;
-  } finally {
-    from.close();
-  }
+  using from = closing(new Database(source, { fileMustExist: true }));
+  matchPageSize(from, target);
+  // Otherwise the node would take its own file for a copy.
+  writePlace(from, fileIdentity(path));
+  // The backup interface has a connection of its own, which needs the lock.
+  target.exec("ROLLBACK");
+  if (await copyPages(from, path, () => version() === prepared)) return true;
+  writePlace(from, fileIdentity(source));
+  return false;
 }
 
 /** @param mayGoOn is asked once `to` is locked @returns whether the pages were copied */

@@ -4,6 +4,7 @@
  */
 import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
+import { closing } from "../../../base/closing.ts";
 import { busyTimeoutMs, checkLayout, toOpenError, checkDatabaseFile } from "./open-database.ts";
 
 /**
@@ -13,16 +14,15 @@ import { busyTimeoutMs, checkLayout, toOpenError, checkDatabaseFile } from "./op
 export function reseedIdOf(path: string): number | null {
   checkDatabaseFile(path);
   if (!holdsDatabase(path)) return null;
-  let db: Database.Database | null = null;
   try {
-    db = new Database(path, { readonly: true, fileMustExist: true, timeout: busyTimeoutMs });
+    using db = closing(
+      new Database(path, { readonly: true, fileMustExist: true, timeout: busyTimeoutMs }),
+    );
     const there = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_reseed'").get();
     if (there === undefined) return null;
     return db.prepare("SELECT id FROM patina_reseed").pluck().get() as number;
   } catch (error) {
     throw toOpenError(path, error);
-  } finally {
-    db?.close();
   }
 }
 
@@ -36,16 +36,13 @@ export function holdsDatabase(path: string): boolean {
  * @throws StoreOpenError
  */
 export function writeReseedId(path: string, id: number): void {
-  let db: Database.Database | null = null;
   try {
-    db = new Database(path, { fileMustExist: true, timeout: busyTimeoutMs });
+    using db = closing(new Database(path, { fileMustExist: true, timeout: busyTimeoutMs }));
     checkLayout(db, path);
     db.exec("BEGIN; DROP TABLE IF EXISTS patina_reseed; CREATE TABLE patina_reseed (id INTEGER)");
     db.prepare("INSERT INTO patina_reseed VALUES (?)").run(id);
     db.exec("COMMIT");
   } catch (error) {
     throw toOpenError(path, error);
-  } finally {
-    db?.close();
   }
 }

@@ -1,4 +1,5 @@
 /** Reads a node's file as any SQLite tool would, so that simulated or real nodes can be compared with each other. */
+import { closing } from "../../../base/closing.ts";
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import Database from "better-sqlite3";
@@ -18,30 +19,26 @@ export interface FileLook {
 
 /** @param isWanted selects the tables to read. @throws SqliteError if something cannot be read. */
 export function readFileContents(path: string, isWanted = (_table: string) => true): FileLook {
-  const db = new Database(path, { readonly: true });
-  try {
-    const names = db
-      .prepare("SELECT name FROM patina_object WHERE kind = 'table' AND local = 0 ORDER BY name")
-      .pluck()
-      .all() as string[];
-    const searches = db
-      .prepare("SELECT name, sql FROM patina_object WHERE kind = 'virtual' AND local = 0")
-      .all() as { name: string; sql: string }[];
-    const conflicts = db
-      .prepare(
-        'SELECT * FROM patina_conflicts WHERE "table" NOT IN (SELECT name FROM patina_object WHERE local = 1)',
-      )
-      .raw()
-      .all() as unknown[][];
-    return {
-      tables: new Map(names.filter(isWanted).map((name) => [name, rowsOf(db, name)])),
-      searches: new Map(searches.map(({ name, sql }) => [name, entriesOf(db, name, sql)])),
-      conflicts: conflicts.map((row) => JSON.stringify(row)).sort(),
-      damage: damageOf(db),
-    };
-  } finally {
-    db.close();
-  }
+  using db = closing(new Database(path, { readonly: true }));
+  const names = db
+    .prepare("SELECT name FROM patina_object WHERE kind = 'table' AND local = 0 ORDER BY name")
+    .pluck()
+    .all() as string[];
+  const searches = db
+    .prepare("SELECT name, sql FROM patina_object WHERE kind = 'virtual' AND local = 0")
+    .all() as { name: string; sql: string }[];
+  const conflicts = db
+    .prepare(
+      'SELECT * FROM patina_conflicts WHERE "table" NOT IN (SELECT name FROM patina_object WHERE local = 1)',
+    )
+    .raw()
+    .all() as unknown[][];
+  return {
+    tables: new Map(names.filter(isWanted).map((name) => [name, rowsOf(db, name)])),
+    searches: new Map(searches.map(({ name, sql }) => [name, entriesOf(db, name, sql)])),
+    conflicts: conflicts.map((row) => JSON.stringify(row)).sort(),
+    damage: damageOf(db),
+  };
 }
 
 /** Every word of a full-text index with its positions; for other virtual tables, their rows. */

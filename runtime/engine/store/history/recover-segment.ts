@@ -1,6 +1,7 @@
 /** Ends the segment that a writer was appending to when it stopped, perhaps in the middle of a commit. */
 import { statSync } from "node:fs";
 import type { ActorId } from "../../../../core/base/ids.ts";
+import { closing } from "../../../base/closing.ts";
 import { headerBytes } from "./format.ts";
 import { headerOf, SegmentReader } from "./segment-reader.ts";
 import { SegmentWriter } from "./segment-writer.ts";
@@ -29,11 +30,7 @@ export function recoverSegment(
     firstMs = Math.min(firstMs || ms, ms);
     lastMs = Math.max(lastMs, ms);
   }
-  const segment = new SegmentWriter(path, { ...header, firstMs, lastMs, end }, "r+");
-  try {
-    segment.confirm();
-  } finally {
-    segment.close();
-  }
+  using segment = closing(new SegmentWriter(path, { ...header, firstMs, lastMs, end }, "r+"));
+  segment.confirm();
   return heads;
 }

@@ -1,4 +1,5 @@
 /** Foreign keys, by the table that they refer to. */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
@@ -48,16 +49,13 @@ export class References {
 
   /** The foreign keys that refer to stored columns of this table. */
   to(plan: TablePlan): readonly Reference[] {
-    let found = this.#found.get(plan);
-    if (found === undefined) {
+    return getOrAdd(this.#found, plan, () => {
       this.#rows ??= referenceRows(this.#engine.db);
       const rows = this.#rows.get(foldCase(plan.schema.name)) ?? [];
-      found = [...Map.groupBy(rows, ({ child, id }) => `${id} ${child}`).values()].flatMap(
+      return [...Map.groupBy(rows, ({ child, id }) => `${id} ${child}`).values()].flatMap(
         (columns) => this.#reference(plan, columns) ?? [],
       );
-      this.#found.set(plan, found);
-    }
-    return found;
+    });
   }
 
   #reference(plan: TablePlan, columns: readonly ReferenceRow[]): Reference | null {

@@ -9,13 +9,11 @@ import { addRow, counterBase, setCell } from "../../../../core/crdt/row.ts";
 import { StateSum } from "../../../../core/crdt/state-hash.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Engine } from "../database/engine.ts";
-import { KeyRange } from "./key-range.ts";
+import { allRows } from "./key-range.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
 import { RowBatch } from "./row-batch.ts";
 import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-
-const everything = new Uint8Array(0);
 
 export function normaliseStored(engine: Engine): void {
   if (engine.normalised) return;
@@ -71,7 +69,7 @@ function keysWithBadCounters(
     const rows = found.raw().safeIntegers().all() as unknown[][];
     for (const row of rows) keys.push(row.map(fromSqlExact));
   }
-  for (const found of new KeyRange(engine, plan, everything, everything).batches(false)) {
+  for (const found of allRows(engine, plan, false)) {
     for (const { key, counters: held } of found) {
       if (held?.some((counter) => counter !== null && !isCount(counter.base)) === true)
         keys.push(key);
@@ -105,7 +103,7 @@ function normaliseKeys(engine: Engine, plan: TablePlan): void {
 
 function recomputeDigest(engine: Engine, plan: TablePlan): void {
   const sum = new StateSum();
-  for (const rows of new KeyRange(engine, plan, everything, everything).batches(true)) {
+  for (const rows of allRows(engine, plan, true)) {
     for (const row of rows) if (row.alive) addRow(plan.rules, row, sum);
   }
   plan.sum.a = sum.a;

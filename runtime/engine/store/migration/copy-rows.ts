@@ -8,7 +8,7 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowChange } from "../../../../core/wire/changes.ts";
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import type { Engine } from "../database/engine.ts";
-import { KeyRange } from "../merge/key-range.ts";
+import { allRows } from "../merge/key-range.ts";
 import { withConstants } from "../schema/expression-defaults.ts";
 import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { statementOf } from "../schema/constraints.ts";
@@ -24,8 +24,6 @@ import {
   copiedCell,
 } from "./copy-writer.ts";
 import type { MadeUp } from "./local-tables.ts";
-
-const everything = new Uint8Array(0);
 
 /**
  * Fills a recreated table, recreated columns, and the `filledColumns`. Each row is written once, since a second insert
@@ -166,7 +164,7 @@ function copyEach(
   change: (row: Row) => RowChange | RowChange[],
 ): void {
   engine.foldNow();
-  for (const rows of new KeyRange(engine, from, everything, everything).batches(true)) {
+  for (const rows of allRows(engine, from, true)) {
     writer.copy(
       to,
       rows.flatMap((row) => (row.alive ? change(row) : [])),

@@ -10,15 +10,13 @@ import { type LeftOut, schemaChanged } from "../../../../core/node/left-out.ts";
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
 import type { SchemaRow } from "../../../../core/schema/schema-rows.ts";
 import type { Engine } from "../database/engine.ts";
-import { KeyRange } from "../merge/key-range.ts";
+import { allRows } from "../merge/key-range.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { FormerTable, lateRowsFor, lateTable, queueLate } from "./former-table.ts";
 import { hasHad, lateAuthors } from "./late-lives.ts";
 import { lateRowsIn, savedLateRows } from "./late-undone.ts";
 import { undoKeptMs, UndoRecords } from "./schema-undo.ts";
 import { formerDefinition } from "./stranded-rows.ts";
-
-const everything = new Uint8Array(0);
 
 /**
  * @param engine a snapshot into which the versions of the `former` database have just been carried
@@ -77,7 +75,7 @@ class RebuiltLateRows {
       for (const { table, columns } of step.drops) {
         const plan = this.#writtenSince(step, table);
         if (plan === undefined) continue;
-        const late = this.#rowsOf(plan).map((rows) =>
+        const late = allRows(former, plan, true).map((rows) =>
           lateRowsIn(former, plan, rows, columns, step.held),
         );
         undo.adoptLate(step.id, { table, columns, regional: plan.schema.regional === true }, late);
@@ -109,7 +107,7 @@ class RebuiltLateRows {
     const isTooLate = this.#wallMs - step.atMs > undoKeptMs;
     /** For each queued row, whether its increments will count. */
     const queued = new Map<string, boolean>();
-    for (const rows of this.#rowsOf(plan)) {
+    for (const rows of allRows(this.#former, plan, true)) {
       for (const row of lateRowsFor(step, plan.rules, rows, authors) ?? []) {
         if (!this.#maySend(row, step)) continue;
         queueLate(engine, step, plan.rules, row);
@@ -145,9 +143,5 @@ class RebuiltLateRows {
   /** The former database's table, if this node has written anything that the step's author lacked. */
   #writtenSince({ held }: SchemaStep, table: string): TablePlan | undefined {
     return lateAuthors(this.#former, held).length > 0 ? this.#former.byId.get(table) : undefined;
-  }
-
-  #rowsOf(plan: TablePlan): IteratorObject<Row[]> {
-    return Iterator.from(new KeyRange(this.#former, plan, everything, everything).batches(true));
   }
 }

@@ -37,6 +37,7 @@ import {
 } from "../../../../core/schema/schema-source.ts";
 import { rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { asideNameOf, birthsAfter, clockNameOf, type TablePlan } from "../tables/table-plan.ts";
+import { idOfTable } from "./local-tables.ts";
 import { mayTransfer, transferTable } from "./table-transfer.ts";
 
 interface SetAside {
@@ -193,15 +194,11 @@ function changesOf(
   forced: ReadonlySet<string>,
 ): Change[] {
   const isReplicated = ({ kind, local }: SchemaObject): boolean => kind === "table" && !local;
-  const idIn = ({ sql }: SchemaObject): string => {
-    const { was, name } = takeApart(sql);
-    return was ?? name;
-  };
-  const wanted = new Map(next.filter(isReplicated).map((object) => [idIn(object), object]));
+  const wanted = new Map(next.filter(isReplicated).map((object) => [idOfTable(object), object]));
   return stored.filter(isReplicated).flatMap((object): Change[] => {
     const { name } = object;
-    const to = wanted.get(idIn(object));
-    if (to === undefined) return mayDrop(idIn(object)) ? [{ name, next: null }] : [];
+    const to = wanted.get(idOfTable(object));
+    if (to === undefined) return mayDrop(idOfTable(object)) ? [{ name, next: null }] : [];
     const isForced = forced.has(to.name);
     return (isForced || object.sql !== to.sql) && isRemade(object, to, isForced)
       ? [{ name, next: to.name }]

@@ -15,7 +15,7 @@ import type { CommitOutcome } from "../../../../core/node/store.ts";
 import type { Engine } from "../database/engine.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import type { ApplyOptions } from "../schema/apply-schema.ts";
-import { SchemaRefusedError } from "../schema/schema-refusal.ts";
+import { declaredIn } from "../schema/schema-refusal.ts";
 import type { ClusterSchema, SchemaWrites } from "../schema/cluster-schema.ts";
 import { type Backfill, backfill, backfillFor } from "./backfill.ts";
 import { copyRows } from "./copy-rows.ts";
@@ -30,7 +30,6 @@ import {
   type SchemaObject,
   type SchemaSource,
   splitSchema,
-  type SplitSchema,
 } from "../../../../core/schema/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 import { redefinitions } from "./conversion/redefinitions.ts";
@@ -79,15 +78,14 @@ export class SchemaAuthor {
    */
   change(wallMs: number, files: readonly SchemaSource[], options: ApplyOptions): CommitOutcome {
     const before = storedSchema(this.#engine.db);
-    const { sources, split, anew, unrebuilt } = this.#resolveIdentities(files, before, options);
+    const { sources, objects, anew, unrebuilt } = this.#resolveIdentities(files, before, options);
     const undone = this.#undo.find(options.undoes);
     this.recreated = anew;
     const asked = splitSchema(files);
     const step = this.#nextStep(wallMs, undone ?? null, {
       anew,
-      drops: undone === undefined ? this.#dropsOf(before, split.objects) : [],
-      back:
-        undone !== undefined && asked.ok ? restoredIds(before, asked.objects, split.objects) : [],
+      drops: undone === undefined ? this.#dropsOf(before, objects) : [],
+      back: undone !== undefined && asked.ok ? restoredIds(before, asked.objects, objects) : [],
     });
     this.#store.guard(() => {
       // A destructive change is applied only after it is committed. Otherwise a full disk could leave it on this node
@@ -99,17 +97,17 @@ export class SchemaAuthor {
       }
       const keep = (): void => {
         const had = (tables: readonly string[]) => this.#sources.had(wallMs, tables);
-        if (step.undoes === null) this.#undo.keep(step.id, before, split.objects, had);
+        if (step.undoes === null) this.#undo.keep(step.id, before, objects, had);
         else this.#undo.note(step.id);
       };
       this.#undo.keepUnlessDiskFull(keep, [step.id]);
     });
-    const writes = this.#cluster.changesFor(before, split.objects, step.undoes !== null);
+    const writes = this.#cluster.changesFor(before, objects, step.undoes !== null);
     const isSame = writes.found.length + writes.changed.length === 0;
     if (isSame && step.undoes === null) return this.#own.commit(wallMs, []);
-    const tables = replicatedIn(split.objects);
+    const tables = replicatedIn(objects);
     const copies = options.isBackfilled === true;
-    const steps = this.recordsConversions ? redefinitions(before, split.objects, anew) : [];
+    const steps = this.recordsConversions ? redefinitions(before, objects, anew) : [];
     const dropped = steps.length === 0 ? [] : droppedBy(replicatedIn(before), tables);
     const totals = droppedTotals(this.#engine, dropped);
     const record =
@@ -155,10 +153,10 @@ export class SchemaAuthor {
   undoStep(record: UndoRecord, schema: readonly SchemaSource[], undoes: string) {
     const before = storedSchema(this.#engine.db);
     const options = { mayDrop: () => true, undoes };
-    const { sources, split } = this.#resolveIdentities(schema, before, options);
+    const { sources, objects } = this.#resolveIdentities(schema, before, options);
     const asked = splitSchema(schema);
-    const back = asked.ok ? restoredIds(before, asked.objects, split.objects) : [];
-    return { step: this.#nextStep(0, record, { back }), sources, objects: split.objects };
+    const back = asked.ok ? restoredIds(before, asked.objects, objects) : [];
+    return { step: this.#nextStep(0, record, { back }), sources, objects };
   }
 
   /** The requested schema, with each table and column tied to its identity. @throws SchemaRefusedError */
@@ -168,7 +166,7 @@ export class SchemaAuthor {
     { undoes, mayDrop }: ApplyOptions,
   ): {
     readonly sources: readonly SchemaSource[];
-    readonly split: Extract<SplitSchema, { ok: true }>;
+    readonly objects: readonly SchemaObject[];
     readonly anew: readonly Successor[];
     /** The same objects, with the former ids of what is rebuilt. */
     readonly unrebuilt: readonly SchemaObject[];
@@ -176,21 +174,19 @@ export class SchemaAuthor {
     const isOld = undoes !== undefined;
     const settle = (anew?: ReadonlyMap<string, string>) => {
       const sources = this.#cluster.settleNames(files, isOld, anew);
-      const split = splitSchema(sources);
-      if (!split.ok) throw new SchemaRefusedError(split.refusal);
-      return { sources, split };
+      return { sources, objects: declaredIn(sources) };
     };
     const first = settle();
-    const unrebuilt = first.split.objects;
-    const rebuilt = mayDrop === undefined ? [] : rebuiltBy(before, first.split.objects);
+    const unrebuilt = first.objects;
+    const rebuilt = mayDrop === undefined ? [] : rebuiltBy(before, first.objects);
     if (rebuilt.length === 0) return { ...first, anew: [], unrebuilt };
     // An undo needs no check: it restores the earlier rows.
     for (const one of isOld ? [] : rebuilt) {
-      const object = first.split.objects.find(({ name }) => name === one.to.name) as SchemaObject;
+      const object = first.objects.find(({ name }) => name === one.to.name) as SchemaObject;
       refuseRebuild(this.#engine, one, object);
     }
     const settled = settle(tagsOf(rebuilt));
-    return { ...settled, anew: successorsOf(rebuilt, settled.split.objects), unrebuilt };
+    return { ...settled, anew: successorsOf(rebuilt, settled.objects), unrebuilt };
   }
 
   #dropsOf(before: readonly SchemaObject[], next: readonly SchemaObject[]): Dropped[] {

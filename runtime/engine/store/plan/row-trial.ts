@@ -11,11 +11,12 @@ import { convertedValue } from "../../../../core/crdt/row-transfer.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import { type ColumnSchema, idOf, mergeAlike } from "../../../../core/crdt/schema.ts";
 import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
+import { closing } from "../../../base/closing.ts";
 import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { isAboutRow } from "../../../base/sqlite/store-error.ts";
-import { KeyRange } from "../merge/key-range.ts";
+import { allRows } from "../merge/key-range.ts";
 import { SentValues } from "../merge/sent-values.ts";
 import { keptDefault } from "../migration/backfill.ts";
 import { filledColumns, generatedColumns, rowReader } from "../migration/copy-rows.ts";
@@ -55,7 +56,6 @@ interface Cell {
 }
 
 const unwritten: Rank = [0, 0, ""];
-const everything = new Uint8Array(0);
 
 /**
  * @param isRewritten if false, a non-UNIQUE index that fails for a row is skipped and the row stays.
@@ -63,18 +63,12 @@ const everything = new Uint8Array(0);
  */
 export function tryRows(engine: Engine, table: NextTable, isRewritten: boolean): TrialResult {
   // An empty name opens a temporary file that SQLite deletes by itself.
-  const db: Db = new Database("");
-  try {
-    db.exec("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON; BEGIN");
-    const { object, indexes, newIndexes } = table;
-    const rejecting = indexes.filter(
-      (one) => one.unique || isRewritten || !newIndexes.includes(one),
-    );
-    for (const one of [object, ...rejecting]) attempt(one, () => db.exec(one.sql));
-    return new RowTrial(engine, db, table).run();
-  } finally {
-    db.close();
-  }
+  using db = closing(new Database(""));
+  db.exec("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON; BEGIN");
+  const { object, indexes, newIndexes } = table;
+  const rejecting = indexes.filter((one) => one.unique || isRewritten || !newIndexes.includes(one));
+  for (const one of [object, ...rejecting]) attempt(one, () => db.exec(one.sql));
+  return new RowTrial(engine, db, table).run();
 }
 
 class RowTrial {
@@ -181,7 +175,7 @@ class RowTrial {
     const copy = copyStamp({ ms: Date.now(), counter: 0 }).ms;
     let batch = 0;
     engine.foldNow();
-    for (const rows of new KeyRange(engine, plan, everything, everything).batches(true)) {
+    for (const rows of allRows(engine, plan, true)) {
       batch++;
       for (const row of rows.filter(({ alive }) => alive)) {
         this.#result.rows++;

@@ -2,6 +2,7 @@
 import Database from "better-sqlite3";
 import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
+import { closing } from "../../../base/closing.ts";
 import type { Engine } from "../database/engine.ts";
 import { checkExpressions } from "../../../base/sqlite/text/check-expressions.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -75,12 +76,8 @@ export class TableAlterer {
    * schema.
    */
   #refuseInvalidSql(object: SchemaObject): void {
-    const db = new Database(":memory:");
-    try {
-      attempt(object, () => db.exec(object.sql));
-    } finally {
-      db.close();
-    }
+    using db = closing(new Database(":memory:"));
+    attempt(object, () => db.exec(object.sql));
   }
 
   /** Refuses CHECKs that existing rows break: local tables allow no exceptions. */

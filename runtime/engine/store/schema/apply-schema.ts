@@ -14,6 +14,7 @@ import { tableStatements, keepAside } from "./aside-schema.ts";
 import { TableAlterer } from "./alter-table.ts";
 import {
   attempt,
+  declaredIn,
   refuseObject,
   RowsAsideError,
   SchemaRefusedError,
@@ -38,11 +39,10 @@ import { keepCorrosionViews } from "./corrosion-views.ts";
 import { provideReadable, undeclaredNames } from "./readable-objects.ts";
 import { brokenBody } from "./schema-bodies.ts";
 import { withKeysNotNull } from "./key-not-null.ts";
-import {
-  type ObjectKind,
-  type SchemaObject,
-  type SchemaSource,
-  splitSchema,
+import type {
+  ObjectKind,
+  SchemaObject,
+  SchemaSource,
 } from "../../../../core/schema/schema-source.ts";
 import { hasAside, leaveReentrantRowids, leaveRowids, MovingRows } from "./aside-tables.ts";
 import { whyNoExpression, withConstants } from "./expression-defaults.ts";
@@ -135,12 +135,11 @@ export function applySchema(
   sources: readonly SchemaSource[],
   { lacking, unfit, own, checksPolicies, mayDrop, keepsRows }: ApplyOptions = {},
 ): boolean {
-  const split = splitSchema(sources);
-  if (!split.ok) throw new SchemaRefusedError(split.refusal);
-  if (checksPolicies === true) refuseMisspelt(storedStatements(engine.db), split.objects);
+  const declared = declaredIn(sources);
+  if (checksPolicies === true) refuseMisspelt(storedStatements(engine.db), declared);
   const stored = storedSchema(engine.db);
   const staying = mayDrop === undefined ? stored.filter(({ kind }) => kind === "table") : [];
-  const wanted = split.objects.filter((object) => !yieldsTo(object, staying));
+  const wanted = declared.filter((object) => !yieldsTo(object, staying));
   const kept = lacking === undefined ? null : keptTables(wanted, stored);
   if (kept !== null) lacking?.(kept.lacking);
   const objects = [...(kept?.objects ?? wanted)];

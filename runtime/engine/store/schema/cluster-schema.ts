@@ -13,13 +13,12 @@ import { storedSchema, storedStatements } from "../file/stored-statements.ts";
 import {
   type SchemaObject,
   type SchemaSource,
-  splitSchema,
   storedObjects,
   yieldsName,
 } from "../../../../core/schema/schema-source.ts";
 import { type ApplyOptions } from "./apply-schema.ts";
 import { yieldsTo } from "./yielding-tables.ts";
-import { RowsAsideError, SchemaRefusedError } from "./schema-refusal.ts";
+import { declaredIn, RowsAsideError, SchemaRefusedError } from "./schema-refusal.ts";
 import {
   type ClusterSource,
   clusterSources,
@@ -198,12 +197,10 @@ export class ClusterSchema {
     isOld = false,
     anew: ReadonlyMap<string, string> = new Map(),
   ): SchemaSource[] {
-    const split = splitSchema(files);
-    if (!split.ok) throw new SchemaRefusedError(split.refusal);
     const stored = storedSchema(this.#engine.db);
     // A user's local table that the files omit is to be dropped, not converted to the built-in one.
     const localTables = stored.filter(({ local }) => local);
-    const objects = split.objects.filter((object) => !yieldsTo(object, localTables));
+    const objects = declaredIn(files).filter((object) => !yieldsTo(object, localTables));
     const settled = withIdentities(this.rows(), stored, objects, isOld, anew);
     return settled.map(({ sql }, i) => {
       const { source, line, local } = objects[i] as SchemaObject;
@@ -260,9 +257,8 @@ function ownAndBuiltIn(
  * @throws SchemaRefusedError
  */
 function objectsOf(files: readonly SchemaSource[]): readonly SchemaObject[] | null {
-  const split = splitSchema(files);
-  if (!split.ok) throw new SchemaRefusedError(split.refusal);
-  return split.objects.length === 0 ? null : split.objects;
+  const objects = declaredIn(files);
+  return objects.length === 0 ? null : objects;
 }
 
 /**

@@ -6,6 +6,7 @@ import Database from "better-sqlite3";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { SchemaObject, SchemaRefusal } from "../../../../core/schema/schema-source.ts";
 import { changedParts } from "../../../../core/schema/changed-parts.ts";
+import { closing } from "../../../base/closing.ts";
 import { parentsIn } from "./table-shapes.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 
@@ -35,7 +36,7 @@ export function deadReferences(
   const referring = tables.filter((table) => parentsIn(table.sql).length > 0 && isChecked(table));
   if (referring.length === 0) return [];
   const needed = new Set(referring.flatMap(withParents));
-  const db = new Database(":memory:");
+  using db = closing(new Database(":memory:"));
   try {
     db.pragma("foreign_keys = ON");
     const indexes = objects.filter(({ kind, unique }) => kind === "index" && unique);
@@ -51,8 +52,6 @@ export function deadReferences(
     // This is only a warning and must not block startup: what an older SQLite accepted may fail to be created now.
     if (error instanceof Database.SqliteError) return [];
     throw error;
-  } finally {
-    db.close();
   }
 }
 

@@ -11,6 +11,7 @@ import {
   takeApart,
 } from "../../../../core/schema/schema-text.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
+import { closing } from "../../../base/closing.ts";
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
 import type { Engine } from "../database/engine.ts";
@@ -248,29 +249,25 @@ function updateStoredTables(
   renamings: readonly Renaming[],
   next: readonly SchemaObject[],
 ): void {
-  const copy = new Database(":memory:");
-  try {
-    const renamed = new Set(renamings.map(({ from }) => foldCase(from.name)));
-    const tables = stored.filter(
-      ({ kind, name, sql }) =>
-        kind === "table" && [foldCase(name), ...parentsIn(sql)].some((one) => renamed.has(one)),
-    );
-    for (const { sql } of tables) copy.exec(sql);
-    const away = tablesToRename(renamings);
-    alterTables(copy, away);
-    for (const { from, to } of renamings) alterColumns(copy, to.name, columnsToRename(from, to));
-    const named = new Map(away);
-    const wanted = new Map(next.map(({ name, sql }) => [name, sql]));
-    const found = copy.prepare("SELECT sql FROM sqlite_schema WHERE name = ?").pluck();
-    const keep = db.prepare("UPDATE patina_object SET sql = ? WHERE name = ?");
-    for (const { name: before, sql } of tables) {
-      const name = named.get(before) ?? before;
-      const now = found.get(name) as string;
-      const goal = wanted.get(name);
-      keep.run(asDeclared(takeApart(sql), takeApart(now), goal ?? sql), name);
-    }
-  } finally {
-    copy.close();
+  using copy = closing(new Database(":memory:"));
+  const renamed = new Set(renamings.map(({ from }) => foldCase(from.name)));
+  const tables = stored.filter(
+    ({ kind, name, sql }) =>
+      kind === "table" && [foldCase(name), ...parentsIn(sql)].some((one) => renamed.has(one)),
+  );
+  for (const { sql } of tables) copy.exec(sql);
+  const away = tablesToRename(renamings);
+  alterTables(copy, away);
+  for (const { from, to } of renamings) alterColumns(copy, to.name, columnsToRename(from, to));
+  const named = new Map(away);
+  const wanted = new Map(next.map(({ name, sql }) => [name, sql]));
+  const found = copy.prepare("SELECT sql FROM sqlite_schema WHERE name = ?").pluck();
+  const keep = db.prepare("UPDATE patina_object SET sql = ? WHERE name = ?");
+  for (const { name: before, sql } of tables) {
+    const name = named.get(before) ?? before;
+    const now = found.get(name) as string;
+    const goal = wanted.get(name);
+    keep.run(asDeclared(takeApart(sql), takeApart(now), goal ?? sql), name);
   }
 }
 

@@ -2,6 +2,7 @@
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
+import { closing } from "../../../base/closing.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { whileSchemaWritable } from "../file/writable-schema.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
@@ -41,22 +42,18 @@ function entriesWhere(db: Db, condition: string): Entry[] {
  */
 export function renameOnCopy(db: Db, tables: readonly string[], rename: (copy: Db) => void): void {
   const entries = entriesAround(db, tables);
-  const copy = new Database(":memory:");
-  try {
-    copy.pragma("foreign_keys = OFF");
-    createAll(copy, entries);
-    const before = entriesWhere(copy, "true");
-    rename(copy);
-    const after = entriesWhere(copy, "true");
-    const keyOf = (entry: Entry): string => `${entry.db} ${entry.type} ${entry.name}`;
-    const renamed = new Map(before.map((entry, i) => [keyOf(entry), after[i] as Entry]));
-    writeBack(
-      db,
-      entries.map((entry) => [entry, renamed.get(keyOf(entry)) ?? entry]),
-    );
-  } finally {
-    copy.close();
-  }
+  using copy = closing(new Database(":memory:"));
+  copy.pragma("foreign_keys = OFF");
+  createAll(copy, entries);
+  const before = entriesWhere(copy, "true");
+  rename(copy);
+  const after = entriesWhere(copy, "true");
+  const keyOf = (entry: Entry): string => `${entry.db} ${entry.type} ${entry.name}`;
+  const renamed = new Map(before.map((entry, i) => [keyOf(entry), after[i] as Entry]));
+  writeBack(
+    db,
+    entries.map((entry) => [entry, renamed.get(keyOf(entry)) ?? entry]),
+  );
 }
 
 /** The tables, whatever may name them, and the tables which that needs in order to be created. */

@@ -3,6 +3,8 @@ import {
   formatRefusal,
   type SchemaObject,
   type SchemaRefusal,
+  type SchemaSource,
+  splitSchema,
 } from "../../../../core/schema/schema-source.ts";
 import { withHint } from "./index-hints.ts";
 
@@ -47,4 +49,11 @@ export class RowsAsideError extends SchemaRefusedError {
       "correct the rows and reload, or go ahead with patina schema apply --allow-destructive";
     super({ source, line, why: withObjectName(object, `would set aside ${what}; ${way}`) });
   }
+}
+
+/** The objects that `sources` declare. @throws SchemaRefusedError if they are not a valid schema */
+export function declaredIn(sources: readonly SchemaSource[]): readonly SchemaObject[] {
+  const split = splitSchema(sources);
+  if (!split.ok) throw new SchemaRefusedError(split.refusal);
+  return split.objects;
 }

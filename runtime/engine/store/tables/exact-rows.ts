@@ -2,6 +2,7 @@
  * Tracks every row that a commit changed in selected tables, and whether it was inserted, updated or deleted. Whether
  * the row existed before is read just before the commit, on a second connection that cannot see the open transaction.
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { encodeNullableKey } from "../../../base/sqlite/nullable-key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
@@ -113,11 +114,7 @@ export class ExactRows {
   }
 
   #lookup(table: string): Statement {
-    let found = this.#lookups.get(table);
-    if (found === undefined) {
-      found = this.#db.prepare(`SELECT 1 ${rowByKey(this.#db, table)}`).pluck() as Statement;
-      this.#lookups.set(table, found);
-    }
-    return found;
+    const prepare = () => this.#db.prepare(`SELECT 1 ${rowByKey(this.#db, table)}`).pluck();
+    return getOrAdd(this.#lookups, table, prepare);
   }
 }

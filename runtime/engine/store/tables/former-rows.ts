@@ -1,5 +1,6 @@
 /** Reads rows as they were before the open transaction, on a second connection that cannot see it. */
 import Database from "better-sqlite3";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
@@ -43,14 +44,11 @@ export class FormerRows {
 
   #lookup(table: string, columns: readonly string[]): Statement {
     const id = [table, ...columns].join("\0");
-    let lookup = this.#lookups.get(id);
-    if (lookup === undefined) {
+    return getOrAdd(this.#lookups, id, () => {
       const list = columns.map(quoteName).join(", ") || "1";
       const sql = `SELECT ${list} ${rowByKey(this.#db, table)}`;
-      lookup = this.#connection().prepare(sql).raw().safeIntegers() as Statement;
-      this.#lookups.set(id, lookup);
-    }
-    return lookup;
+      return this.#connection().prepare(sql).raw().safeIntegers() as Statement;
+    });
   }
 
   #connection(): Db {

@@ -7,6 +7,7 @@
  *
  * A copy of the file would continue at the same key, so each open skips ahead by a random distance.
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { createHash } from "node:crypto";
 import { assert } from "../../../../core/base/assert.ts";
@@ -109,11 +110,9 @@ export class KeyRuns {
   /** Finds free keys. Call inside a transaction, before each statement that may need keys for the table. */
   look(plan: TablePlan): void {
     const table = foldCase(plan.schema.name);
-    let run = this.#runs.get(table);
-    if (run === undefined) {
-      run = { plan, next: this.#begin(plan), end: 0, saved: 0 };
-      this.#runs.set(table, run);
-    }
+    const run = getOrAdd(this.#runs, table, () => {
+      return { plan, next: this.#begin(plan), end: 0, saved: 0 };
+    });
     run.end = this.#firstTaken(run);
     while (run.end - run.next < minFree) {
       run.next = this.#skipAhead(plan, run.end);

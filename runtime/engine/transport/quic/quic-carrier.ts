@@ -9,6 +9,7 @@ import { isIPv4, isIPv6 } from "node:net";
 import { performance } from "node:perf_hooks";
 // The package's main entry point would load a hundred files besides quiche.
 import { quiche } from "@matrixai/quic/native/index.js";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { formatHostPort, unmapped, withoutZone } from "../address.ts";
 import type { Credentials } from "../credentials.ts";
 import { HandshakeLimits } from "../handshake-limits.ts";
@@ -395,12 +396,8 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   #add(pipe: QuicPipe, id: Uint8Array): void {
     const key = keyOf(id);
     this.#pipes.set(key, pipe);
-    const keys = this.#keys.get(pipe);
-    if (keys === undefined) this.#keys.set(pipe, [key]);
-    else keys.push(key);
-    const there = this.#byRemote.get(pipe.remote);
-    if (there === undefined) this.#byRemote.set(pipe.remote, new Set([pipe]));
-    else there.add(pipe);
+    getOrAdd(this.#keys, pipe, () => []).push(key);
+    getOrAdd(this.#byRemote, pipe.remote, () => new Set()).add(pipe);
   }
 
   /** The address in the form that the socket's address family needs. */

@@ -6,12 +6,13 @@ import { takeApart } from "../../../../core/schema/schema-text.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
 import { foldCase, parseTable } from "../../../../core/schema/parse-schema.ts";
 import { oneLine } from "../../../../core/sql/sql-tokens.ts";
+import { closing } from "../../../base/closing.ts";
 import type { SchemaPlan } from "../../service/node-service.ts";
 import { storedSchema, storedStatements } from "../../store/file/stored-statements.ts";
 import { addedQuotedJson } from "../../../../core/schema/nested-json.ts";
 import { failingCounterTriggers } from "../../store/schema/counter-triggers.ts";
 import { refuseMisspelt } from "../../store/schema/misspelt-policies.ts";
-import { SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
+import { declaredIn, SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
 import { newDeadReferences } from "../../store/schema/dead-references.ts";
 import { rebuiltBy, refuseRebuild, replicatedIn } from "../../store/schema/rebuilt.ts";
 import { describeSchemaChange } from "../../store/schema/change-summary.ts";
@@ -187,25 +188,21 @@ export function tryOnEmptyCopy(
 ): Pick<SchemaPlan, "steps" | "rewrites" | "touched" | "statements"> {
   const { db } = store.engine;
   const actor = "0".repeat(32) as ActorId;
-  const copy = new SqliteStore({ path: ":memory:", actor, schema: storedStatements(db) });
-  try {
-    const before = storedSchema(db);
-    const tables = tablesIn(copy);
-    const begun = rebuiltTableNames(store, before, schema);
-    copy.changeSchema(Date.now(), schema, { mayDrop: () => true });
-    const after = storedSchema(copy.engine.db);
-    return {
-      steps: describeSchemaChange(before, after),
-      rewrites: [...tablesIn(copy)].flatMap(([id, { n, name }]) => {
-        const was = tables.get(id);
-        return begun.has(name) || (was !== undefined && was.n !== n) ? [name] : [];
-      }),
-      touched: touched(before, after),
-      statements: storedStatements(copy.engine.db),
-    };
-  } finally {
-    copy.close();
-  }
+  using copy = closing(new SqliteStore({ path: ":memory:", actor, schema: storedStatements(db) }));
+  const before = storedSchema(db);
+  const tables = tablesIn(copy);
+  const begun = rebuiltTableNames(store, before, schema);
+  copy.changeSchema(Date.now(), schema, { mayDrop: () => true });
+  const after = storedSchema(copy.engine.db);
+  return {
+    steps: describeSchemaChange(before, after),
+    rewrites: [...tablesIn(copy)].flatMap(([id, { n, name }]) => {
+      const was = tables.get(id);
+      return begun.has(name) || (was !== undefined && was.n !== n) ? [name] : [];
+    }),
+    touched: touched(before, after),
+    statements: storedStatements(copy.engine.db),
+  };
 }
 
 /** Replicated tables, keyed by the name that versions use. A recreated table has a different `n`. */
@@ -220,9 +217,7 @@ function tablesIn({ engine: { db } }: SqliteStore) {
 /** The files with each table and column tied to its identity. @throws SchemaRefusedError */
 function settled(store: SqliteStore, schema: readonly SchemaSource[], isOld = false) {
   const sources = store.cluster.settleNames(schema, isOld);
-  const split = splitSchema(sources);
-  if (!split.ok) throw new SchemaRefusedError(split.refusal);
-  return { sources, before: storedSchema(store.engine.db), after: split.objects };
+  return { sources, before: storedSchema(store.engine.db), after: declaredIn(sources) };
 }
 
 /** Refuses changes that not even --allow-destructive permits. @param isOld whether the schema is one that an undo restores @throws SchemaRefusedError */

@@ -6,6 +6,7 @@
 import { existsSync, renameSync } from "node:fs";
 import { carryOver } from "../../../../core/rejoin/carry-over.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
+import { closing } from "../../../base/closing.ts";
 import { copyMode } from "../../store/copies/backup-access.ts";
 import { storedStatements } from "../../store/file/stored-statements.ts";
 import { openReader } from "../../store/local/reader.ts";
@@ -57,13 +58,9 @@ export function schemaForSnapshot(
   files: readonly SchemaSource[],
 ): readonly SchemaSource[] {
   if (files.some(({ builtIn }) => builtIn !== true)) return files;
-  const db = openReader(path);
-  try {
-    if (hasSchemaTable(db) && readSchemaRows(db).length > 0) return files;
-    return [...storedStatements(db).map((text) => ({ name: path, text })), ...files];
-  } finally {
-    db.close();
-  }
+  using db = closing(openReader(path));
+  if (hasSchemaTable(db) && readSchemaRows(db).length > 0) return files;
+  return [...storedStatements(db).map((text) => ({ name: path, text })), ...files];
 }
 
 /**

@@ -3,6 +3,7 @@ import { idOf } from "../../../../core/crdt/schema.ts";
 import { reseededEra } from "../../../../core/node/collection.ts";
 import { copyRegion, regionalVersions } from "../../../../core/rejoin/copy-region.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
+import { copyCredentials } from "../../store/database/credentials.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { asLongMerge } from "../../store/merge/long-merge.ts";
 
@@ -38,11 +39,7 @@ export function takeRegionBackup(
     return "refused";
   if (region !== undefined && !hasColumnsOf(from, into)) return "unfit";
   // Copy the credentials: peers need them to check the signatures, and the first node may not know these authors.
-  const credentials = from.engine.db.prepare("SELECT * FROM patina_credential").raw().all();
-  const save = into.engine.db.prepare("INSERT OR IGNORE INTO patina_credential VALUES (?, ?)");
-  into.engine.inTransaction(() => {
-    for (const credential of credentials) save.run(credential);
-  });
+  copyCredentials(from.engine, into.engine);
   asLongMerge(into.engine, () =>
     copyRegion(from, into, Date.now(), region && { ...region, era: reseededEra }),
   );

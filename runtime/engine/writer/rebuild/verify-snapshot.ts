@@ -8,6 +8,7 @@ import { lastRoundOf, reseededEra } from "../../../../core/node/collection.ts";
 import { markOf } from "../../../../core/node/region.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
 import type { Scope, Sender } from "../../../../core/snapshot/confirmation.ts";
+import { closing } from "../../../base/closing.ts";
 import { storeError } from "../../../base/sqlite/store-error.ts";
 import { readCertificate } from "../../security/certificate-info.ts";
 import { createLike } from "../../store/copies/backup-access.ts";
@@ -152,12 +153,8 @@ class Verification {
   }
 
   #isTainted(file: PeerFile): boolean {
-    const db = openReader(this.#path);
-    try {
-      return file.isTainted(readRevocations(db));
-    } finally {
-      db.close();
-    }
+    using db = closing(openReader(this.#path));
+    return file.isTainted(readRevocations(db));
   }
 
   /** Null unless `witness` has missed a purge that `first` has had. */

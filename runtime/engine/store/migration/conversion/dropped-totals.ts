@@ -20,14 +20,12 @@ import {
 import type { Dropped, SchemaStep } from "../../../../../core/schema/schema-history.ts";
 import { dropOf } from "../../../../../core/schema/schema-undo.ts";
 import type { Engine } from "../../database/engine.ts";
-import { KeyRange } from "../../merge/key-range.ts";
+import { allRows } from "../../merge/key-range.ts";
 import type { TablePlan } from "../../tables/table-plan.ts";
 import { type Conversion, conversionIds, readConversion } from "./conversions.ts";
 
 /** For one change. Overflow policy: late increments whose totals are not recorded are listed as not converted. */
 const maxTotals = 5000;
-
-const everything = new Uint8Array(0);
 
 type CounterTotals = Conversion["totals"][number];
 
@@ -65,7 +63,7 @@ export function droppedTotals(
 function* totalsIn(engine: Engine, plan: TablePlan, at: number): Generator<[string, string]> {
   const own = engine.authorOf(plan);
   engine.foldNow();
-  for (const rows of new KeyRange(engine, plan, everything, everything).batches(true)) {
+  for (const rows of allRows(engine, plan, true)) {
     for (const life of rows.flatMap(livesOf)) {
       for (const { origin, total } of life.counters?.[at]?.tallies ?? []) {
         if (origin.actor === own) continue;

@@ -2,6 +2,7 @@
  * A node that wrote while another migrated without it converts those writes when the migration arrives, or lists them
  * in `patina_left_out` (TU06). Only the author can do that: nobody else knows for which schema a write was meant.
  */
+import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { Chunk, CommitOutcome } from "../../../../../core/node/store.ts";
 import type { Engine } from "../../database/engine.ts";
 import {
@@ -170,11 +171,8 @@ export class LateWrites {
         if (table.regional === true && conversion.region !== engine.region.name) return [];
         const next = step.kind === "redefined" && step.next !== null ? definedBy(step.next) : null;
         const columns = step.kind === "statement" ? statementColumns(step.sql, step.table) : null;
-        const scratch = (): ScratchTable => {
-          if (!scratches.has(step.table))
-            scratches.set(step.table, new ScratchTable(step.table, table));
-          return scratches.get(step.table) as ScratchTable;
-        };
+        const scratch = () =>
+          getOrAdd(scratches, step.table, () => new ScratchTable(step.table, table));
         return [{ conversion, step, table, next, columns, scratch }];
       });
     });

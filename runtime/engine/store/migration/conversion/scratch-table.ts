@@ -1,5 +1,6 @@
 /** Runs a migration's statement on one row, in an empty copy of its table as that was defined then. */
 import Database from "better-sqlite3";
+import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { idOf, type TableSchema } from "../../../../../core/crdt/schema.ts";
 import { quoteName } from "../../../../../core/sql/quoting.ts";
@@ -66,8 +67,6 @@ export class ScratchTable {
   }
 
   #prepare(sql: string): Database.Statement {
-    const statement = this.#prepared.get(sql) ?? this.#db.prepare(sql);
-    this.#prepared.set(sql, statement);
-    return statement;
+    return getOrAdd(this.#prepared, sql, () => this.#db.prepare(sql));
   }
 }
