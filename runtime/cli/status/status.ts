@@ -12,6 +12,9 @@ export interface MembersFlags extends NodeFlags {
   readonly watch?: true;
 }
 
+const legend =
+  "INCARNATION rises when a member is suspected and proves to be alive. ACTOR is the id under which it writes.";
+
 /** @throws CliError */
 export async function membersCommand(flags: MembersFlags, terminal: Terminal): Promise<ExitCode> {
   return await withNode(flags, async (client) => {
@@ -30,6 +33,7 @@ export async function membersCommand(flags: MembersFlags, terminal: Terminal): P
       const head = ["NAME", "ADDR", "STATE", "INCARNATION", "REGION", "RTT", "ACTOR"];
       const rows = [head, ...members.map(memberCells)];
       for (const line of formatTable(rows)) terminal.print(line);
+      if (terminal.live) terminal.talk(terminal.paintTalk("dim", legend));
       const names = new Map(members.map(({ addr, name }) => [addr, name]));
       for (const { name, addr, silence } of members)
         if (silence)
@@ -89,22 +93,23 @@ function statusLines(status: Status): string[] {
   // Some are never empty, such as the list of members.
   const busy = queues.filter(({ size, max }) => size > max / 10);
   const ready = status.ready ? "ready" : `not ready: ${status.unready ?? "no reason given"}`;
-  const fresh = status.fresh_author;
+  const whyNew = status.fresh_author === null ? "" : `; it is new: ${status.fresh_author}`;
+  const lag = formatDuration(status.p99_lag * 1000);
   const rows = [
     ["node", `${status.name} (${ready}), Patina ${status.version}`],
-    ["actor", `${status.actor_id}${fresh === null ? "" : ` (fresh: ${fresh})`}`],
+    ["actor", `${status.actor_id} (the id under which this node writes${whyNew})`],
     ["address", `${status.addr}, region ${status.region === "" ? "-" : status.region}`],
     ["cluster", String(status.cluster_id)],
     ["up", formatDuration(status.uptime_seconds * 1000)],
     ["members", states.map(([state, count]) => `${count} ${state}`).join(", ") || "none"],
     ["connections", connectionsOf(counters)],
     ["schema", `${schema.hash} (${schema.tables.join(", ")})`],
-    ["gaps", String(status.gaps)],
+    ["gaps", `${status.gaps} (transactions of other nodes that are missing here)`],
     ...db.waiting.map(({ actor_id, versions, waits_for, since_ms }) => [
       "  waiting",
-      `${plural(versions, "version")} of ${status.actor_names?.[actor_id] ?? actor_id.slice(0, 8)}, since ${new Date(since_ms).toISOString().slice(0, 19)}Z, for ${waits_for}`,
+      `${plural(versions, "transaction")} of ${status.actor_names?.[actor_id] ?? actor_id.slice(0, 8)}, since ${new Date(since_ms).toISOString().slice(0, 19)}Z, for ${waits_for}`,
     ]),
-    ["lag", `${formatDuration(status.p99_lag * 1000)} (99th percentile)`],
+    ["lag", `${lag} (from a commit elsewhere until it is applied here; 99th percentile)`],
     ["queue", `${status.queue_size} changes to apply`],
     ...busy.map(({ name, size, max }) => [`  ${name}`, `${size} entries; the limit is ${max}`]),
     [
@@ -112,13 +117,14 @@ function statusLines(status: Status): string[] {
       `${formatCount(db.rows)} rows, ${formatBytes(db.bytes)}, log ${formatBytes(db.wal_bytes)}`,
     ],
     ...purgeRows(counters),
-    ["conflicts", `${db.conflicts}, quarantined versions ${db.quarantined}`],
+    ["conflicts", `${db.conflicts} (rows that break a constraint after a merge)`],
+    ["quarantine", `${db.quarantined} (transactions that cannot be merged)`],
     ...status.canaries.map(({ table, first, held }) => [
       "canary",
-      `${table}, first on ${first.join(", ")}; ${formatCount(held)} versions held back here`,
+      `${table}, first on ${first.join(", ")}; ${plural(held, "transaction")} held back here`,
     ]),
     ...catalogRows(status.catalog),
-    ["state", db.state_hash],
+    ["state", `${db.state_hash} (a hash that is equal on nodes with equal data)`],
     ...problemRows(status),
   ];
   return formatTable(rows, ["left", "left"]);
