@@ -42,12 +42,12 @@ export async function run(args: readonly string[]): Promise<void> {
     process.exitCode = 2;
     return;
   }
-  await using cluster = await OwnCluster.make(2, {
-    schema: schemaWith("v TEXT, spare TEXT"),
-    settings: { "api.workers": 0 },
-  });
+  const plan = { schema: schemaWith("v TEXT, spare TEXT"), settings: { "api.workers": 0 } };
+  await using lone = await OwnCluster.make(1, plan);
+  await lone.build();
+  await print(memory(lone));
+  await using cluster = await OwnCluster.make(2, plan);
   await cluster.build();
-  await print(memory(cluster));
   await cluster.form();
   await print(canaryRelease(cluster, held));
   await print(rewrites(cluster, rows));
