@@ -1,8 +1,9 @@
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
+
 /**
  * The API's error codes (docs/reference/http.md), plus two from the client: `unreachable` if no node answered, and `unknown` for
  * an error without a code, such as Corrosion's or a proxy's refusal of the request.
  */
-import { unlessThrown } from "../../core/base/unless-thrown.ts";
 export type ErrorCode =
   | "bad_http"
   | "bad_json"

@@ -78,6 +78,8 @@ import { ConflictList } from "./conflict-list.ts";
 import { convertReleasedFile } from "./database/first-opening.ts";
 import { readStripped } from "./database/stripped-versions.ts";
 import { copyBeforeUpgrade } from "./copies/upgrade-copy.ts";
+import type { Copied } from "./copies/backup.ts";
+import type { CheckpointOptions, WalCheckpoint } from "./database/upkeep.ts";
 import { openHistory } from "./open-history.ts";
 import type { HistoryRecorder } from "./history/recorder.ts";
 import { GuardedWork } from "./guarded-work.ts";
@@ -723,6 +725,32 @@ export class SqliteStore implements Store {
   /** Saves the node's identity epoch, which must never decrease. */
   saveEpoch(epoch: number): void {
     this.#engine.saveEpoch(epoch);
+  }
+
+  // Shortcuts for the methods of `file`.
+
+  sizeBytes(): number {
+    return this.file.sizeBytes();
+  }
+
+  walBytes(): number {
+    return this.file.walBytes();
+  }
+
+  checkpointWal(options?: CheckpointOptions): WalCheckpoint {
+    return this.file.checkpointWal(options);
+  }
+
+  vacuum(): void {
+    this.file.vacuum();
+  }
+
+  vacuumSome(pages: number): number {
+    return this.file.vacuumSome(pages);
+  }
+
+  backupTo(to: string): Copied {
+    return this.file.backupTo(to);
   }
 
   close(): void {
