@@ -119,7 +119,7 @@ export class Crowd {
   /** Makes the next write of the history. */
   write(): void {
     const write = this.#next();
-    // A gateway gets each write from its author. Any other member gets them all from its gateway, in batches.
+    // A gateway gets each write from its actor. Any other member gets them all from its gateway, in batches.
     if (this.#role === "gateway") this.#push(write.host.identity.address, write, 1);
     else this.#batch.push(write);
   }

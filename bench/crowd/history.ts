@@ -24,7 +24,7 @@ export interface Write {
 export class History {
   readonly registrations: readonly Chunk[];
   readonly writes: Write[] = [];
-  readonly #byAuthor = new Map<ActorId, Chunk[]>();
+  readonly #byActor = new Map<ActorId, Chunk[]>();
   readonly #beganMs = Date.now();
   #stamps = 0;
 
@@ -44,16 +44,16 @@ export class History {
     }
   }
 
-  /** An author's versions from the first on; undefined if it is none of the peers. */
+  /** An actor's versions from the first on; undefined if it is none of the peers. */
   versionsOf(actor: ActorId): readonly Chunk[] | undefined {
-    return this.#byAuthor.get(actor);
+    return this.#byActor.get(actor);
   }
 
   #sign({ identity: { actor }, signer }: Host, rows: readonly RowChange[]): Chunk {
     const [payload, ...rest] = encodeChunks(rows, targetChunkBytes);
     assert(payload !== undefined && rest.length === 0, "a version fits one chunk");
-    const versions = this.#byAuthor.get(actor) ?? [];
-    this.#byAuthor.set(actor, versions);
+    const versions = this.#byActor.get(actor) ?? [];
+    this.#byActor.set(actor, versions);
     const stamp = this.#stamps++;
     const hlc = { ms: this.#beganMs + Math.floor(stamp / 1000), counter: stamp % 1000 };
     const unsigned = { actor, version: versions.length + 1, index: 0, count: 1, hlc, payload };

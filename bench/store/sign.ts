@@ -68,10 +68,10 @@ async function measure(
   const begun = process.cpuUsage();
   const chunks = bare.map((chunk) => ({ ...chunk, seal: signer.seal(chunk) }));
   tell("a seal is made", cpuUs(begun) / count);
-  const author = { actor, name: "bench", publicKey: keys.publicKey, former: false };
+  const key = { actor, name: "bench", publicKey: keys.publicKey, former: false };
   const keyId = keyIdOf(keys.publicKey, actor).toString("hex");
   for (const length of runs) {
-    const find = (id: string) => (id === keyId ? author : undefined);
+    const find = (id: string) => (id === keyId ? key : undefined);
     const check = new SealCheck({ clusterId, find, giveWay: () => Promise.resolve() });
     const from = process.cpuUsage();
     for (let at = 0; at < count; at += length) {

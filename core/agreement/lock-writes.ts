@@ -67,8 +67,8 @@ export class LockWrites {
     if (rows.every(({ index }) => index <= (caughtUp?.index ?? 0))) return null;
     return Array.from(
       Map.groupBy(rows, (row) => row.actor),
-      ([author, its]) => ({
-        actor: author,
+      ([actor, its]) => ({
+        actor: actor,
         version: Math.max(...its.map(({ version }) => version)),
         isOpen: its.some(({ isOpen }) => isOpen),
       }),

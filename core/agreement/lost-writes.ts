@@ -29,7 +29,7 @@ export interface Fleet<Member extends Peer> {
 export const isRunning = ({ state }: Peer): boolean => state === "alive" || state === "suspect";
 
 /** The member that writes as this actor. One that has moved is listed under both addresses. */
-export function authorOf<Member extends Peer>(
+export function memberOf<Member extends Peer>(
   actor: ActorId,
   members: readonly Member[],
 ): Member | undefined {
@@ -37,7 +37,7 @@ export function authorOf<Member extends Peer>(
   return found.find(isRunning) ?? found[0];
 }
 
-/** A test that is false for the authors of other regions' regional tables, whose versions never come here. */
+/** A test that is false for the actors of other regions' regional tables, whose versions never come here. */
 export function receivedIn(region: string, members: readonly Peer[]): (actor: ActorId) => boolean {
   const regions = new Set(members.map((member) => member.region));
   regions.delete(region);
@@ -45,15 +45,15 @@ export function receivedIn(region: string, members: readonly Peer[]): (actor: Ac
   return (actor) => !marks.some((mark) => isOfRegion(actor, mark));
 }
 
-/** The members to ask in place of the author: this node, and the nearest others that get the actor's versions. */
+/** The members to ask in place of the actor: this node, and the nearest others that get the actor's versions. */
 export function membersToAsk<Member extends Peer>(
   actor: ActorId,
   { region, members }: Pick<Fleet<Member>, "region" | "members">,
 ): Member[] {
-  const [author, isRegional] = [authorOf(actor, members), isOfRegion(actor, markOf(region))];
+  const [writer, isRegional] = [memberOf(actor, members), isOfRegion(actor, markOf(region))];
   const distance = ({ rttMs }: Peer): number => rttMs ?? Number.MAX_SAFE_INTEGER;
   return members
-    .filter((one) => one.state === "alive" && !one.silence && one !== author)
+    .filter((one) => one.state === "alive" && !one.silence && one !== writer)
     .filter((one) => !isRegional || one.region === region)
     .toSorted((a, b) => distance(a) - distance(b))
     .slice(0, maxAsked);
@@ -61,12 +61,12 @@ export function membersToAsk<Member extends Peer>(
 
 /** Whether the actor's host may still bring its versions. */
 export function mayReturn(actor: ActorId, { members, absent }: Fleet<Peer>): boolean {
-  const author = authorOf(actor, members);
-  if (author !== undefined && isRunning(author)) return true;
-  // After a restart this node does not know the actors of absent members, so any of them may be the author.
-  const mayBeAuthor = (address: string): boolean =>
-    author === undefined ? !members.some(({ addr }) => addr === address) : address === author.addr;
-  return absent.some(({ address, awayMs }) => awayMs < lostAfterMs && mayBeAuthor(address));
+  const writer = memberOf(actor, members);
+  if (writer !== undefined && isRunning(writer)) return true;
+  // After a restart this node does not know the actors of absent members, so any of them may be the actor.
+  const mayBeActor = (address: string): boolean =>
+    writer === undefined ? !members.some(({ addr }) => addr === address) : address === writer.addr;
+  return absent.some(({ address, awayMs }) => awayMs < lostAfterMs && mayBeActor(address));
 }
 
 /**

@@ -112,7 +112,7 @@ export class Owner {
     }
   }
 
-  /** A silent member that writes as this node's author is this node, before it crashed and moved. */
+  /** A silent member that writes as this node's actor is this node, before it crashed and moved. */
   #isRunning(holder: Address): boolean {
     const { name, address } = this.#options;
     const member = this.#view.memberAt(holder);

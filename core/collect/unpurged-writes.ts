@@ -1,6 +1,6 @@
 /**
  * Since when a node has held the versions of one ledger that are not erased yet. It times them in batches, on its own
- * monotonic clock: a version's stamp is only as good as its author's clock.
+ * monotonic clock: a version's stamp is only as good as its actor's clock.
  */
 import type { VersionRange } from "../node/store.ts";
 import type { Ledger } from "../sync/ledger.ts";

@@ -1,6 +1,6 @@
 /**
  * A census says which of the lives that were born in some versions are still alive (CT25). It stands for deletes whose
- * keys its author has purged. A node that applies it ends all other lives of those versions, whether it has them already
+ * keys its actor has purged. A node that applies it ends all other lives of those versions, whether it has them already
  * or gets them later.
  */
 import { KnownVersions } from "../sync/receipts.ts";

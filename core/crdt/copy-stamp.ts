@@ -16,7 +16,7 @@ export function copyStamp(now: Hlc): Hlc {
   return now.ms < copyAgeMs ? now : { ms: now.ms - copyAgeMs, counter: now.counter };
 }
 
-/** Whether the stamp came from `copyStamp`. If so, it says nothing about its author's clock or the version's lag. */
+/** Whether the stamp came from `copyStamp`. If so, it says nothing about its actor's clock or the version's lag. */
 export function isCopyStamp({ ms }: Hlc, wallMs: number): boolean {
   return Math.abs(wallMs - copyAgeMs - ms) < copyAgeMs / 4;
 }
@@ -24,7 +24,7 @@ export function isCopyStamp({ ms }: Hlc, wallMs: number): boolean {
 const dayMs = 86_400_000;
 
 /**
- * The stamp of a write that replaces what its author has seen, and loses to whatever was written since. It is later than
+ * The stamp of a write that replaces what its actor has seen, and loses to whatever was written since. It is later than
  * the stamps of copies.
  * @param replaced null if it replaces nothing
  */

@@ -130,7 +130,7 @@ export function joinValues(column: ColumnSchema, a: Value, b: Value): Value {
 /** A peer's value as a cell keeps it. Joining it with itself validates it. @throws PolicyError */
 export function receivedValue(column: ColumnSchema, value: Value): Value {
   const joined = joinValues(column, value, value);
-  // A policy with `equal` has no canonical form, so all nodes keep the author's bytes.
+  // A policy with `equal` has no canonical form, so all nodes keep the actor's bytes.
   return value === null || installedFor(column).equal === undefined ? joined : value;
 }
 

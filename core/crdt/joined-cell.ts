@@ -3,7 +3,7 @@
  * signed, so the cell keeps those writes as siblings, and with them their versions. A write is dropped only when one other
  * write includes it. "The others together include it" would depend on the order of arrival.
  *
- * Siblings keep their authors' bytes and are joined in a fixed order. So all nodes show the same bytes, even under a
+ * Siblings keep their actors' bytes and are joined in a fixed order. So all nodes show the same bytes, even under a
  * policy that encodes one state in several ways.
  */
 import { joinValues, PolicyError, sameState } from "./custom-policy.ts";
@@ -62,7 +62,7 @@ export function afterWrite(column: ColumnSchema, held: Value, value: Value): Val
     : value;
 }
 
-/** Refuses a local write that receivers would merge differently than its author does. @throws PolicyError */
+/** Refuses a local write that receivers would merge differently than its actor does. @throws PolicyError */
 export function checkIncludes(
   column: ColumnSchema,
   value: Value,

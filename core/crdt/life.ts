@@ -1,10 +1,10 @@
 /**
- * The names of lives (CR36). A life lasts from an insert to its delete. It is named by the author and the version of its
+ * The names of lives (CR36). A life lasts from an insert to its delete. It is named by the actor and the version of its
  * insert, as in an observed-remove set (Bieniusa and others, "An optimized conflict-free replicated set", 2012). No name
  * is used twice, so a purge cannot make two lives alike.
  *
- * The version's number is written as a causal length. An author's later life of a key thus replaces its earlier one by
- * the rules of `merge.ts`, and a key has at most one slot for each author.
+ * The version's number is written as a causal length. An actor's later life of a key thus replaces its earlier one by
+ * the rules of `merge.ts`, and a key has at most one slot for each actor.
  */
 import type { Life, VersionName } from "../wire/changes.ts";
 
@@ -24,7 +24,7 @@ export function nameOfLife({ inserter, causalLength }: Life): Life {
 }
 
 /**
- * The tombstone that ends a life. An author ends all its own earlier lives, so that the tombstone follows from the
+ * The tombstone that ends a life. An actor ends all its own earlier lives, so that the tombstone follows from the
  * deleting version alone, and a store can keep many of them as one number.
  * @param by the deleting version, if known
  */
@@ -33,7 +33,7 @@ export function endOf({ inserter, causalLength }: Life, by: VersionName | null =
   return nameOfLife({ inserter, causalLength: Math.max(own, causalLength + 1) });
 }
 
-/** The tombstone with which this version ends its author's earlier lives. */
+/** The tombstone with which this version ends its actor's earlier lives. */
 export function ownEndIn({ actor, version }: VersionName): Life {
   return { inserter: actor, causalLength: 2 * version - 2 };
 }

@@ -1,5 +1,5 @@
 /**
- * Which of a row's lives takes the updates (CR38). Writes of different authors arrive in any order, so a node may hold a
+ * Which of a row's lives takes the updates (CR38). Writes of different actors arrive in any order, so a node may hold a
  * life whose delete is still on its way, beside the life that followed it. The youngest life is the one that lasts.
  */
 import { compareOrigins, type Origin } from "./origin.ts";

@@ -248,7 +248,7 @@ function changedCells(
   return cells;
 }
 
-/** With all columns written, an author's first increment would pass for an insert. */
+/** With all columns written, an actor's first increment would pass for an insert. */
 function markedAsUpdate(cell: CellWrite): CellWrite {
   return "add" in cell && cell.add === cell.total ? { ...cell, isUpdate: true } : cell;
 }

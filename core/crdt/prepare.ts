@@ -1,5 +1,5 @@
 /**
- * Resolves row changes from the wire against the local tables. If the author's schema allowed a change and the local
+ * Resolves row changes from the wire against the local tables. If the actor's schema allowed a change and the local
  * one does not, the result is a reason, and the version waits in quarantine. A change that no schema allows is hostile
  * or damaged and throws `WireError`.
  */

@@ -19,7 +19,7 @@ import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 
-/** The value that a version's author originally wrote to a cell; undefined if it is no longer known. */
+/** The value that a version's actor originally wrote to a cell; undefined if it is no longer known. */
 export type SentValue = (origin: Origin, keyText: string, column: string) => Value | undefined;
 
 /** Copies `from` into `to`, for the columns that the new table has. `from` is not modified. */

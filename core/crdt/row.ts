@@ -2,7 +2,7 @@
  * A replicated row with its merge metadata, and its share of the state hash. Both stores merge into this shape: the
  * in-memory store keeps its rows in it, the SQLite store unpacks a row into it.
  *
- * A key has a slot for each author that has inserted it (CR36). Most have only one, and the row is then that slot. The
+ * A key has a slot for each actor that has inserted it (CR36). Most have only one, and the row is then that slot. The
  * functions that change a row take a slot; `slots.ts` finds it in a row that has several.
  */
 import { hashText } from "../base/hash.ts";
@@ -28,7 +28,7 @@ export class Row {
   /** The hash of table and key, for the state hash. */
   readonly seedA: number;
   readonly seedB: number;
-  /** The author of the life's insert; undefined for the common slot. */
+  /** The actor of the life's insert; undefined for the common slot. */
   inserter: ActorId | undefined = undefined;
   /**
    * The slots, sorted by inserter, if there are several. The other fields are then for reading only: they show what the

@@ -2,7 +2,7 @@
  * Messages in arrival order, also indexed by the chunk they carry. Every push and announcement does a lookup, usually
  * in memory that has left the CPU cache, so a miss reads only one number. Dropping the oldest message does not touch
  * the hash table: stale slots stay until the table is full and is rebuilt. Versions from 2^33 on are not kept; no
- * author has that many.
+ * actor has that many.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -143,15 +143,17 @@ function emptyPlaces(count: number): null[] {
   return places.fill(null);
 }
 
-/** The hash of a chunk; never 0. Ids are random, so a few of their digits are enough to distinguish authors. */
+/** The hash of a chunk; never 0. Ids are random, so a few of their digits are enough to distinguish actors. */
 function hashOf(actor: ActorId, version: number, index: number): number {
-  const author =
+  const actorBits =
     (actor.charCodeAt(0) << 20) ^
     (actor.charCodeAt(1) << 15) ^
     (actor.charCodeAt(2) << 10) ^
     (actor.charCodeAt(3) << 5) ^
     actor.charCodeAt(31);
   const mixed =
-    Math.imul(version, 0x9e3779b1) ^ Math.imul(author, 0x85ebca6b) ^ Math.imul(index, 0xc2b2ae35);
+    Math.imul(version, 0x9e3779b1) ^
+    Math.imul(actorBits, 0x85ebca6b) ^
+    Math.imul(index, 0xc2b2ae35);
   return mixed ^ (mixed >>> 15) || 1;
 }

@@ -1,6 +1,6 @@
 /**
- * A map keyed by chunk: by author, then by version and index packed into one number, so that a lookup builds no string.
- * Versions from 2^33 on do not fit beside an index and are not kept; no author has that many.
+ * A map keyed by chunk: by actor, then by version and index packed into one number, so that a lookup builds no string.
+ * Versions from 2^33 on do not fit beside an index and are not kept; no actor has that many.
  */
 import type { ActorId } from "../base/ids.ts";
 
@@ -51,7 +51,7 @@ export class ChunkMap<T> {
     return true;
   }
 
-  /** Visits the values by author, then in insertion order. The map must not be modified meanwhile. */
+  /** Visits the values by actor, then in insertion order. The map must not be modified meanwhile. */
   forEach(visit: (value: T) => void): void {
     for (const inner of this.#byActor.values()) for (const value of inner.values()) visit(value);
   }

@@ -65,9 +65,9 @@ export function forgetPushes(): void {
 }
 
 function slotOf(push: Uint8Array, version: number): number {
-  // The author's first bytes and the version distinguish pushes, except the chunks of one version.
-  const author = (push[hopsAt + 2] as number) | ((push[hopsAt + 3] as number) << 8);
-  return (Math.imul(version, 0x9e3779b1) ^ Math.imul(author, 0x85ebca6b)) >>> 23;
+  // The actor's first bytes and the version distinguish pushes, except the chunks of one version.
+  const actor = (push[hopsAt + 2] as number) | ((push[hopsAt + 3] as number) << 8);
+  return (Math.imul(version, 0x9e3779b1) ^ Math.imul(actor, 0x85ebca6b)) >>> 23;
 }
 
 export function findPush(push: Uint8Array, version: number): KnownPush | null {

@@ -1,7 +1,7 @@
 /**
  * Decides whom a push goes to. The regions, in order of name, form a complete tree, and so do the members of each
  * region, in order of address. All nodes that know the same members compute the same trees, so there is nothing to learn
- * and nothing to repair. The trees of small messages are so wide that in most clusters they have one level: an author
+ * and nothing to repair. The trees of small messages are so wide that in most clusters they have one level: an actor
  * sends to one member of each other region, and that one sends to the rest of its region. Silent members come last in
  * every tree: they still get each write, but nobody depends on them.
  */
@@ -81,7 +81,7 @@ export class Routes {
 
   /**
    * The other regions that get a message which enters this one here.
-   * @param from the member of another region that sent it; null at its author
+   * @param from the member of another region that sent it; null at its actor
    */
   regions(from: Address | null, isBulk: boolean): Entry[] {
     const { regions } = this.#layout();
@@ -102,7 +102,7 @@ export class Routes {
     });
   }
 
-  /** The members that get a small message which is for all, spare copies included. @param from null at its author */
+  /** The members that get a small message which is for all, spare copies included. @param from null at its actor */
   everywhere(from: Address | null): Address[] {
     const isNear = from !== null && this.#peers.regionOf(from) === this.#peers.regionOf(this.#self);
     const all = isNear

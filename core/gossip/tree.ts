@@ -120,7 +120,7 @@ export class Tree implements Spreading {
     out: Effect[],
   ): Address[] {
     const { overlay } = this.#parts;
-    // An author that floods relies on its neighbours to push to theirs.
+    // An actor that floods relies on its neighbours to push to theirs.
     if (!isRouted(bytes))
       return overlay.neighbours().flatMap(({ address, eager }) => (eager ? [address] : []));
     const kind = isBulk(bytes) ? "bulk" : untimed ? "batched" : "small";

@@ -8,7 +8,7 @@ import type { VersionSet } from "../sync/version-set.ts";
 /** The nodes that replicate the same tables as this one. */
 export interface Group {
   readonly holdings: PeerHoldings;
-  readonly author: ActorId;
+  readonly actor: ActorId;
   /** Null for the shared tables. */
   readonly region: string | null;
   /** Without this node, and those that an operator has forgotten. */
@@ -19,14 +19,14 @@ export function groupsOf(replica: Replica): Group[] {
   const { regional, peerHoldings, actor } = replica;
   const self = replica.membership.identity;
   const members = replica.members.others();
-  const all = { holdings: peerHoldings, author: actor, region: null, members };
+  const all = { holdings: peerHoldings, actor: actor, region: null, members };
   if (regional === null) return [all];
   const near = members.filter(({ region }) => region === self.region);
   return [
     all,
     {
       holdings: regional.peerHoldings,
-      author: regional.author,
+      actor: regional.actor,
       region: self.region,
       members: near,
     },
@@ -49,10 +49,10 @@ export function stayingIn({ members, holdings }: Group): Member[] {
  * relied on this node, so its copy counts only when the whole cluster stops.
  */
 export function unsharedIn(group: Group, versions: VersionSet): VersionSet {
-  const authors = new Set(keepersIn(group).map(({ actor }) => actor));
-  authors.delete(group.author);
+  const actors = new Set(keepersIn(group).map(({ actor }) => actor));
+  actors.delete(group.actor);
   const rest = copiesIn(group).reduce((left, copy) => left.without(copy), versions);
-  return rest.filter(({ actor }) => !authors.has(actor));
+  return rest.filter(({ actor }) => !actors.has(actor));
 }
 
 /** What the other members have confirmed, as far as it counts for `unsharedIn`. */

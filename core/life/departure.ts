@@ -69,11 +69,11 @@ export class Departure {
     if (nowMs - this.#beganMs >= limitMs) this.result = { unconfirmed, abandoned };
   }
 
-  #unconfirmedIn({ holdings, author }: Group): VersionSet {
+  #unconfirmedIn({ holdings, actor }: Group): VersionSet {
     let rest = this.#owed.get(holdings) ?? holdings.held();
     // The replica may learn of the last commits only now.
-    for (const [from, to] of holdings.ledger.get(author)?.held.ranges() ?? [])
-      rest.add({ actor: author, from, to });
+    for (const [from, to] of holdings.ledger.get(actor)?.held.ranges() ?? [])
+      rest.add({ actor: actor, from, to });
     for (const { isLeaving, held } of holdings.reports.values())
       if (!isLeaving) rest = rest.without(held);
     return rest;

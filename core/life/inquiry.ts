@@ -55,12 +55,12 @@ export class Inquiry {
   }
 
   /** A near peer to confirm recent writes. It stays the same while it answers, since a connection costs more. */
-  forConfirmation({ holdings, members, author }: Group): Address[] {
+  forConfirmation({ holdings, members, actor }: Group): Address[] {
     const alive = addressesOf(members.filter(isRunning));
     if (alive.length === 0) return [];
     if (holdings.reports.size === 0) this.#confirmer++;
     holdings.reports.clear();
-    const nearest = this.#replica.nearestFirst(author, alive).slice(0, 2 * askedAtOnce);
+    const nearest = this.#replica.nearestFirst(actor, alive).slice(0, 2 * askedAtOnce);
     return [nearest[this.#confirmer % nearest.length] as Address];
   }
 

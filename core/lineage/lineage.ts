@@ -42,8 +42,8 @@ export interface LineageHost {
   seeds(): readonly Address[];
   /** Whether a member has or recently had this address. */
   knows(address: Address): boolean;
-  /** The authors of which the node holds a version, sorted. */
-  authors(): readonly string[];
+  /** The actors of which the node holds a version, sorted. */
+  actors(): readonly string[];
   history(): History;
   /** See `Ranges.claims`. */
   claims(): readonly Claim[];
@@ -82,10 +82,10 @@ export class Lineage {
     if (this.#saved !== saved) host.save(this.#saved);
   }
 
-  /** Members whose databases have no lineage may share no author yet, but they know each other's ids (LN06). */
+  /** Members whose databases have no lineage may share no actor yet, but they know each other's ids (LN06). */
   #inferred(): SavedLineage {
     const { self, nodeId, bootstrap, former } = this.#host;
-    if (this.#host.authors().length === 0 && this.#host.history() === "none") return newLineage;
+    if (this.#host.actors().length === 0 && this.#host.history() === "none") return newLineage;
     const ids = [nodeId, ...former.map((one) => one.nodeId)].sort().slice(0, maxMarks / 2);
     const marks = bootstrap.length > 1 && bootstrap.includes(self) ? [this.#listMark, ...ids] : ids;
     return {
@@ -133,15 +133,15 @@ export class Lineage {
   greeting(to: Address): Greeting {
     const { stage, marks, foundedAt, origins = [], kin = [], isExclusive = false } = this.#saved;
     if (stage === "new") return { marks, history: "none", role: "joiner", expects: "nothing" };
-    const authors = this.#host.authors();
+    const actors = this.#host.actors();
     const own = this.#host.history();
     // A node without the sequence's table does not follow its claims, but may hold its rows.
     const mayHoldKeys = own === "rows" && this.claims.length > 0;
     const history = isExclusive || mayHoldKeys ? "exclusive" : own;
     // A member is bound before the first row arrives, or it could connect two clusters.
-    const isBound = stage === "member" || (stage === "founding" && authors.length > 0);
+    const isBound = stage === "member" || (stage === "founding" && actors.length > 0);
     return {
-      marks: [...new Set([...marks, ...this.#recognized, ...authors.slice(0, maxMarks)])],
+      marks: [...new Set([...marks, ...this.#recognized, ...actors.slice(0, maxMarks)])],
       history: history === "none" && isBound ? "rows" : history,
       role: foundedAt === this.#host.self ? "founder" : stage === "alone" ? "moved" : "joiner",
       expects: this.#expects(to),
@@ -204,7 +204,7 @@ export class Lineage {
   }
 
   #sharedMark(peer: Greeting): string | undefined {
-    const known = new Set([...this.#saved.marks, ...this.#host.authors()]);
+    const known = new Set([...this.#saved.marks, ...this.#host.actors()]);
     return peer.marks.find((mark) => known.has(mark) && !isListMark(mark));
   }
 

@@ -70,7 +70,7 @@ export type Event =
   /** A reliable message could not be delivered (connection refused, broken or timed out). */
   | { readonly type: "unreachable"; readonly to: Address; readonly plane: Plane }
   | { readonly type: "rtt"; readonly peer: Address; readonly rttMs: number }
-  /** The host has taken the fresh author that it was asked for, and writes as that author from now on. */
+  /** The host has taken the fresh actor that it was asked for, and writes as that actor from now on. */
   | {
       readonly type: "author";
       readonly actor: ActorId;
@@ -124,9 +124,9 @@ export type Effect =
   | { readonly type: "timer"; readonly token: number; readonly delayMs: number }
   | { readonly type: "store"; readonly id: number; readonly request: StoreRequest }
   /**
-   * Tells the host whether it may write as its author. If that was in doubt, the host acknowledges nothing before this
-   * effect. If `fresh` is null, the author is kept. Otherwise the host first takes another author and reports it with
-   * an `author` event.
+   * Tells the host whether it may write as its actor. If that was in doubt, the host acknowledges nothing before this
+   * effect. If `fresh` is null, the actor is kept. Otherwise the host first takes another actor and reports it with
+   * an `actor` event.
    */
   | { readonly type: "author"; readonly fresh: FreshAuthor | null }
   /**
@@ -144,14 +144,14 @@ export type Effect =
   /**
    * The node is moving to another region, and another member of its current region holds all its regional data,
    * including its own versions up to `upTo`. If the node has written none since, the host drops that data, takes a
-   * fresh author and reports it with an `author` event. Otherwise this effect is repeated.
+   * fresh actor and reports it with an `actor` event. Otherwise this effect is repeated.
    */
   | { readonly type: "handedOver"; readonly upTo: number }
   | { readonly type: "notify"; readonly notice: Notice };
 
 /** Asks the host to write under a new actor id. */
 export interface FreshAuthor {
-  /** Why a fresh author is needed, for the log. */
+  /** Why a fresh actor is needed, for the log. */
   readonly why: string;
   /** This node's writes since this wall-clock time must be written again (`write-again.ts`). */
   readonly sinceMs: number;

@@ -60,7 +60,7 @@ export class Handover {
 
   /**
    * Handles a message from a peer.
-   * @param own this node's regional author
+   * @param own this node's regional actor
    * @returns whether the message belongs to a handover
    */
   message(from: Address, bytes: Uint8Array, own: ActorId, out: Effect[]): boolean {

@@ -1,4 +1,4 @@
-/** Which versions of one author a store holds: ranges of complete versions, and parts of others. */
+/** Which versions of one actor a store holds: ranges of complete versions, and parts of others. */
 import type { ActorId } from "../base/ids.ts";
 import type { IntervalSet } from "../base/interval-set.ts";
 import type { Parts } from "../order/port.ts";
@@ -16,7 +16,7 @@ export class HeldVersions<Incomplete extends PartialVersion = PartialVersion> {
   readonly actor: ActorId;
   /** Versions held in full, as content or as a marker. */
   readonly held: IntervalSet;
-  /** Null until there is one. An old cluster has thousands of authors, and even an empty map is large. */
+  /** Null until there is one. An old cluster has thousands of actors, and even an empty map is large. */
   #partials: Map<number, Incomplete> | null = null;
 
   constructor(actor: ActorId, held: IntervalSet) {

@@ -52,7 +52,7 @@ export interface LeftOutSource {
   /** By column id, the stamp of its latest write, if that may be earlier than `stamp`. */
   readonly cells: (readonly [id: string, stamp: string])[];
   readonly increments: Increments[];
-  /** Only for writes to a dropped table or column, which an undo may restore: the last of each author to each column. */
+  /** Only for writes to a dropped table or column, which an undo may restore: the last of each actor to each column. */
   versions?: WrittenBy[];
 }
 
@@ -64,17 +64,17 @@ export function idIn({ columns }: Pick<LeftOutSource, "columns">, name: string):
   return columns.find(([one]) => one === name)?.[1] ?? name;
 }
 
-/** What one author has added to a counter. The numbers are decimal, since they may exceed 2^53. */
+/** What one actor has added to a counter. The numbers are decimal, since they may exceed 2^53. */
 export interface Increments {
   readonly column: string;
   readonly actor: string;
-  /** The row's life, to which the author's running total belongs. */
+  /** The row's life, to which the actor's running total belongs. */
   readonly life: string;
   /** The stamp of the last increment that the cluster had: "" if it had none, null if this is one increment by itself. */
   readonly after: string | null;
   readonly upTo: string;
   readonly amount: string;
-  /** The author's running total at `upTo`. */
+  /** The actor's running total at `upTo`. */
   readonly total: string;
 }
 
@@ -106,7 +106,7 @@ function entryName(action: LeftOut["action"], reason: LeftOutReason, rowName: st
 
 export class LeftOutList {
   readonly #entries = new Map<string, LeftOut>();
-  /** By entry, column and author: the part of the author's total that is counted already. */
+  /** By entry, column and actor: the part of the actor's total that is counted already. */
   readonly #totals = new Map<string, bigint>();
 
   get entries(): LeftOut[] {
@@ -197,7 +197,7 @@ export class LeftOutList {
       for (const id of ["", ...change.cells.map(({ column }) => column)]) {
         // No undo counts as having had a version whose number is unknown.
         const write = [id, actor, version === 0 ? Number.MAX_SAFE_INTEGER : version] as const;
-        put(versions, write, ([column, author]) => column === id && author === actor);
+        put(versions, write, ([column, by]) => column === id && by === actor);
       }
     }
     for (const cell of change.cells) {

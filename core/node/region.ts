@@ -1,6 +1,6 @@
 /**
  * Regional tables: each region has its own rows in them, which only its members hold. A node writes them under a second
- * author. That author's id begins like the id of the node's author and ends with the mark of the region, so that every
+ * actor. That actor's id begins like the id of the node's actor and ends with the mark of the region, so that every
  * node knows which region its versions belong to.
  */
 import { isInFuture } from "../clock/stored-time.ts";
@@ -9,7 +9,7 @@ import type { ActorId } from "../base/ids.ts";
 import type { TableSchema } from "../crdt/schema.ts";
 import { hexOfLanes } from "../crdt/state-hash.ts";
 
-/** Marks a region in ids of authors and in messages: 12 hex digits. */
+/** Marks a region in ids of actors and in messages: 12 hex digits. */
 export type RegionMark = string;
 
 const markDigits = 12;
@@ -19,23 +19,23 @@ export function markOf(region: string): RegionMark {
   return hexOfLanes(hi, lo).slice(0, markDigits);
 }
 
-/** The author under which a node writes regional tables. @param author its author for all other tables */
-export function regionalAuthor(author: ActorId, mark: RegionMark): ActorId {
-  return (author.slice(0, -markDigits) + mark) as ActorId;
+/** The actor under which a node writes regional tables. @param actor its actor for all other tables */
+export function regionalActor(actor: ActorId, mark: RegionMark): ActorId {
+  return (actor.slice(0, -markDigits) + mark) as ActorId;
 }
 
-/** The digits that both authors of a node share. */
-export function nodePrefixOf(author: string): string {
-  return author.slice(0, -markDigits);
+/** The digits that both actors of a node share. */
+export function nodePrefixOf(actor: string): string {
+  return actor.slice(0, -markDigits);
 }
 
-export function isOfRegion(author: ActorId, mark: RegionMark): boolean {
-  return author.endsWith(mark);
+export function isOfRegion(actor: ActorId, mark: RegionMark): boolean {
+  return actor.endsWith(mark);
 }
 
 /**
  * Why a version cannot be applied to this table; null if it can.
- * @param isRegional whether the version's author writes regional tables
+ * @param isRegional whether the version's actor writes regional tables
  */
 export function whyNotWritten(table: TableSchema, isRegional: boolean): string | null {
   if ((table.regional === true) === isRegional) return null;
@@ -67,9 +67,9 @@ export function isClosed(untilMs: number, wallMs: number): boolean {
 }
 
 /**
- * The author under which a node writes to the region that `regional` belongs to.
- * @param author its author for all other tables
+ * The actor under which a node writes to the region that `regional` belongs to.
+ * @param actor its actor for all other tables
  */
-export function inRegionOf(regional: ActorId, author: ActorId): ActorId {
-  return regionalAuthor(author, regional.slice(-markDigits));
+export function inRegionOf(regional: ActorId, actor: ActorId): ActorId {
+  return regionalActor(actor, regional.slice(-markDigits));
 }

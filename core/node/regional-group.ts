@@ -19,16 +19,16 @@ import { messageKinds } from "../wire/kinds.ts";
 import { wireVersion } from "../wire/envelope.ts";
 import { decodeRegional, encodeRegional } from "../wire/regional.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";
-import type { AuthorWatch } from "./author-watch.ts";
+import type { ActorWatch } from "./actor-watch.ts";
 import { ReplicationGroup } from "./replication-group.ts";
 import type { ReplicaConfig } from "./config.ts";
 import type { Backlog, Effect, MemberState, Now, Plane, StoreResponse } from "./event.ts";
 import { Handover } from "./handover.ts";
 import { IdSource, machineOf, machines } from "./ids.ts";
-import { markOf, type RegionMark, regionalAuthor } from "./region.ts";
+import { markOf, type RegionMark, regionalActor } from "./region.ts";
 import type { ActorHoldings, Chunk, StoreSummary } from "./store.ts";
 import type { Sides } from "../sync/healing.ts";
-import type { Authors } from "../sync/stalls.ts";
+import type { Actors } from "../sync/stalls.ts";
 import type { StallOf } from "../stall/stall.ts";
 
 export interface RegionOptions {
@@ -38,14 +38,14 @@ export interface RegionOptions {
   readonly members: Members & Peers;
   readonly sides: Sides;
   readonly stallOf?: StallOf | undefined;
-  readonly authors: Authors;
-  readonly author: ActorId;
+  readonly actors: Actors;
+  readonly actor: ActorId;
   readonly holdings: readonly ActorHoldings[];
   readonly state: StateView;
   readonly config: ReplicaConfig;
   readonly rng: Rng;
   readonly chunks: ChunkPool | undefined;
-  readonly authorWatch: AuthorWatch;
+  readonly actorWatch: ActorWatch;
   readonly collector: Collector;
   /** Whether the node is moving to another region. */
   readonly moves: boolean;
@@ -62,10 +62,10 @@ export class RegionalGroup {
   readonly name: string;
   readonly mark: RegionMark;
   readonly ledger: Ledger;
-  author: ActorId;
+  actor: ActorId;
   readonly #group: ReplicationGroup;
   readonly #members: RegionMembers;
-  readonly #authorWatch: AuthorWatch;
+  readonly #actorWatch: ActorWatch;
   readonly #collector: Collector;
   readonly #admission: RegionAdmission;
   readonly #handover: Handover | null;
@@ -74,14 +74,14 @@ export class RegionalGroup {
   readonly #firstId: number;
 
   constructor(options: RegionOptions) {
-    const { self, name, members, author, holdings, state, config, chunks } = options;
+    const { self, name, members, actor, holdings, state, config, chunks } = options;
     const rng = options.rng.fork(`region/${options.generation}`);
     this.name = name;
     this.mark = markOf(name);
-    this.author = regionalAuthor(author, this.mark);
+    this.actor = regionalActor(actor, this.mark);
     this.ledger = new Ledger(holdings, this.mark);
     this.#members = new RegionMembers(name, members);
-    this.#authorWatch = options.authorWatch;
+    this.#actorWatch = options.actorWatch;
     this.#collector = options.collector;
     this.#admission = new RegionAdmission(this.mark, options.collector);
     this.#firstId = options.generation * idsOfEach;
@@ -90,7 +90,7 @@ export class RegionalGroup {
       self,
       members: this.#members,
       sides: options.sides,
-      authors: options.authors,
+      actors: options.actors,
       stallOf: options.stallOf,
       ledger: this.ledger,
       state,
@@ -98,16 +98,16 @@ export class RegionalGroup {
       config,
       rng,
       chunks,
-      authorWatch: this,
+      actorWatch: this,
     });
     this.#handover = options.moves
       ? new Handover(this.ledger, this.#members, ids, rng.fork("handover"))
       : null;
   }
 
-  /** Switches to the node's fresh author. */
-  renew(author: ActorId): void {
-    this.author = regionalAuthor(author, this.mark);
+  /** Switches to the node's fresh actor. */
+  renew(actor: ActorId): void {
+    this.actor = regionalActor(actor, this.mark);
   }
 
   start(now: Now, out: Effect[]): void {
@@ -146,7 +146,7 @@ export class RegionalGroup {
     const before = out.length;
     if (isAdmitted) {
       const isHandover =
-        plane === "sync" && this.#handover?.message(from, message, this.author, out) === true;
+        plane === "sync" && this.#handover?.message(from, message, this.actor, out) === true;
       if (!isHandover) this.#group.message(now, from, plane, message, out);
     } else if (plane === "sync") {
       // Reply, so that the sender learns at once that it was left behind.
@@ -300,10 +300,10 @@ export class RegionalGroup {
     return this.#group.queues().map((queue) => ({ ...queue, name: `regional_${queue.name}` }));
   }
 
-  // `told` and `agreed` make this group the author watch of its own anti-entropy.
+  // `told` and `agreed` make this group the actor watch of its own anti-entropy.
 
   told(peer: Address, entries: readonly HoldingsEntry[]): void {
-    this.#authorWatch.compare(peer, entries, this.author, this.ledger);
+    this.#actorWatch.compare(peer, entries, this.actor, this.ledger);
   }
 
   agreed(): void {

@@ -27,7 +27,7 @@ import type { SyncStats } from "../sync/sync.ts";
 import { isCollect } from "../wire/collect-messages.ts";
 import { isRegional } from "../wire/regional.ts";
 import { hashOfHex } from "../wire/wire-hash.ts";
-import { type AuthorDoubt, AuthorWatch } from "./author-watch.ts";
+import { type ActorDoubt, ActorWatch } from "./actor-watch.ts";
 import { ReplicationGroup } from "./replication-group.ts";
 import type { ReplicaConfig } from "./config.ts";
 import type { AbsentMember, Effect, Event, Now, Silence, StoreResponse } from "./event.ts";
@@ -36,7 +36,7 @@ import { isOfRegion, markOf } from "./region.ts";
 import { RegionalGroup } from "./regional-group.ts";
 import { type Collection, nothingCollected } from "./collection.ts";
 import type { ActorHoldings, StoreSummary, VersionRange } from "./store.ts";
-import { KnownAuthors } from "./known-authors.ts";
+import { KnownActors } from "./known-actors.ts";
 import { hasWatch, Watch } from "../watch/watch.ts";
 import { isWatchMessage } from "../wire/watch-messages.ts";
 import type { KnownMember } from "../wire/known-members.ts";
@@ -45,7 +45,7 @@ import type { StallOf } from "../stall/stall.ts";
 /** What a `Replica` starts from: its identity, its store's state and its settings. */
 export interface ReplicaOptions {
   readonly self: Identity;
-  /** The author of this node's versions: its store's actor. */
+  /** The actor of this node's versions: its store's actor. */
   readonly actor: ActorId;
   /** The versions that the store holds, read at the same moment as `summary`. */
   readonly holdings: readonly ActorHoldings[];
@@ -64,7 +64,7 @@ export interface ReplicaOptions {
    */
   readonly schema?: string;
   /** Whether the database may be a copy of another node's. Default: it is not. */
-  readonly doubt?: AuthorDoubt;
+  readonly doubt?: ActorDoubt;
   /** The stored collection state. If omitted, no tombstone was ever collected. */
   readonly collection?: Collection;
   /** When the database, or the one that it is a copy of, was last empty, by the wall clock. Default: 0, long ago. */
@@ -126,8 +126,8 @@ export class Replica {
     wasApart: (now, member) => this.#watch?.wasApart(now, member) === true,
     isNear: (member) => this.membership.regionOf(member) === this.membership.identity.region,
   };
-  readonly #authorWatch: AuthorWatch;
-  readonly #authors: KnownAuthors;
+  readonly #actorWatch: ActorWatch;
+  readonly #actors: KnownActors;
   readonly #collector: Collector;
   readonly #options: Pick<ReplicaOptions, "rng" | "chunks" | "moves"> & {
     readonly config: ReplicaConfig;
@@ -142,7 +142,7 @@ export class Replica {
 
   constructor(options: ReplicaOptions) {
     const { actor, summary, config, rng, directory, chunks, doubt = "none" } = options;
-    // As long as this node may be a copy, the original must not see a second node with its author.
+    // As long as this node may be a copy, the original must not see a second node with its actor.
     const self = doubt === "moved" ? { ...options.self, actor: nobody(rng) } : options.self;
     this.#actor = actor;
     this.membership = new Membership({
@@ -156,12 +156,12 @@ export class Replica {
     const [holdings, regional] = splitHoldings(options);
     this.ledger = new Ledger(holdings);
     const ids = new IdSource(machines.replica);
-    this.#authorWatch = new AuthorWatch(doubt, actor, this.membership, this.ledger, ids);
+    this.#actorWatch = new ActorWatch(doubt, actor, this.membership, this.ledger, ids);
     const state = new StateView(summary, hashOfHex(options.schema ?? noSchema));
-    this.#authors = new KnownAuthors(this.membership);
+    this.#actors = new KnownActors(this.membership);
     this.#all = new ReplicationGroup({
       stallOf: (member) => this.stallOf(member),
-      authors: this.#authors,
+      actors: this.#actors,
       self: self.address,
       members: this.membership,
       sides: this.#sides,
@@ -171,7 +171,7 @@ export class Replica {
       config,
       rng,
       chunks,
-      authorWatch: this.#authorWatch,
+      actorWatch: this.#actorWatch,
       serves: (now, from, wants, out) => this.#collector.serves(now, from, wants, out),
     });
     this.#watch = this.#makeWatch(ids);
@@ -201,16 +201,16 @@ export class Replica {
       beganMs: options.beganMs ?? 0,
       admitted: (now, peer, out) => this.#all.sync.admitted(now, peer, out),
     });
-    this.#authors.collector = this.#collector;
+    this.#actors.collector = this.#collector;
     if (summary.regional !== undefined) this.#enterRegion(self.region, summary, regional, moves);
-    // Each ledger takes those of its own authors.
+    // Each ledger takes those of its own actors.
     for (const range of options.staged ?? []) {
       this.ledger.stage(range);
       this.#region?.ledger.stage(range);
     }
   }
 
-  /** The author of this node's versions. */
+  /** The actor of this node's versions. */
   get actor(): ActorId {
     return this.#actor;
   }
@@ -278,21 +278,21 @@ export class Replica {
     return this.#watch?.silenceOf(member) ?? null;
   }
 
-  /** The ledger entry of an author, regional or not. */
+  /** The ledger entry of an actor, regional or not. */
   booksOf(actor: ActorId): ActorLedger | undefined {
     return this.ledger.get(actor) ?? this.#region?.ledger.get(actor);
   }
 
-  /** Whether the store holds a version, or never will because its author was revoked. Version 0 is always held. */
+  /** Whether the store holds a version, or never will because its actor was revoked. Version 0 is always held. */
   holds({ actor, version }: { readonly actor: ActorId; readonly version: number }): boolean {
     if (version === 0 || this.ledger.voided?.has(actor, version) === true) return true;
     return this.booksOf(actor)?.held.has(version) === true;
   }
 
-  /** How many versions of an author this node knows of and still expects. */
+  /** How many versions of an actor this node knows of and still expects. */
   behind(now: Now, actor: ActorId): number {
     const books = this.booksOf(actor);
-    return books === undefined ? 0 : this.#authors.behind(now, books);
+    return books === undefined ? 0 : this.#actors.behind(now, books);
   }
 
   /** Sorts peers by how soon they can confirm a version that this node wrote as `actor`. */
@@ -369,7 +369,7 @@ export class Replica {
         this.records.start(now, event);
         this.retired.start(now, event.retired ?? [], out);
         this.#collector.start(now, event);
-        this.#authorWatch.start(now, event.seeds.length + (event.known?.length ?? 0) === 0, out);
+        this.#actorWatch.start(now, event.seeds.length + (event.known?.length ?? 0) === 0, out);
         this.#passOnMembers(now, before, out);
         break;
       case "seeds":
@@ -410,7 +410,7 @@ export class Replica {
         this.#actor = event.actor;
         this.#region?.renew(event.actor);
         if (event.region !== undefined) this.#move(now, event.region, event.summary, out);
-        else this.#authorWatch.replaced(now, event.actor, out);
+        else this.#actorWatch.replaced(now, event.actor, out);
         break;
       case "collect":
         // Its round could leave behind the nodes that have the data (RD06).
@@ -446,7 +446,7 @@ export class Replica {
       this.retired.settle(now, out);
       this.#passOnMembers(now, from, out);
     }
-    this.#authorWatch.settle(now, out);
+    this.#actorWatch.settle(now, out);
     if (this.#collector.waits) this.#collector.settle(now, out);
   }
 
@@ -530,7 +530,7 @@ export class Replica {
       this.#watch?.timer(now, token, out);
       this.#collector.timer(now, token, out);
       this.retired.timer(now, token, out);
-      this.#authorWatch.timer(now, token, out);
+      this.#actorWatch.timer(now, token, out);
     }
   }
 
@@ -540,7 +540,7 @@ export class Replica {
     const first = chunks[0];
     if (first === undefined) return;
     assert(first.count === chunks.length, "a commit hands over all of its chunks");
-    if (first.actor === this.#region?.author) {
+    if (first.actor === this.#region?.actor) {
       this.#region.committed(now, chunks, summary, out, busy);
       return;
     }
@@ -591,15 +591,15 @@ export class Replica {
       name,
       members: this.membership,
       sides: this.#sides,
-      authors: this.#authors,
-      author: this.#actor,
+      actors: this.#actors,
+      actor: this.#actor,
       stallOf: (member) => this.stallOf(member),
       holdings,
       state,
       config,
       rng,
       chunks,
-      authorWatch: this.#authorWatch,
+      actorWatch: this.#actorWatch,
       collector: this.#collector,
       moves,
       generation: this.#regions++,
@@ -616,11 +616,11 @@ export class Replica {
     const before = out.length;
     this.membership.move(region);
     this.#collector.leftRegion();
-    this.#authorWatch.replaced(now, this.#actor, out);
+    this.#actorWatch.replaced(now, this.#actor, out);
     this.#passOnMembers(now, before, out);
     if (summary === undefined) return;
     this.#all.state.update(summary);
-    // Others may learn of the move a little later (`AuthorWatch`).
+    // Others may learn of the move a little later (`ActorWatch`).
     this.#enterRegion(region, summary, [], false).start(now, out);
   }
 
@@ -648,7 +648,7 @@ export class Replica {
       const effect = out[i] as Effect;
       if (effect.type !== "notify") continue;
       const { notice } = effect;
-      this.#authors.membersChanged();
+      this.#actors.membersChanged();
       if (notice.type === "member") {
         this.#watch?.memberChanged(now, notice, out);
         this.records.memberChanged(now, notice);
@@ -669,7 +669,7 @@ export class Replica {
 
   #met(now: Now, about: Address, out: Effect[]): void {
     const member = this.membership.identityOf(about);
-    if (member !== undefined) this.#authorWatch.met(now, member, out);
+    if (member !== undefined) this.#actorWatch.met(now, member, out);
   }
 }
 
@@ -685,7 +685,7 @@ function splitHoldings({
   return [holdings.filter((held) => !isRegions(held)), holdings.filter(isRegions)];
 }
 
-/** The id of an author that does not exist. */
+/** The id of an actor that does not exist. */
 function nobody(rng: Rng): ActorId {
   const words = rng.fork("nobody");
   const word = (): string => words.uint32().toString(16).padStart(8, "0");

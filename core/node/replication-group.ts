@@ -29,14 +29,14 @@ export interface GroupOptions {
   readonly members: Members & Peers;
   readonly sides: Sides;
   readonly stallOf?: StallOf | undefined;
-  readonly authors: SyncOptions["authors"];
+  readonly actors: SyncOptions["actors"];
   readonly ledger: Ledger;
   readonly state: StateView;
   readonly ids: IdSource;
   readonly config: ReplicaConfig;
   readonly rng: Rng;
   readonly chunks: ChunkPool | undefined;
-  readonly authorWatch: SyncOptions["authorWatch"];
+  readonly actorWatch: SyncOptions["actorWatch"];
   readonly serves?: SyncOptions["serves"];
 }
 
@@ -50,7 +50,7 @@ export class ReplicationGroup {
   readonly #intake: PushIntake;
 
   constructor(options: GroupOptions) {
-    const { self, members, sides, ledger, state, ids, config, rng, chunks, authorWatch } = options;
+    const { self, members, sides, ledger, state, ids, config, rng, chunks, actorWatch } = options;
     this.ledger = ledger;
     this.state = state;
     this.#inbox = new Inbox(ledger, config.sync, ids, chunks);
@@ -65,10 +65,10 @@ export class ReplicationGroup {
       sides,
       forward: (now, chunk, out) =>
         this.broadcast.forward(now, chunk, (member) => !sides.wasApart(now, member), out),
-      authors: options.authors,
+      actors: options.actors,
       stallOf: options.stallOf,
       serves: options.serves,
-      authorWatch,
+      actorWatch,
       batching: this.#batching,
       config: config.sync,
       rng: rng.fork("sync"),
@@ -143,7 +143,7 @@ export class ReplicationGroup {
   }
 
   /**
-   * A version that overtook earlier ones of its author leaves a gap. If those were lost, the node has to ask for them.
+   * A version that overtook earlier ones of its actor leaves a gap. If those were lost, the node has to ask for them.
    */
   #noteGaps(now: Now, received: Received | null, out: Effect[]): void {
     const { lastPusher } = this.#intake;

@@ -11,7 +11,7 @@ import type { Value } from "../crdt/value.ts";
 import type { Collection } from "./collection.ts";
 
 /**
- * One piece of a version. Its author splits the version once, so a chunk's bytes are the same on every node for ever. A
+ * One piece of a version. Its actor splits the version once, so a chunk's bytes are the same on every node for ever. A
  * version is `count` chunks, indexes 0 to count−1; most have one.
  */
 export interface Chunk {
@@ -24,7 +24,7 @@ export interface Chunk {
   /** Encoded row changes (`core/wire/changes.ts`). Opaque to the protocol. */
   readonly payload: Uint8Array;
   /**
-   * The author's proof that the chunk is its own, at most `maxSealBytes`; absent where nothing is
+   * The actor's proof that the chunk is its own, at most `maxSealBytes`; absent where nothing is
    * signed. Opaque to protocol and stores, which carry it with the chunk wherever it goes.
    */
   readonly seal?: Uint8Array;
@@ -147,7 +147,7 @@ export interface ReceiveOutcome {
   readonly late?: readonly VersionOutcome[];
   /** How many more versions were applied than `late` has room for. */
   readonly unlisted?: number;
-  /** The authors whose versions have left the stage. */
+  /** The actors whose versions have left the stage. */
   readonly unstaged?: readonly Unstaged[];
   /**
    * How many stamps were ahead of the wall clock by more than the drift bound. They were merged, but did not advance
@@ -157,11 +157,11 @@ export interface ReceiveOutcome {
   readonly summary: StoreSummary;
 }
 
-/** What a store holds of an author after some of its versions have left the stage. */
+/** What a store holds of an actor after some of its versions have left the stage. */
 export interface Unstaged {
   readonly actor: ActorId;
   readonly held: readonly (readonly [from: number, to: number])[];
-  /** Whether other versions of the author are still staged. */
+  /** Whether other versions of the actor are still staged. */
   readonly hasMore: boolean;
 }
 
@@ -171,15 +171,15 @@ export interface Delivery {
   readonly overwritten: readonly VersionRange[];
   /** Versions that, with those held, make up a peer's whole state. The staged ones are applied with the markers. */
   readonly vouched?: readonly VersionRange[];
-  /** Authors whose staged versions can never be applied. They are listed and dropped. */
+  /** Actors whose staged versions can never be applied. They are listed and dropped. */
   readonly abandoned?: readonly ActorId[];
-  /** Revoked authors, whose staged versions are dropped without being listed. */
+  /** Revoked actors, whose staged versions are dropped without being listed. */
   readonly discarded?: readonly ActorId[];
   /** Set if the versions write regional tables. */
   readonly region?: string;
 }
 
-/** One author's staged versions, and what the first of them waits for. */
+/** One actor's staged versions, and what the first of them waits for. */
 export interface WaitingWrites {
   readonly actor: ActorId;
   readonly versions: number;
@@ -191,7 +191,7 @@ export interface WaitingWrites {
 }
 
 /**
- * Applies each author's versions in order. One that arrives too early is *staged*: stored, but neither applied nor counted
+ * Applies each actor's versions in order. One that arrives too early is *staged*: stored, but neither applied nor counted
  * as held. `runStore` goes through the gate, whereas `Store.receive` itself merges in any order.
  */
 export interface VersionGate {
@@ -242,7 +242,7 @@ export interface Store {
   readonly gate: VersionGate;
   readonly actor: ActorId;
   /**
-   * The author of this store's writes to regional tables (`region.ts`). A transaction writes only regional tables, or
+   * The actor of this store's writes to regional tables (`region.ts`). A transaction writes only regional tables, or
    * none.
    */
   readonly regionalActor: ActorId;
@@ -341,7 +341,7 @@ export interface Store {
    */
   mayLeaveRegion(wallMs: number, upTo: number): boolean;
   /**
-   * Drops all data of the current region, and its era, and joins `region`. The store must not have written under its current author
+   * Drops all data of the current region, and its era, and joins `region`. The store must not have written under its current actor
    * yet.
    */
   enterRegion(region: string): void;

@@ -1,9 +1,9 @@
 /**
- * When two nodes have written as one author, the other members may hold either node's transaction under a given version
- * number, and never ask for the other one. So a node that has taken a fresh author writes its versions again under the
+ * When two nodes have written as one actor, the other members may hold either node's transaction under a given version
+ * number, and never ask for the other one. So a node that has taken a fresh actor writes its versions again under the
  * new one. They keep their stamps, so they overwrite nothing that was written since.
  *
- * Increments of counters are left out: they are in the totals of the shared author, and would count twice.
+ * Increments of counters are left out: they are in the totals of the shared actor, and would count twice.
  */
 import type { ActorId } from "../base/ids.ts";
 import { inRegionOf } from "./region.ts";
@@ -27,12 +27,12 @@ export function writeAgain(
   wallMs: number,
   seal: (chunk: Chunk) => Chunk = (chunk) => chunk,
 ): { readonly chunks: readonly Chunk[]; readonly summary: StoreSummary }[] {
-  // The node wrote regional tables under a second author.
-  const authors = [
+  // The node wrote regional tables under a second actor.
+  const actors = [
     [former, store.actor],
     [inRegionOf(store.regionalActor, former), store.regionalActor],
   ] as const;
-  const again = authors.flatMap(([from, to]) =>
+  const again = actors.flatMap(([from, to]) =>
     writtenSince(store, from, sinceMs).map((chunks, i) => {
       return chunks.map((chunk) => seal(renumbered(chunk, to, i + 1)));
     }),
@@ -42,7 +42,7 @@ export function writeAgain(
   return again.map((chunks) => ({ chunks, summary }));
 }
 
-/** The author's versions since `sinceMs`, ascending. */
+/** The actor's versions since `sinceMs`, ascending. */
 function writtenSince(store: Store, actor: ActorId, sinceMs: number): Chunk[][] {
   const versions = new Map<number, Chunk[]>();
   let bytes = 0;

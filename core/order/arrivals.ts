@@ -6,7 +6,7 @@ import type { Chunk, Store } from "../node/store.ts";
 import type { OrderPort } from "./port.ts";
 
 export class Arrivals {
-  /** By author and version, the new chunks. The store has the other chunks of a large version as parts. */
+  /** By actor and version, the new chunks. The store has the other chunks of a large version as parts. */
   readonly complete = new Map<ActorId, Map<number, Chunk[]>>();
   /** The chunks that can change no row: of versions that are held, incomplete or contradictory. */
   readonly others: Chunk[] = [];

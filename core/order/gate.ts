@@ -1,6 +1,6 @@
 /**
  * The gate stands between the protocol and a store, whose own merge takes versions in any order. It lets a version in
- * only when the store then shows a state that the version's author had (`DESIGN.md`).
+ * only when the store then shows a state that the version's actor had (`DESIGN.md`).
  */
 import type { ActorId } from "../base/ids.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
@@ -54,13 +54,13 @@ export class Gate implements VersionGate {
   }
 
   staged(): VersionRange[] {
-    return [...this.#stage.authors].flatMap(([actor, versions]) =>
+    return [...this.#stage.actors].flatMap(([actor, versions]) =>
       versions.ranges().map(([from, to]) => ({ actor, from, to })),
     );
   }
 
   waiting(): WaitingWrites[] {
-    const all = [...this.#stage.authors].map(([actor, { count }]) => {
+    const all = [...this.#stage.actors].map(([actor, { count }]) => {
       const sinceMs = this.#port.stagedSince(actor);
       return { actor, versions: count, sinceMs, ...this.#awaitedBy(actor) };
     });
@@ -70,7 +70,7 @@ export class Gate implements VersionGate {
   /** Drops the staged versions of a region that the store leaves. */
   leaveRegion(region: string): void {
     const mark = markOf(region);
-    for (const actor of this.#stage.authors.keys())
+    for (const actor of this.#stage.actors.keys())
       if (isOfRegion(actor, mark)) this.#stage.removeAll(actor);
     this.reset();
   }
@@ -95,40 +95,40 @@ export class Gate implements VersionGate {
     const arrivals = new Arrivals(store, this.#port, chunks);
     const intake = new Intake(this.#port, stage, this.#needs, arrivals, batch);
     for (const chunk of arrivals.others) batch.add(chunk);
-    const authors = [...arrivals.complete.keys()];
-    for (const actor of this.#stagedAuthors(store, delivery))
-      if (!arrivals.complete.has(actor)) authors.push(actor);
-    intake.advance(authors);
+    const actors = [...arrivals.complete.keys()];
+    for (const actor of this.#stagedActors(store, delivery))
+      if (!arrivals.complete.has(actor)) actors.push(actor);
+    intake.advance(actors);
     intake.stageRest(wallMs);
     if (vouched.length + overwritten.length > 0) {
       intake.applyVouched(vouched, overwritten);
-      intake.advance(authors);
+      intake.advance(actors);
     }
     this.#quarantinedBirths = batch.quarantinedBirths;
-    const unstaged = this.#unstage(wallMs, authors, delivery, batch.invalid);
+    const unstaged = this.#unstage(wallMs, actors, delivery, batch.invalid);
     return outcomeOf(store, batch, unstaged);
   }
 
   /** Shared and regional versions have separate ledgers, and each learns only from the answers to its own requests. */
-  #stagedAuthors(store: Store, { region }: Delivery): ActorId[] {
-    const { authors } = this.#stage;
-    if (authors.size === 0) return [];
+  #stagedActors(store: Store, { region }: Delivery): ActorId[] {
+    const { actors } = this.#stage;
+    if (actors.size === 0) return [];
     const mark = markOf(store.region);
     const isRegional = region !== undefined;
-    return [...authors.keys()].filter((actor) => isOfRegion(actor, mark) === isRegional);
+    return [...actors.keys()].filter((actor) => isOfRegion(actor, mark) === isRegional);
   }
 
   /** Removes the versions that were applied or are given up. */
   #unstage(
     wallMs: number,
-    authors: readonly ActorId[],
+    actors: readonly ActorId[],
     { vouched = [], abandoned = [], discarded = [] }: Delivery,
     invalid: readonly ActorId[],
   ): Unstaged[] {
     const stage = this.#stage;
     const dropped = abandoned.length + discarded.length + invalid.length;
-    if (stage.authors.size + vouched.length + dropped === 0) return [];
-    const changed = stage.removeHeld(authors);
+    if (stage.actors.size + vouched.length + dropped === 0) return [];
+    const changed = stage.removeHeld(actors);
     for (const actor of abandoned)
       this.#port.listAbandoned(wallMs, stage.chunks(actor, 1, Number.MAX_SAFE_INTEGER));
     for (const actor of [...abandoned, ...discarded, ...invalid]) {
@@ -141,7 +141,7 @@ export class Gate implements VersionGate {
     if (changed.length === 0) return [];
     return [...new Set(changed)].map((actor) => {
       const held = this.#port.heldOf(actor)?.ranges() ?? [];
-      return { actor, held, hasMore: stage.authors.has(actor) };
+      return { actor, held, hasMore: stage.actors.has(actor) };
     });
   }
 

@@ -1,6 +1,6 @@
 /**
  * Keeps order around quarantined versions (OR05). They count as held, so that a canary table or a missing column does not
- * stop everything else that their author writes. Within the tables that they write, nothing may overtake them.
+ * stop everything else that their actor writes. Within the tables that they write, nothing may overtake them.
  */
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
@@ -90,7 +90,7 @@ function obstacleTo(table: HeldTable, update: RowChange, stamp: Hlc): Obstacle |
 export interface Footprint {
   /** The tables that it holds back in quarantine. Never that of the schema, whose rows are what ends a quarantine. */
   readonly tables: readonly string[];
-  /** The versions that began the named lives which it updates: of each other author, the last. */
+  /** The versions that began the named lives which it updates: of each other actor, the last. */
   readonly inserts: readonly VersionName[];
 }
 
@@ -120,7 +120,7 @@ export function inReleaseOrder<Version extends Head>(
   footprint: (version: Version) => Footprint,
 ): Version[] {
   const sorted = versions.toSorted((a, b) => a.version - b.version);
-  const byAuthor = [...Map.groupBy(sorted, ({ actor }) => actor).values()];
-  const streams = byAuthor.map((own) => own.values());
+  const byActor = [...Map.groupBy(sorted, ({ actor }) => actor).values()];
+  const streams = byActor.map((own) => own.values());
   return [...inMergeOrder(streams, (version) => footprint(version).inserts)];
 }

@@ -1,4 +1,4 @@
-/** One request's passage through the gate: merges each author's versions as far as they are in order, and stages the rest. */
+/** One request's passage through the gate: merges each actor's versions as far as they are in order, and stages the rest. */
 import type { ActorId } from "../base/ids.ts";
 import type { Chunk, VersionRange } from "../node/store.ts";
 import { VersionSet } from "../sync/version-set.ts";
@@ -14,7 +14,7 @@ import type { OrderPort } from "./port.ts";
 import type { Stage } from "./stage.ts";
 import { Lookahead } from "./lookahead.ts";
 
-/** What an author's next version was last found to need. */
+/** What an actor's next version was last found to need. */
 export type Needs = Map<ActorId, { readonly version: number; readonly need: Need }>;
 
 /** A larger version has enough rows for a lookup of its own, and would take much memory if it were kept decoded. */
@@ -38,11 +38,11 @@ export class Intake {
     this.#ahead = small.length > 1 ? new Lookahead(port, small) : null;
   }
 
-  /** Merges all versions of these authors that need nothing more (OR01 to OR03). */
-  advance(authors: readonly ActorId[]): void {
+  /** Merges all versions of these actors that need nothing more (OR01 to OR03). */
+  advance(actors: readonly ActorId[]): void {
     const admitted = new Map<ActorId, number>();
-    // One author's version may be what another's needs.
-    for (let left = authors; left.length > 0; ) {
+    // One actor's version may be what another's needs.
+    for (let left = actors; left.length > 0; ) {
       let hasMoved = false;
       for (const actor of left) while (this.#admitNext(actor, admitted)) hasMoved = true;
       left = hasMoved ? left.filter((actor) => this.#needs.has(actor)) : [];
@@ -68,9 +68,9 @@ export class Intake {
 
   /** Merges the staged versions among `vouched` and the markers in one transaction, whatever they seem to need (OR04). */
   applyVouched(vouched: readonly VersionRange[], overwritten: readonly VersionRange[]): void {
-    const byAuthor = Map.groupBy(VersionSet.of(vouched).ranges(), ({ actor }) => actor);
+    const byActor = Map.groupBy(VersionSet.of(vouched).ranges(), ({ actor }) => actor);
     const chunks = inMergeOrder(
-      byAuthor.values().map((ranges) => this.#stagedIn(ranges)),
+      byActor.values().map((ranges) => this.#stagedIn(ranges)),
       (chunk) => (namesLives(chunk.payload) ? footprintOf([chunk]).inserts : []),
     );
     const { value: first } = chunks.next();
@@ -90,8 +90,8 @@ export class Intake {
   }
 
   /**
-   * Admits the author's next version, or all between two brackets.
-   * @param admitted each author's last version that went into the batch
+   * Admits the actor's next version, or all between two brackets.
+   * @param admitted each actor's last version that went into the batch
    * @returns false if they must wait
    */
   #admitNext(actor: ActorId, admitted: Map<ActorId, number>): boolean {
@@ -175,7 +175,7 @@ export class Intake {
   }
 }
 
-/** The small versions of those authors whose next version has arrived. */
+/** The small versions of those actors whose next version has arrived. */
 function smallChunks(port: OrderPort, arrivals: Arrivals): Chunk[] {
   const small: Chunk[] = [];
   for (const [actor, versions] of arrivals.complete) {
@@ -186,7 +186,7 @@ function smallChunks(port: OrderPort, arrivals: Arrivals): Chunk[] {
   return small;
 }
 
-/** The author's first version after `after` that is not held. A database of an earlier release may hold later ones. */
+/** The actor's first version after `after` that is not held. A database of an earlier release may hold later ones. */
 export function nextVersion(port: OrderPort, actor: ActorId, after = 0): number {
   const held = port.heldOf(actor);
   const head = held?.max ?? 0;

@@ -19,7 +19,7 @@ export class MergeBatch {
   /** How many more versions were applied than `late` lists. */
   unlisted = 0;
   farFuture = 0;
-  /** The authors of staged versions that turned out to be invalid. */
+  /** The actors of staged versions that turned out to be invalid. */
   readonly invalid: ActorId[] = [];
   /** The inserts that were merged together with a version that was quarantined. */
   quarantinedBirths: Births | null;

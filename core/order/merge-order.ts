@@ -1,5 +1,5 @@
 /**
- * The order in which versions of several authors are merged at once, so that a store quarantines an insert before it gets
+ * The order in which versions of several actors are merged at once, so that a store quarantines an insert before it gets
  * the updates of that row (OR05).
  */
 import { Heap } from "../base/heap.ts";
@@ -10,7 +10,7 @@ import type { VersionName } from "../wire/changes.ts";
 
 export type Head = Pick<Chunk, "actor" | "version" | "hlc">;
 
-interface Author<Item> {
+interface Actor<Item> {
   next: Item | undefined;
   readonly rest: Iterator<Item, undefined>;
   /** The inserts that `next` may still have to follow; null until it is its turn. */
@@ -18,57 +18,57 @@ interface Author<Item> {
 }
 
 /**
- * Interleaves the authors' versions, or their chunks. They go by stamp, which is all that is known of a life without a name.
- * A wrong clock makes stamps mislead, so the inserts that an item names are brought forward, with their authors' earlier items.
- * @param streams one for each author, in the order of its versions
+ * Interleaves the actors' versions, or their chunks. They go by stamp, which is all that is known of a life without a name.
+ * A wrong clock makes stamps mislead, so the inserts that an item names are brought forward, with their actors' earlier items.
+ * @param streams one for each actor, in the order of its versions
  * @param insertsOf the versions that began the named lives which an item updates
  */
 export function* inMergeOrder<Item extends Head>(
   streams: Iterable<Iterator<Item, undefined>>,
   insertsOf: (item: Item) => readonly VersionName[],
 ): Generator<Item, undefined> {
-  const authors = new Map<ActorId, Author<Item>>();
+  const actors = new Map<ActorId, Actor<Item>>();
   const heads = new Heap<Item>((a, b) => compareHlc(a.hlc, b.hlc) || compareIds(a.actor, b.actor));
-  const advance = (author: Author<Item>): void => {
-    const { next: former } = author;
-    author.next = author.rest.next().value;
-    author.inserts = null;
-    if (author.next !== undefined) {
-      authors.set(author.next.actor, author);
-      heads.push(author.next);
-    } else if (former !== undefined) authors.delete(former.actor);
+  const advance = (actor: Actor<Item>): void => {
+    const { next: former } = actor;
+    actor.next = actor.rest.next().value;
+    actor.inserts = null;
+    if (actor.next !== undefined) {
+      actors.set(actor.next.actor, actor);
+      heads.push(actor.next);
+    } else if (former !== undefined) actors.delete(former.actor);
   };
   for (const rest of streams) advance({ next: undefined, rest, inserts: null });
 
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
-    const first = authors.get(head.actor);
+    const first = actors.get(head.actor);
     // It has been brought forward.
     if (first?.next !== head) continue;
     const waiting = [first];
-    for (let author = waiting.at(-1); author !== undefined; author = waiting.at(-1)) {
-      const item = author.next as Item;
-      author.inserts ??= authors.size > 1 ? [...insertsOf(item)] : [];
-      const inserter = pendingInserter(author.inserts, authors);
+    for (let actor = waiting.at(-1); actor !== undefined; actor = waiting.at(-1)) {
+      const item = actor.next as Item;
+      actor.inserts ??= actors.size > 1 ? [...insertsOf(item)] : [];
+      const inserter = pendingInserter(actor.inserts, actors);
       if (inserter !== undefined) {
         waiting.push(inserter);
         continue;
       }
       yield item;
-      advance(author);
+      advance(actor);
       waiting.pop();
     }
   }
 }
 
-/** An author that has yet to give one of these inserts. Removes from the list those that need no wait. */
+/** An actor that has yet to give one of these inserts. Removes from the list those that need no wait. */
 function pendingInserter<Item extends Head>(
   inserts: VersionName[],
-  authors: ReadonlyMap<ActorId, Author<Item>>,
-): Author<Item> | undefined {
+  actors: ReadonlyMap<ActorId, Actor<Item>>,
+): Actor<Item> | undefined {
   for (let insert = inserts.at(-1); insert !== undefined; insert = inserts.at(-1)) {
-    const author = authors.get(insert.actor);
-    // An author that is waiting already closes a cycle, which only damaged versions can form.
-    if (author?.inserts === null && (author.next as Item).version <= insert.version) return author;
+    const actor = actors.get(insert.actor);
+    // An actor that is waiting already closes a cycle, which only damaged versions can form.
+    if (actor?.inserts === null && (actor.next as Item).version <= insert.version) return actor;
     inserts.pop();
   }
   return undefined;

@@ -1,4 +1,4 @@
-/** Finds what an author's next versions need from other authors: a row that they update, or a table that they write. */
+/** Finds what an actor's next versions need from other actors: a row that they update, or a table that they write. */
 import { birthOf } from "../crdt/life.ts";
 import type { TableRules } from "../crdt/table-rules.ts";
 import type { Chunk } from "../node/store.ts";

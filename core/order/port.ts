@@ -41,13 +41,13 @@ export interface OrderPort extends TableView {
 
   /** The versions of all stored segments. */
   segments(): Iterable<VersionRange>;
-  /** When the author's first staged version arrived, by the wall clock. */
+  /** When the actor's first staged version arrived, by the wall clock. */
   stagedSince(actor: ActorId): number;
   /** Stores the segments in one transaction, and drops the parts of their versions. */
   addSegments(wallMs: number, segments: Iterable<Segment>): void;
   /** The segment with this chunk, which must be staged. */
   readSegment(actor: ActorId, version: number, index: number): Segment;
-  /** Removes each author's segments that end at or before its version, in one transaction. */
+  /** Removes each actor's segments that end at or before its version, in one transaction. */
   removeSegments(upTo: ReadonlyMap<ActorId, number>): void;
   /** Lists the writes of versions that are about to be dropped from the stage. */
   listAbandoned(wallMs: number, chunks: Iterable<Chunk>): void;
@@ -60,5 +60,5 @@ export interface Parts {
   readonly have: IntervalSet;
 }
 
-/** One chunk of a large version, or consecutive versions of one author that have one chunk each. Never empty. */
+/** One chunk of a large version, or consecutive versions of one actor that have one chunk each. Never empty. */
 export type Segment = readonly Chunk[];

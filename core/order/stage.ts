@@ -12,9 +12,9 @@ import type { OrderPort, Segment } from "./port.ts";
 
 export class Stage {
   readonly #port: OrderPort;
-  /** Authors without staged versions have no entry. */
+  /** Actors without staged versions have no entry. */
   readonly #versions = new Map<ActorId, IntervalSet>();
-  /** The segment read last of each author, since versions are read in sequence. */
+  /** The segment read last of each actor, since versions are read in sequence. */
   readonly #cache = new Map<ActorId, Segment>();
 
   constructor(port: OrderPort) {
@@ -22,7 +22,7 @@ export class Stage {
     for (const range of port.segments()) this.#index(range);
   }
 
-  get authors(): ReadonlyMap<ActorId, IntervalSet> {
+  get actors(): ReadonlyMap<ActorId, IntervalSet> {
     return this.#versions;
   }
 
@@ -47,7 +47,7 @@ export class Stage {
     return chunk;
   }
 
-  /** The chunks of the author's staged versions from `from` to `to`, in order. */
+  /** The chunks of the actor's staged versions from `from` to `to`, in order. */
   *chunks(actor: ActorId, from: number, to: number): Generator<Chunk, undefined> {
     for (const [low, high] of this.#versions.get(actor)?.within(from, to) ?? []) {
       for (let version = low; version <= high; version++) {
@@ -58,10 +58,10 @@ export class Stage {
     }
   }
 
-  /** Removes these authors' versions that the store holds by now. @returns the authors that had any */
-  removeHeld(authors: readonly ActorId[]): ActorId[] {
+  /** Removes these actors' versions that the store holds by now. @returns the actors that had any */
+  removeHeld(actors: readonly ActorId[]): ActorId[] {
     const upTo = new Map<ActorId, number>();
-    for (const actor of authors) {
+    for (const actor of actors) {
       const versions = this.#versions.get(actor);
       const held = this.#port.heldOf(actor);
       if (versions === undefined || held === undefined || versions.removeAll(held) === 0) continue;

@@ -13,7 +13,7 @@ import { schemaTable } from "../schema/schema-rows.ts";
 /** The `kind` of these rows. Their `name` is NULL, so that no release takes them for a part of the schema. */
 export const appliedKind = "applied";
 
-/** A write, or an author's increments up to a stamp and a running total. */
+/** A write, or an actor's increments up to a stamp and a running total. */
 type Mark = readonly [name: string, upTo: string, total: string];
 
 /** The record of one entry. It holds no key and no value, since it is kept for ever. */
@@ -45,7 +45,7 @@ export interface Remaining {
   readonly record: Applied;
 }
 
-/** The last increment of an author that the row has. */
+/** The last increment of an actor that the row has. */
 export type Counted = (
   column: string,
   actor: string,
@@ -102,7 +102,7 @@ export function stampOf({ cells, stamp }: LeftOutSource, column: string): string
   return cells.find(([id]) => id === column)?.[1] ?? stamp;
 }
 
-/** The part of the increments that follows all these points in the author's running total. Null if none does. */
+/** The part of the increments that follows all these points in the actor's running total. Null if none does. */
 function uncounted(
   { after, upTo, amount, total }: Increments,
   points: readonly ReturnType<Counted>[],

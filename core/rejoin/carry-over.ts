@@ -26,7 +26,7 @@ const nothing: CarriedOver = { versions: [], leftOut: [] };
 
 /**
  * @param from the store that was left behind
- * @param into a snapshot of another node's store, under an author that has written nothing yet
+ * @param into a snapshot of another node's store, under an actor that has written nothing yet
  * @param sealOf needed where versions are signed
  * @param voided versions of revoked members, which are left behind
  */
@@ -72,8 +72,8 @@ function copyOrRewrite(
       copyVersions(from, into, wallMs, missing);
       return nothing;
     }
-    // What builds on a void version cannot be taken as it is, and neither can its author's later versions.
-    if (asTheyAre && copyInOrder(from, into, wallMs, missing, how.author !== undefined))
+    // What builds on a void version cannot be taken as it is, and neither can its actor's later versions.
+    if (asTheyAre && copyInOrder(from, into, wallMs, missing, how.actor !== undefined))
       return nothing;
     const unseen = findUnseen(from, into, wallMs, { ...how, versions, sealOf, revoked });
     return rejoin(unseen) ?? writeUnseen(unseen);
@@ -97,7 +97,7 @@ function copyOrRewrite(
     versions,
     copied = 0,
     leftOut,
-  } = carry(ofRegion, asTheyAre, { author: into.regionalActor });
+  } = carry(ofRegion, asTheyAre, { actor: into.regionalActor });
   return {
     versions: [...shared.versions, ...versions],
     copied: (shared.copied ?? 0) + copied,

@@ -1,4 +1,4 @@
-/** Writes versions into a snapshot, under the fresh author of the node that is rebuilt from it. */
+/** Writes versions into a snapshot, under the fresh actor of the node that is rebuilt from it. */
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import { bracket } from "../order/brackets.ts";
@@ -23,7 +23,7 @@ export class FreshVersions {
   readonly #seal: (chunk: Chunk) => Chunk;
   #last: Hlc | null = null;
 
-  /** @param actor an author that has written nothing yet */
+  /** @param actor an actor that has written nothing yet */
   constructor(into: Store, actor: ActorId, wallMs: number, seal: (chunk: Chunk) => Chunk) {
     this.#into = into;
     this.#actor = actor;

@@ -59,7 +59,7 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
 function mayCopy({ into, held, missing, versions, revoked, rows, sealOf }: Unseen): boolean {
   if (revoked.size > 0) return false;
   if (versions.some(({ actor, isAbridged }) => isAbridged && sealOf(actor) === null)) return false;
-  // An earlier rebuild has written some versions again. Their authors' later versions could not follow in order.
+  // An earlier rebuild has written some versions again. Their actors' later versions could not follow in order.
   const theirs = VersionSet.heldIn(into.holdings());
   if (held.without(theirs).count > missing.count) return false;
   const known = new KnownVersions(theirs);

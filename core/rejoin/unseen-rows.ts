@@ -45,7 +45,7 @@ export interface Sides {
   readonly hasPurgedApart: boolean;
   /** What the snapshot has had of that store's lives without a name, and the reverse. */
   readonly unnamed: Readonly<Record<"ours" | "theirs", UnnamedLives>>;
-  /** The authors of void versions that it has applied. */
+  /** The actors of void versions that it has applied. */
   readonly revoked: ReadonlySet<string>;
 }
 

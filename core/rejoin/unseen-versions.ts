@@ -78,7 +78,7 @@ function entryOf(
 
 /**
  * Adds the writes of the `stripped` versions from the rows of `from`. Earlier releases dropped a version's number too;
- * such a write is added if it is later than all of its author's in `into`.
+ * such a write is added if it is later than all of its actor's in `into`.
  */
 function addFromRows(
   versions: Map<string, UnseenVersion>,
@@ -88,11 +88,11 @@ function addFromRows(
 ): void {
   const numbers = strippedIn(from);
   if (numbers.size === 0) return;
-  const authors = new Set(stripped.ranges().map(({ actor }) => actor));
+  const actors = new Set(stripped.ranges().map(({ actor }) => actor));
   const latest = new Map<ActorId, Hlc>();
   const isLater = ({ actor, hlc }: Stamp): boolean => {
     const known = latest.get(actor);
-    return authors.has(actor) && (known === undefined || compareHlc(hlc, known) > 0);
+    return actors.has(actor) && (known === undefined || compareHlc(hlc, known) > 0);
   };
   for (const { slots } of allRows(into)) {
     for (const stamp of slots.flatMap(stampsOf))

@@ -28,10 +28,10 @@ export type SealOf = (actor: ActorId) => Seal | null;
 export interface UnseenOptions {
   /** The versions to consider. Default: all, of which none may be regional. */
   readonly versions?: VersionSet;
-  /** The snapshot's fresh author for these versions. */
-  readonly author?: ActorId;
+  /** The snapshot's fresh actor for these versions. */
+  readonly actor?: ActorId;
   readonly sealOf?: SealOf | undefined;
-  /** The authors of void versions that `from` has applied. */
+  /** The actors of void versions that `from` has applied. */
   readonly revoked?: ReadonlySet<ActorId>;
 }
 
@@ -61,7 +61,7 @@ export function findUnseen(
 ): Unseen {
   const {
     versions: held = VersionSet.heldIn(from.holdings()),
-    author = into.actor,
+    actor = into.actor,
     sealOf = () => (chunk) => chunk,
     revoked = new Set<ActorId>(),
   } = options;
@@ -69,7 +69,7 @@ export function findUnseen(
   const missing = held.without(known);
   const versions = readUnseen(from, into, missing.ranges());
   const hasPurgedApart = missing.common(VersionSet.of(allStable(from.collection))).count > 0;
-  const isRegional = author !== into.actor;
+  const isRegional = actor !== into.actor;
   const mark = markOf(into.region);
   const theirs = VersionSet.heldIn(into.holdings()).filter(
     ({ actor }) => isOfRegion(actor, mark) === isRegional,
@@ -91,7 +91,7 @@ export function findUnseen(
     missing,
     versions,
     rows: new UnseenRows(from, into, versions, sides),
-    fresh: new FreshVersions(into, author, wallMs, sealOf(author) as Seal),
+    fresh: new FreshVersions(into, actor, wallMs, sealOf(actor) as Seal),
     sealOf,
   };
 }

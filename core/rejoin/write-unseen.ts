@@ -1,6 +1,6 @@
 /**
  * Carries over the versions of a rebuilt node that cannot be taken as they are (`rejoin.ts`). Their changes are written again
- * as versions of the node's fresh author, with their old stamps, and only as far as CT06 allows. The rest is listed
+ * as versions of the node's fresh actor, with their old stamps, and only as far as CT06 allows. The rest is listed
  * (`left-out.ts`).
  */
 import type { Hlc } from "../clock/hlc.ts";
@@ -53,7 +53,7 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
   }
   if (unseen.hasPurgedApart) {
     const deletes = [...unseen.purgedUnnamed, ...findPurgedLives(from, into, unseen.isRegional)];
-    // A purged delete has no author any more, and may be a revoked member's.
+    // A purged delete has no actor any more, and may be a revoked member's.
     const isSure = unseen.revoked.size === 0;
     if (isSure && deletes.length > 0) {
       open();
@@ -63,13 +63,13 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
     listSuspected(unseen, [...(isSure ? [] : deletes), ...unseen.maybePurged], sorting.leftOut);
   }
   if (isOpen) fresh.bracket();
-  const authors = new Set(versions.map((one) => one.actor));
+  const actors = new Set(versions.map((one) => one.actor));
   // The receipts of an earlier rebuild stay as they are.
   const receipts = dealtWith
     .ranges()
     .map(
       (range): VersionRange =>
-        mayBeReceipt(range) && !authors.has(range.actor) ? range : receiptFor(range),
+        mayBeReceipt(range) && !actors.has(range.actor) ? range : receiptFor(range),
     );
   if (receipts.length > 0) into.receive(wallMs, [], receipts);
   return { versions: fresh.written, leftOut: sorting.leftOut.entries };

@@ -92,7 +92,7 @@ export function mergedIncrement(
 }
 
 /**
- * What void deletes and inserts have taken from a counter. All increments stay in it, also void ones, since only their authors
+ * What void deletes and inserts have taken from a counter. All increments stay in it, also void ones, since only their actors
  * take those back.
  * @param since the row's writes after its last insert that counts
  */

@@ -30,7 +30,7 @@ export interface RestoredCell {
   readonly stamp: Hlc;
 }
 
-/** An increment that its author is to take back, or to add again. */
+/** An increment that its actor is to take back, or to add again. */
 export interface Increment {
   readonly actor: ActorId;
   readonly version: number;

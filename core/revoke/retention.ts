@@ -1,6 +1,6 @@
 /**
  * Decides which overwritten versions keep their content (RV07). What overwrote them may turn out to be void, if the
- * other side of a partition has revoked its author. They then count again, and this node may have the only copy.
+ * other side of a partition has revoked its actor. They then count again, and this node may have the only copy.
  */
 
 /** A point in a store's history. */

@@ -47,13 +47,13 @@ export function nextStatement(node: Revocations, now: Now, name: string): Statem
   const { nameOf, replica } = node.host;
   const region = markOf(replica.membership.identity.region);
   const [known, atMs] = [node.get(name), Math.floor(now.wallMs)];
-  if (known === undefined) return { name, generation: 0, atMs, region, authors: [], kept: [] };
-  // A node has no credential of an author whose versions all came as markers. That may be the host.
+  if (known === undefined) return { name, generation: 0, atMs, region, actors: [], kept: [] };
+  // A node has no credential of an actor whose versions all came as markers. That may be the host.
   const held = node.held(true).filter(({ actor }) => (nameOf(actor) ?? name) === name);
   const own = held.flatMap(({ actor }) => (nameOf(actor) === name ? actor : []));
-  const authors = [...new Set([...known.authors, ...own])];
+  const actors = [...new Set([...known.actors, ...own])];
   const kept = VersionSet.of([...known.kept, ...held]).ranges();
-  const cut = { name, generation: known.generation + 1, atMs, region, authors, kept };
+  const cut = { name, generation: known.generation + 1, atMs, region, actors, kept };
   assert(isCleanUnder(node, cut), "the node that chooses a cut is clean under it");
   node.propose(now.monoMs, cut);
   return cut;

@@ -5,8 +5,8 @@ import type { VersionRange } from "../node/store.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { Statement } from "../wire/revocation-messages.ts";
 
-/** The name in the credential of an author, regional or not; undefined if the node has none. */
-export type NameOf = (author: ActorId) => string | undefined;
+/** The name in the credential of an actor, regional or not; undefined if the node has none. */
+export type NameOf = (actor: ActorId) => string | undefined;
 
 export class VoidVersions {
   readonly #nameOf: NameOf;
@@ -21,7 +21,7 @@ export class VoidVersions {
     for (const one of statements) {
       if (one.generation === 0) continue;
       this.#cuts.set(one.name, { region: one.region, kept: VersionSet.of(one.kept) });
-      for (const author of one.authors) this.#names.set(nodePrefixOf(author), one.name);
+      for (const actor of one.actors) this.#names.set(nodePrefixOf(actor), one.name);
     }
   }
 
@@ -29,8 +29,8 @@ export class VoidVersions {
     return this.#cuts.size === 0;
   }
 
-  has(author: ActorId, version: number): boolean {
-    return this.#keptOf(author)?.has(author, version) === false;
+  has(actor: ActorId, version: number): boolean {
+    return this.#keptOf(actor)?.has(actor, version) === false;
   }
 
   among(ranges: readonly VersionRange[]): VersionSet {
@@ -42,11 +42,11 @@ export class VoidVersions {
     );
   }
 
-  /** Undefined if no cut applies to the author. */
-  #keptOf(author: ActorId): VersionSet | undefined {
-    const cut = this.#cuts.get(this.#nameOf(author) ?? this.#names.get(nodePrefixOf(author)) ?? "");
+  /** Undefined if no cut applies to the actor. */
+  #keptOf(actor: ActorId): VersionSet | undefined {
+    const cut = this.#cuts.get(this.#nameOf(actor) ?? this.#names.get(nodePrefixOf(actor)) ?? "");
     if (cut === undefined) return undefined;
     const mark = markOf(this.#region());
-    return isOfRegion(author, mark) && mark !== cut.region ? undefined : cut.kept;
+    return isOfRegion(actor, mark) && mark !== cut.region ? undefined : cut.kept;
   }
 }

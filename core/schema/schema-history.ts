@@ -35,25 +35,25 @@ export interface SchemaStep {
   readonly anew: readonly Successor[];
   /** The replicated tables and columns that this change dropped or recreated. */
   readonly drops: readonly Dropped[];
-  /** For the tables in `drops`: by author, the version up to which the node that made the change had all writes. */
+  /** For the tables in `drops`: by actor, the version up to which the node that made the change had all writes. */
   readonly held: Readonly<Record<string, number>>;
-  /** By author, the last version that the node making the change had, if that is later than in `held`. */
+  /** By actor, the last version that the node making the change had, if that is later than in `held`. */
   readonly ahead: Readonly<Record<string, number>>;
   /** The name and region of the node that made the change; empty if an earlier release made it. */
   readonly by: string;
   readonly home: string;
   /** For an undo: the tables and columns that it brought back under new ids. */
   readonly back: readonly Successor[];
-  /** For the tables in `back`: by author, the version up to which the restored rows include all writes. */
+  /** For the tables in `back`: by actor, the version up to which the restored rows include all writes. */
   readonly upTo: Readonly<Record<string, number>>;
   /** For an undo: the versions that inserted the rows that it restored. Absent if there are none, or their lives have no name. */
   readonly inserts?: readonly VersionRange[];
   /**
-   * Whether the author's earlier versions hold rows copied or schema files recorded for this change. No node applies
+   * Whether the actor's earlier versions hold rows copied or schema files recorded for this change. No node applies
    * the change without them.
    */
   readonly copies: boolean;
-  /** For a cluster's first change: the `tablesDigest` of its author's previous schema. Otherwise null. */
+  /** For a cluster's first change: the `tablesDigest` of its actor's previous schema. Otherwise null. */
   readonly from: string | null;
 }
 
@@ -185,11 +185,11 @@ export function nextStep(
 ): SchemaStep {
   const atMs = Math.max(wallMs, (steps.at(-1)?.atMs ?? 0) + 1);
   const step = { id, atMs, undoes, ...plainStep, ...rest };
-  return { ...step, held: byAuthor(step.held), ahead: byAuthor(step.ahead) };
+  return { ...step, held: byActor(step.held), ahead: byActor(step.ahead) };
 }
 
-/** Sorts the entries by author, so that every store writes the same bytes. */
-function byAuthor(versions: SchemaStep["held"]): SchemaStep["held"] {
+/** Sorts the entries by actor, so that every store writes the same bytes. */
+function byActor(versions: SchemaStep["held"]): SchemaStep["held"] {
   return Object.fromEntries(Object.entries(versions).toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
@@ -210,8 +210,8 @@ export function tablesDigest(tables: readonly TableSchema[]): string {
 
 /** The short name of a change, for display. */
 export function nameOfStep(id: string): string {
-  const [author = "", version = ""] = id.split("/");
-  return `${author.slice(0, 8)}/${version}`;
+  const [actor = "", version = ""] = id.split("/");
+  return `${actor.slice(0, 8)}/${version}`;
 }
 
 /**

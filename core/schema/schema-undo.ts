@@ -7,7 +7,7 @@ import { birthOf } from "../crdt/life.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import type { Life } from "../wire/changes.ts";
 
-/** A version number for each author. */
+/** A version number for each actor. */
 export type Versions = Readonly<Record<string, number>>;
 
 /** Whether a node with these versions has had the insert of this life. False for a life without a name. */
@@ -33,7 +33,7 @@ export interface Had {
   /** The state hashes of the tables concerned, by id. */
   readonly digests: Readonly<Record<string, string>>;
   /**
-   * By author, the version up to which it had applied everything. Authors for which it had recently received markers
+   * By actor, the version up to which it had applied everything. Actors for which it had recently received markers
    * are omitted: a peer that has dropped the table sends markers in place of the rows.
    */
   readonly held: Versions;
@@ -44,26 +44,26 @@ export interface Had {
 }
 
 /**
- * Whether a node had at least the rows that the author of `step` dropped: the same hash, or all of the author's versions.
- * @param counts whether this author of versions can write to the table
+ * Whether a node had at least the rows that the actor of `step` dropped: the same hash, or all of the actor's versions.
+ * @param counts whether this actor of versions can write to the table
  */
 export function hadAll(
   { digests, held, isSteady }: Had,
   step: SchemaStep,
   { table, digest }: Dropped,
-  counts: (author: string) => boolean,
+  counts: (actor: string) => boolean,
 ): boolean {
   if (digests[table] === digest) return true;
   const wanted = Object.entries({ ...step.held, ...step.ahead });
-  return isSteady && wanted.every(([author, to]) => !counts(author) || (held[author] ?? 0) >= to);
+  return isSteady && wanted.every(([actor, to]) => !counts(actor) || (held[actor] ?? 0) >= to);
 }
 
 /**
- * For regional rows that the change's author never had: an author of the region whose versions the node may have missed.
- * @param heads what the node holds now of the other authors of its region
+ * For regional rows that the change's actor never had: an actor of the region whose versions the node may have missed.
+ * @param heads what the node holds now of the other actors of its region
  */
-export function missedAuthor({ held, wasAway }: Had, heads: Versions): string | null {
-  const missed = Object.keys(heads).find((author) => (heads[author] ?? 0) > (held[author] ?? 0));
+export function missedActor({ held, wasAway }: Had, heads: Versions): string | null {
+  const missed = Object.keys(heads).find((actor) => (heads[actor] ?? 0) > (held[actor] ?? 0));
   return wasAway ? (missed ?? null) : null;
 }
 

@@ -61,7 +61,7 @@ export const small = { max: 32_767, claimedAlone: 256, lent: 2048, reserve: 1024
 const maxGap = 32_768;
 
 export class Ranges {
-  readonly author: ActorId;
+  readonly actor: ActorId;
   /** All numbers that may belong to some node, as far as this one knows. */
   readonly granted: IntervalSet;
   readonly spare: IntervalSet;
@@ -70,7 +70,7 @@ export class Ranges {
   readonly roster: Set<Address>;
   /** Rises with each won claim. */
   term: number;
-  /** The voters of the last won claim that have not resigned, if this author is one. */
+  /** The voters of the last won claim that have not resigned, if this actor is one. */
   electors: readonly Address[];
   /** The electors, without those that a claim granted since has left out. */
   witnesses: readonly Address[];
@@ -87,9 +87,9 @@ export class Ranges {
   /** The host clears this when it has stored `toSave()`. */
   isUnsaved = false;
 
-  constructor(author: ActorId, saved?: SavedRanges) {
-    const own = saved?.author === author ? saved : undefined;
-    this.author = author;
+  constructor(actor: ActorId, saved?: SavedRanges) {
+    const own = saved?.author === actor ? saved : undefined;
+    this.actor = actor;
     this.granted = IntervalSet.of(saved?.granted ?? []);
     this.claims = saved?.claims ?? [];
     this.roster = new Set(saved?.roster);
@@ -146,11 +146,11 @@ export class Ranges {
   }
 
   /**
-   * What remains when the node enters a cluster that has claimed the same numbers (LN07): as under a fresh author. With
+   * What remains when the node enters a cluster that has claimed the same numbers (LN07): as under a fresh actor. With
    * the peer in the roster, no claim is won before that cluster has said what it has granted.
    */
   yieldTo(peer: Address): Ranges {
-    const ranges = new Ranges(this.author);
+    const ranges = new Ranges(this.actor);
     ranges.grant(this.granted.ranges());
     ranges.enrol([...this.roster, peer]);
     ranges.holders = this.holders;
@@ -159,7 +159,7 @@ export class Ranges {
 
   toSave(): SavedRanges {
     return {
-      author: this.author,
+      author: this.actor,
       granted: this.granted.ranges(),
       spare: this.spare.ranges(),
       used: this.used.ranges(),
@@ -269,10 +269,10 @@ export class Ranges {
     this.isUnsaved = true;
   }
 
-  /** Gains a free range without a vote. All such claims of an author share an id, so that they take one entry. */
+  /** Gains a free range without a vote. All such claims of an actor share an id, so that they take one entry. */
   claimAlone(range: Interval): void {
     this.gain(range);
-    this.recordClaim(range, hashText(this.author).lo >>> 0);
+    this.recordClaim(range, hashText(this.actor).lo >>> 0);
   }
 
   recordClaim([low, high]: Interval, id: number): void {

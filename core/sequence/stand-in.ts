@@ -9,7 +9,7 @@ import { Voter } from "./voter.ts";
 
 /** What such a vote needs of the stored state. */
 export interface Mandate {
-  readonly author: ActorId;
+  readonly actor: ActorId;
   readonly granted: readonly Interval[];
   readonly roster: readonly Address[];
 }
@@ -20,9 +20,9 @@ export interface Mandate {
  * @param ownClaim the id of the claim that the node is making
  */
 export function mandateOf(ranges: Ranges, ownClaim?: number): Mandate | null {
-  const { author, granted, roster, openVotes } = ranges;
+  const { actor, granted, roster, openVotes } = ranges;
   if (!ranges.isBeforeFirstClaim || openVotes.some(({ id }) => id !== ownClaim)) return null;
-  return { author, granted: granted.ranges(), roster: [...roster] };
+  return { actor, granted: granted.ranges(), roster: [...roster] };
 }
 
 /** Whether the mandate still holds once a step with this view has been asked for. A node that is alone takes numbers unasked. */
@@ -39,7 +39,7 @@ export interface StandIn {
 
 /** Null if the claim must wait for the allocator. */
 export function standIn(
-  { author, granted, roster }: Mandate,
+  { actor, granted, roster }: Mandate,
   view: AllocatorView,
   rng: Rng,
   [from, claim]: readonly [Address, RangeMessage<"claim">],
@@ -48,7 +48,7 @@ export function standIn(
   // A restart loses the vote. It must then lead the node to a voter that has stored the claim.
   const remembered = new Set([...roster, ...(view.remembered ?? [])]);
   if (![from, ...view.up].some((one) => remembered.has(one))) return null;
-  const peers = new Peers(new Ranges(author), rng, view);
+  const peers = new Peers(new Ranges(actor), rng, view);
   peers.ranges.grant([...granted, ...claim.granted]);
   peers.enrol([...roster, from, ...claim.roster]);
   peers.see(view);

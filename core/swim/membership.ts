@@ -210,7 +210,7 @@ export class Membership {
     this.#context.counters.unreachable++;
   }
 
-  /** Switches to another author. This creates a new identity that replaces the current one. */
+  /** Switches to another actor. This creates a new identity that replaces the current one. */
   rename(now: Now, actor: ActorId, out: Effect[]): void {
     if (this.#phase !== "running") return;
     this.#own.rename(now, actor, out);

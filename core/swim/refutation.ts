@@ -98,10 +98,10 @@ export class Refutation {
     this.#renew(now, this.#claimedEpoch + 1, why, out);
   }
 
-  /** Switches to another author, with a higher epoch. */
+  /** Switches to another actor, with a higher epoch. */
   rename(now: Now, actor: ActorId, out: Effect[]): void {
     const epoch = Math.max(this.#context.self.epoch, this.#claimedEpoch) + 1;
-    this.#renew(now, epoch, "it writes as another author", out, actor);
+    this.#renew(now, epoch, "it writes as another actor", out, actor);
   }
 
   #renew(

@@ -1,5 +1,5 @@
 /**
- * A node's record of one author's versions: held in full, held in part, or in flight (being written by the store,
+ * A node's record of one actor's versions: held in full, held in part, or in flight (being written by the store,
  * requested from a peer, staged, or waiting as markers). Everything is stored as ranges, so an absurdly high version number
  * costs no memory.
  */

@@ -67,7 +67,7 @@ export class CatchUp {
     );
     const missing: Wanted = new Map();
     let count = 0;
-    // In a fleet, dozens of peers have each listed hundreds of authors. Usually all count, and their union is at hand.
+    // In a fleet, dozens of peers have each listed hundreds of actors. Usually all count, and their union is at hand.
     for (const wanted of awaited.length === this.#wanted.size ? [this.#counted] : awaited) {
       for (const [ledger, versions] of wanted) {
         const left = versions.ranges().flatMap(([from, to]) => [...ledger.lacking(from, to)]);

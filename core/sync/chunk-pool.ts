@@ -31,8 +31,8 @@ export class ChunkPool {
 }
 
 function slotOf({ actor, version, index }: Chunk): number {
-  const author = (actor.charCodeAt(0) << 8) ^ (actor.charCodeAt(1) << 4) ^ actor.charCodeAt(2);
-  return (Math.imul(version, 0x9e3779b1) ^ Math.imul(author + index, 0x85ebca6b)) >>> 20;
+  const actorBits = (actor.charCodeAt(0) << 8) ^ (actor.charCodeAt(1) << 4) ^ actor.charCodeAt(2);
+  return (Math.imul(version, 0x9e3779b1) ^ Math.imul(actorBits + index, 0x85ebca6b)) >>> 20;
 }
 
 function isSame(a: Chunk, b: Chunk): boolean {

@@ -36,7 +36,7 @@ export const maxDown = 256;
 const maxSuspects = 1024;
 /** About how many nodes of the cluster contact a member that appeared. */
 const contactsPerJoin = 8;
-/** The most authors whose gaps are tracked. Overflow policy: more are ignored; the periodic digest finds them. */
+/** The most actors whose gaps are tracked. Overflow policy: more are ignored; the periodic digest finds them. */
 const maxGaps = 256;
 /** How many urgent members are contacted at once. The rest follow after `urgentPauseMs`. */
 const urgentAtOnce = 3;
@@ -66,7 +66,7 @@ export class Contacts {
   #intervalMs: number;
   #gapPeer: Address | null = null;
   #gapDueMs = Infinity;
-  /** Per author, the version up to which there are gaps. */
+  /** Per actor, the version up to which there are gaps. */
   readonly #gaps = new Map<ActorLedger, number>();
   #missed = false;
   #news = false;

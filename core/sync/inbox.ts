@@ -165,7 +165,7 @@ export class Inbox {
     }
   }
 
-  /** Has the store drop the author's staged versions with its next call. */
+  /** Has the store drop the actor's staged versions with its next call. */
   drop(actor: ActorId, how: "abandoned" | "discarded"): void {
     this.#nextOrders[how].push(actor);
   }

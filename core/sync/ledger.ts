@@ -1,6 +1,6 @@
 /**
- * A replica's record of which versions it holds, lacks or is receiving, per author. It keeps a 64-bit hash of the
- * holdings, per bucket of authors and in total, so one comparison shows whether two nodes hold the same. The ledger
+ * A replica's record of which versions it holds, lacks or is receiving, per actor. It keeps a 64-bit hash of the
+ * holdings, per bucket of actors and in total, so one comparison shows whether two nodes hold the same. The ledger
  * mirrors the store: it changes when the store has answered, in the order of the store's operations. A version that is
  * held in full stays held.
  */
@@ -15,7 +15,7 @@ import { maxActors } from "./actor-limit.ts";
 import { addRange } from "./set-hash.ts";
 import type { VoidVersions } from "../revoke/void-versions.ts";
 
-/** Authors are spread over 2^6 buckets by their ids. */
+/** Actors are spread over 2^6 buckets by their ids. */
 export const bucketBits = 6;
 const bucketCount = 1 << bucketBits;
 
@@ -40,12 +40,12 @@ export class Ledger {
   #partials = 0;
   #heldVersions = 0;
   #refused = false;
-  /** If set, this ledger covers only the authors of that region. Otherwise it covers all except `without`. */
+  /** If set, this ledger covers only the actors of that region. Otherwise it covers all except `without`. */
   readonly #only: RegionMark | null;
-  /** The region whose authors have a separate ledger, or null. */
+  /** The region whose actors have a separate ledger, or null. */
   without: RegionMark | null = null;
 
-  /** @param only the region whose authors this ledger covers, or null */
+  /** @param only the region whose actors this ledger covers, or null */
   constructor(holdings: readonly ActorHoldings[], only: RegionMark | null = null) {
     this.#only = only;
     for (const { actor, head, gaps, partial } of holdings) {
@@ -83,7 +83,7 @@ export class Ledger {
     return this.#heldVersions;
   }
 
-  /** The authors that have staged versions. */
+  /** The actors that have staged versions. */
   get staging(): ReadonlySet<ActorLedger> {
     return this.#staging;
   }
@@ -231,7 +231,7 @@ export class Ledger {
     if (ledger.staged !== null) this.#staging.add(ledger);
   }
 
-  /** Records that none of the author's versions is staged any more. */
+  /** Records that none of the actor's versions is staged any more. */
   unstage(actor: ActorId): void {
     const ledger = this.#actors.get(actor);
     if (ledger === undefined) return;

@@ -20,9 +20,9 @@ import type { Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { VersionRange } from "../node/store.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
-import type { Authors } from "./stalls.ts";
+import type { Actors } from "./stalls.ts";
 
-/** A set of version numbers for each author. */
+/** A set of version numbers for each actor. */
 export type Ranges = Map<ActorLedger, IntervalSet>;
 
 export interface MarkerGroup {
@@ -42,8 +42,8 @@ export interface Release {
 }
 
 /**
- * How long a group that may not be whole waits for what it lacks, by the state of the author in question (OR07). An
- * author that is alive has all its versions, and one that is gone never brings them.
+ * How long a group that may not be whole waits for what it lacks, by the state of the actor in question (OR07). An
+ * actor that is alive has all its versions, and one that is gone never brings them.
  */
 const patienceMs = { alive: Infinity, suspect: 20_000, down: 20_000, left: 2000 };
 /** The most groups without markers. Overflow policy: a new one replaces the newest. */
@@ -58,11 +58,11 @@ export const maxMarkerGroups = 16;
 export const maxMarkerRanges = 262_144;
 
 export class MarkerPool {
-  readonly #authors: Pick<Authors, "memberOf">;
+  readonly #actors: Pick<Actors, "memberOf">;
   #groups: MarkerGroup[] = [];
 
-  constructor(authors: Pick<Authors, "memberOf">) {
-    this.#authors = authors;
+  constructor(actors: Pick<Actors, "memberOf">) {
+    this.#actors = actors;
   }
 
   get groupCount(): number {
@@ -179,13 +179,13 @@ export class MarkerPool {
     }
   }
 
-  /** Whether the peer may show this author's versions out of order, and it is too early to follow it (OR07). */
+  /** Whether the peer may show this actor's versions out of order, and it is too early to follow it (OR07). */
   #isDoubtful(monoMs: number, group: MarkerGroup, ledger: ActorLedger, markers: Ranges): boolean {
     const hasGap = !isCovered(ledger, [1, group.lacks?.get(ledger)?.max ?? 1], markers);
     if (!hasGap) return false;
-    const author = this.#authors.memberOf(ledger.actor);
-    if (author?.address === group.peer) return false;
-    return monoMs - group.touchedMs < patienceMs[author?.state ?? "left"];
+    const actor = this.#actors.memberOf(ledger.actor);
+    if (actor?.address === group.peer) return false;
+    return monoMs - group.touchedMs < patienceMs[actor?.state ?? "left"];
   }
 
   /** Drops the open group of a peer that can no longer list what it held. Its closed groups may still be released. */

@@ -140,7 +140,7 @@ export class PeerHoldings {
     return this.#held().clone();
   }
 
-  /** The held versions that are in none of these sets. Builds no set of all authors, so it may be called often. */
+  /** The held versions that are in none of these sets. Builds no set of all actors, so it may be called often. */
   heldWithout(sets: readonly VersionSet[]): VersionSet {
     const rest = new VersionSet();
     for (const { actor, held } of this.ledger.actors())

@@ -19,7 +19,7 @@ import { bucketBits, type Ledger } from "./ledger.ts";
 import type { MarkerPool } from "./marker-pool.ts";
 import { type OpenRequest, Pull } from "./pull.ts";
 import { type AskedWant, choosePartWants, chooseWants, unask, wireWants } from "./wants.ts";
-import type { Authors, Stalls } from "./stalls.ts";
+import type { Actors, Stalls } from "./stalls.ts";
 import type { StallOf } from "../stall/stall.ts";
 
 /** Maximum listings of holdings in one pull: a peer that changes faster than it is read is left alone for a while. */
@@ -46,7 +46,7 @@ export class Pulls {
   readonly #inbox: Inbox;
   readonly #markers: MarkerPool;
   readonly #stalls: Stalls;
-  readonly #authors: Authors;
+  readonly #actors: Actors;
   readonly #config: SyncConfig;
   readonly #batching: BatchDelay;
   readonly #stallOf: StallOf;
@@ -67,7 +67,7 @@ export class Pulls {
     inbox: Inbox,
     markers: MarkerPool,
     stalls: Stalls,
-    authors: Authors,
+    actors: Actors,
     config: SyncConfig,
     rng: Rng,
     batching: BatchDelay,
@@ -80,7 +80,7 @@ export class Pulls {
     this.#inbox = inbox;
     this.#markers = markers;
     this.#stalls = stalls;
-    this.#authors = authors;
+    this.#actors = actors;
     this.#config = config;
     // A random start, so that an answer meant for an earlier run of this node, which may have held more, is not
     // accepted.
@@ -167,7 +167,7 @@ export class Pulls {
     pull.stage = "fetching";
     pull.told = message.holdings;
     pull.rounds++;
-    if (!pull.earlier.add(pull.offered, this.#authors.epochOf(from), !pull.incomplete))
+    if (!pull.earlier.add(pull.offered, this.#actors.epochOf(from), !pull.incomplete))
       this.#markers.forgetOpen(from);
     if (!pull.incomplete) {
       this.#markers.close(now.monoMs, from, pull.offered);

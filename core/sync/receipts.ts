@@ -1,8 +1,8 @@
 /**
- * Receipts record which versions a rebuilt node has written again under its own author. Nodes that were away together
+ * Receipts record which versions a rebuilt node has written again under its own actor. Nodes that were away together
  * hold the same versions, and the next one to return must not write them again: their rows may have been deleted since.
  *
- * A receipt is a run of versions without content, by a synthetic author whose id names the real author and the first
+ * A receipt is a run of versions without content, by a synthetic actor whose id names the real actor and the first
  * version. So it spreads like any marker, also through earlier releases, and a node holds it only once it holds what
  * was written again. Marking the real versions as held would not work: a member may still have their content, and its
  * rows would then differ from those of nodes that took the marker.
@@ -14,14 +14,14 @@ import type { VersionName } from "../wire/changes.ts";
 import type { Store, VersionRange } from "../node/store.ts";
 
 /**
- * A receipt's author id is this prefix, 7 digits of the real author's hash, 9 of the first version, and the region
+ * A receipt's actor id is this prefix, 7 digits of the real actor's hash, 9 of the first version, and the region
  * mark.
  */
 const prefix = "ffff";
 const [firstAt, markAt] = [11, 20];
 
-function headOf(author: ActorId): string {
-  return prefix + (hashText(author).lo >>> 4).toString(16).padStart(firstAt - prefix.length, "0");
+function headOf(actor: ActorId): string {
+  return prefix + (hashText(actor).lo >>> 4).toString(16).padStart(firstAt - prefix.length, "0");
 }
 
 export function receiptFor({ actor, from, to }: VersionRange): VersionRange {
@@ -30,12 +30,12 @@ export function receiptFor({ actor, from, to }: VersionRange): VersionRange {
   return { actor: id as ActorId, from: 1, to: to - from + 1 };
 }
 
-/** Whether the author id looks like a receipt's. A few real authors' ids do too, but their versions have content. */
+/** Whether the actor id looks like a receipt's. A few real actors' ids do too, but their versions have content. */
 export function mayBeReceipt({ actor }: Pick<VersionRange, "actor">): boolean {
   return actor.startsWith(prefix);
 }
 
-/** Gives versions and their receipts the same name, under as much of the author's id as a receipt has. */
+/** Gives versions and their receipts the same name, under as much of the actor's id as a receipt has. */
 export function originalOf(range: VersionRange): VersionRange {
   const { actor: id, from, to } = range;
   const [head, before] = mayBeReceipt(range)
@@ -44,10 +44,10 @@ export function originalOf(range: VersionRange): VersionRange {
   return { actor: (head + id.slice(markAt)) as ActorId, from: before + from, to: before + to };
 }
 
-/** The versions that the store holds, and those of these authors for which it holds a receipt. */
-export function knownTo(store: Store, authors: readonly { readonly actor: ActorId }[]): VersionSet {
+/** The versions that the store holds, and those of these actors for which it holds a receipt. */
+export function knownTo(store: Store, actors: readonly { readonly actor: ActorId }[]): VersionSet {
   const held = VersionSet.heldIn(store.holdings()).ranges();
-  const byId = new Map(authors.map(({ actor }) => [headOf(actor) + actor.slice(markAt), actor]));
+  const byId = new Map(actors.map(({ actor }) => [headOf(actor) + actor.slice(markAt), actor]));
   const received = held
     .filter(mayBeReceipt)
     .map(originalOf)

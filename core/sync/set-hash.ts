@@ -36,7 +36,7 @@ export function seedOfId(id: string): Readonly<Lanes> {
   return seed;
 }
 
-/** The seed for hashing the chunks of version `x`, derived from its author's `seed`. */
+/** The seed for hashing the chunks of version `x`, derived from its actor's `seed`. */
 export function innerSeed(seed: Readonly<Lanes>, x: number): Lanes {
   const low = x | 0;
   const high = (x / 0x1_0000_0000) | 0;

@@ -1,7 +1,7 @@
 /**
- * Sees to it that staged versions do not wait for ever. While an author's versions are staged and none is applied, the
+ * Sees to it that staged versions do not wait for ever. While an actor's versions are staged and none is applied, the
  * node asks peers for their holdings: these either have what is missing, or vouch for the versions (OR04). If no member
- * holds them and their author is gone, they are *stranded*: the node offers them to its peers, and then gives them up (OR06).
+ * holds them and their actor is gone, they are *stranded*: the node offers them to its peers, and then gives them up (OR06).
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { MemberState, Now } from "../node/event.ts";
@@ -13,8 +13,8 @@ import type { Ranges } from "./marker-pool.ts";
 import { isBeingPushed } from "./wants.ts";
 
 /** What membership and collection know about who may still bring a version. */
-export interface Authors {
-  /** The other member that writes as this author; undefined if none does any more. */
+export interface Actors {
+  /** The other member that writes as this actor; undefined if none does any more. */
   memberOf(actor: ActorId): { readonly address: Address; readonly state: MemberState } | undefined;
   /** Undefined if there is no such member. */
   epochOf(member: Address): number | undefined;
@@ -22,22 +22,22 @@ export interface Authors {
   awaitsMember(now: Now): boolean;
 }
 
-/** This many peers, or all, must have nothing of the author that this node lacks. Digests would have found any other. */
+/** This many peers, or all, must have nothing of the actor that this node lacks. Digests would have found any other. */
 const denialsNeeded = 8;
 /** For this many digest intervals stranded versions are offered, so that every member lists the same. */
 const offeredIntervals = 4;
-/** The most peers that are asked at one time. One listing serves all authors. */
+/** The most peers that are asked at one time. One listing serves all actors. */
 const maxAsked = 2;
-/** If all members wait for the same, about this many ask the author at a time. The others learn from them. */
-const maxAskingAuthor = 16;
+/** If all members wait for the same, about this many ask the actor at a time. The others learn from them. */
+const maxAskingActor = 16;
 
 interface Stall {
-  /** How many of the author's versions were held when the stall began. */
+  /** How many of the actor's versions were held when the stall began. */
   readonly held: number;
   dueMs: number;
   pauseMs: number;
   polls: number;
-  /** The peers whose last listing had nothing new of the author. */
+  /** The peers whose last listing had nothing new of the actor. */
   readonly denials: Set<Address>;
   /** Since when nobody is known who could end the wait; Infinity while somebody is. */
   hopelessMs: number;
@@ -52,54 +52,48 @@ export interface Due {
 export class Stalls {
   readonly #ledger: Ledger;
   readonly #members: Members;
-  readonly #authors: Authors;
+  readonly #actors: Actors;
   readonly #config: SyncConfig;
   readonly #stalls = new Map<ActorLedger, Stall>();
   /** Peers are asked in turn, from a random one on. */
   #turn: number;
 
-  constructor(
-    ledger: Ledger,
-    members: Members,
-    authors: Authors,
-    config: SyncConfig,
-    turn: number,
-  ) {
+  constructor(ledger: Ledger, members: Members, actors: Actors, config: SyncConfig, turn: number) {
     this.#ledger = ledger;
     this.#members = members;
-    this.#authors = authors;
+    this.#actors = actors;
     this.#config = config;
     this.#turn = turn;
   }
 
-  /** The authors whose staged versions no peer is known to hold. */
+  /** The actors whose staged versions no peer is known to hold. */
   stranded(): ActorLedger[] {
-    return [...this.#stalls].flatMap(([author, { denials }]) =>
-      denials.size > 0 && !this.#isAlive(author) ? author : [],
+    return [...this.#stalls].flatMap(([actor, { denials }]) =>
+      denials.size > 0 && !this.#isAlive(actor) ? actor : [],
     );
   }
 
   /** Call when the store has answered. @param delayMs how long broadcast holds versions back for a batch */
   update(now: Now, delayMs: number): void {
     const { staging } = this.#ledger;
-    for (const author of this.#stalls.keys()) if (!staging.has(author)) this.#stalls.delete(author);
-    for (const author of staging) {
-      const held = author.held.count;
-      if (this.#stalls.get(author)?.held === held) continue;
+    for (const actor of this.#stalls.keys()) if (!staging.has(actor)) this.#stalls.delete(actor);
+    for (const actor of staging) {
+      const held = actor.held.count;
+      if (this.#stalls.get(actor)?.held === held) continue;
       // A gap is first asked about by SY12. Other waits may need a peer's word.
-      const hasGap = author.staged?.has(held + 1) !== true;
+      const hasGap = actor.staged?.has(held + 1) !== true;
       const pauseMs =
         (hasGap ? 2 * this.#config.gapDelayMs : this.#config.hintIntervalMs) + delayMs;
       const dueMs = now.monoMs + pauseMs;
       const denials = new Set<Address>();
-      this.#stalls.set(author, { held, dueMs, pauseMs, polls: 0, denials, hopelessMs: Infinity });
+      this.#stalls.set(actor, { held, dueMs, pauseMs, polls: 0, denials, hopelessMs: Infinity });
     }
   }
 
   /** Call when a peer has listed its holdings. @param offered those that this node lacks */
   told(peer: Address, offered: Ranges): void {
-    for (const [author, stall] of this.#stalls) {
-      if (offered.has(author)) {
+    for (const [actor, stall] of this.#stalls) {
+      if (offered.has(actor)) {
         stall.denials.clear();
         stall.hopelessMs = Infinity;
       } else if (stall.denials.size < denialsNeeded) stall.denials.add(peer);
@@ -124,21 +118,21 @@ export class Stalls {
   takeDue(now: Now, isFetching: boolean): Due {
     const due: Due = { peers: [], abandoned: [] };
     const { gapDelayMs, digestIntervalMaxMs } = this.#config;
-    for (const [author, stall] of this.#stalls) {
+    for (const [actor, stall] of this.#stalls) {
       if (now.monoMs < stall.dueMs) continue;
-      const hasHope = this.#isAlive(author) || this.#authors.awaitsMember(now);
+      const hasHope = this.#isAlive(actor) || this.#actors.awaitsMember(now);
       // A member that has been away must be asked too.
       if (!hasHope && stall.hopelessMs === Infinity) stall.denials.clear();
       stall.hopelessMs = hasHope ? Infinity : Math.min(stall.hopelessMs, now.monoMs);
       stall.pauseMs = hasHope ? Math.min(1.5 * stall.pauseMs, digestIntervalMaxMs) : gapDelayMs;
       stall.dueMs = now.monoMs + Math.max(1, stall.pauseMs) * (this.#members.pace ?? 1);
-      if (!isFetching && this.#isLost(now, stall)) due.abandoned.push(author);
+      if (!isFetching && this.#isLost(now, stall)) due.abandoned.push(actor);
       else if (
         due.peers.length < maxAsked &&
         this.#members.aliveCount > 0 &&
-        !isArriving(author, now)
+        !isArriving(actor, now)
       )
-        due.peers.push(this.#peerFor(now, author, stall));
+        due.peers.push(this.#peerFor(now, actor, stall));
     }
     return due;
   }
@@ -153,14 +147,14 @@ export class Stalls {
   }
 
   #isAlive({ actor }: ActorLedger): boolean {
-    return this.#authors.memberOf(actor)?.state === "alive";
+    return this.#actors.memberOf(actor)?.state === "alive";
   }
 
-  /** The author certainly has all that its versions need, but may be out of this node's reach. */
+  /** The actor certainly has all that its versions need, but may be out of this node's reach. */
   #peerFor(now: Now, { actor }: ActorLedger, stall: Stall): Address {
-    const member = this.#authors.memberOf(actor);
+    const member = this.#actors.memberOf(actor);
     const { aliveCount } = this.#members;
-    const isChosen = this.#turn % Math.ceil(aliveCount / maxAskingAuthor) === 0;
+    const isChosen = this.#turn % Math.ceil(aliveCount / maxAskingActor) === 0;
     if (stall.polls++ % 2 === 0 && isChosen && member?.state === "alive") return member.address;
     const next = (): Address => this.#members.aliveAt(this.#turn++ % aliveCount);
     let peer = next();
@@ -171,7 +165,7 @@ export class Stalls {
   }
 }
 
-/** Whether broadcast is bringing a large version of the author. Questions would only add to the load of its links. */
-function isArriving(author: ActorLedger, { monoMs }: Now): boolean {
-  return author.partials().some((part) => isBeingPushed(part, monoMs));
+/** Whether broadcast is bringing a large version of the actor. Questions would only add to the load of its links. */
+function isArriving(actor: ActorLedger, { monoMs }: Now): boolean {
+  return actor.partials().some((part) => isBeingPushed(part, monoMs));
 }

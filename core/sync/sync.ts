@@ -22,7 +22,7 @@ import {
   syncDecoders,
 } from "../wire/sync-messages.ts";
 import { equalHashes } from "../wire/wire-hash.ts";
-import type { AuthorWatch } from "../node/author-watch.ts";
+import type { ActorWatch } from "../node/actor-watch.ts";
 import type { SyncConfig } from "./config.ts";
 import type { ActorLedger } from "./actor-ledger.ts";
 import type { CatchUp } from "./catch-up.ts";
@@ -38,7 +38,7 @@ import { Pulls } from "./pulls.ts";
 import { Repair } from "./repair.ts";
 import { Serving } from "./serving.ts";
 import type { StateView } from "./state-view.ts";
-import { type Authors, Stalls } from "./stalls.ts";
+import { type Actors, Stalls } from "./stalls.ts";
 import type { StallOf } from "../stall/stall.ts";
 
 /** An unreadable version is requested again after this long, in case this node or the peer has been upgraded. */
@@ -56,11 +56,11 @@ export interface SyncOptions {
   readonly members: Members;
   readonly sides: Sides;
   readonly stallOf?: StallOf | undefined;
-  readonly authors: Authors;
+  readonly actors: Actors;
   readonly config: SyncConfig;
   readonly rng: Rng;
   readonly batching: BatchDelay;
-  readonly authorWatch: Pick<AuthorWatch, "told" | "agreed">;
+  readonly actorWatch: Pick<ActorWatch, "told" | "agreed">;
   /** Whether a peer's request for these versions is served. By default all are. */
   readonly serves?: Serves | undefined;
   /** Broadcasts a version that was fetched from the other side of a partition. */
@@ -86,15 +86,15 @@ export class Sync {
   readonly #outlier = new Outlier();
   readonly #digestTimer: TimerSlot;
   readonly #workTimer: TimerSlot;
-  readonly #authorWatch: SyncOptions["authorWatch"];
+  readonly #actorWatch: SyncOptions["actorWatch"];
   readonly #serves: Serves;
   #forgivenMs = 0;
 
   constructor(options: SyncOptions) {
-    const { self, ledger, inbox, state, members, authors, config, rng } = options;
+    const { self, ledger, inbox, state, members, actors, config, rng } = options;
     const ids = new IdSource(machines.sync);
     this.#ledger = ledger;
-    this.#authorWatch = options.authorWatch;
+    this.#actorWatch = options.actorWatch;
     this.#serves = options.serves ?? (() => true);
     this.#inbox = inbox;
     this.#state = state;
@@ -108,14 +108,14 @@ export class Sync {
     );
     this.#forward = options.forward;
     this.#batching = options.batching;
-    this.#markers = new MarkerPool(authors);
-    this.#stalls = new Stalls(ledger, members, authors, config, rng.fork("stalls").uint32());
+    this.#markers = new MarkerPool(actors);
+    this.#stalls = new Stalls(ledger, members, actors, config, rng.fork("stalls").uint32());
     this.#pulls = new Pulls(
       ledger,
       inbox,
       this.#markers,
       this.#stalls,
-      authors,
+      actors,
       config,
       rng.fork("pulls"),
       options.batching,
@@ -294,7 +294,7 @@ export class Sync {
         return null;
       }
       case "tell":
-        this.#authorWatch.told(from, message.entries, message.last);
+        this.#actorWatch.told(from, message.entries, message.last);
         if (this.peerHoldings.told(from, message)) return null;
         return this.#pulls.tell(now, from, message, out);
       case "request":
@@ -325,7 +325,7 @@ export class Sync {
     this.#otherSchemas.heard(from, digest.schema, this.#state.schema, out);
     if (equalHashes(digest.holdings, this.#ledger.hash)) {
       this.catchUp.told(from);
-      this.#authorWatch.agreed();
+      this.#actorWatch.agreed();
       this.#compareRows(now, from, digest, out);
       return;
     }
@@ -336,7 +336,7 @@ export class Sync {
       return;
     }
     this.catchUp.told(from);
-    this.#authorWatch.agreed();
+    this.#actorWatch.agreed();
     // This node holds all that the peer holds, and more: let the peer pull.
     if (!digest.reply) this.#sendDigest(from, "reply", out);
   }
@@ -421,9 +421,9 @@ export class Sync {
       this.#pulls.begin(now, peer, null, false, out);
       if (this.#stalls.stranded().length > 0) this.#sendDigest(peer, null, out);
     }
-    for (const author of abandoned) {
-      author.abandonStaged();
-      this.#inbox.drop(author.actor, "abandoned");
+    for (const actor of abandoned) {
+      actor.abandonStaged();
+      this.#inbox.drop(actor.actor, "abandoned");
     }
   }
 

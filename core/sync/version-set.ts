@@ -1,9 +1,9 @@
-/** A set of versions of any authors. */
+/** A set of versions of any actors. */
 import type { ActorId } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { ActorHoldings, VersionRange } from "../node/store.ts";
 
-/** A number stands for all versions from 1 up to it. Nearly all of an old cluster's many authors have that form. */
+/** A number stands for all versions from 1 up to it. Nearly all of an old cluster's many actors have that form. */
 type Versions = number | IntervalSet;
 
 export class VersionSet {
@@ -99,7 +99,7 @@ export class VersionSet {
     return rest;
   }
 
-  /** How many of the versions are not among those that `heldOf` gives for their author. */
+  /** How many of the versions are not among those that `heldOf` gives for their actor. */
   countWithout(heldOf: (actor: ActorId) => IntervalSet | undefined): number {
     let count = 0;
     this.#byActor.forEach((versions, actor) => {
@@ -108,12 +108,12 @@ export class VersionSet {
     return count;
   }
 
-  /** Those of an author's `versions` that are not in this set. */
+  /** Those of an actor's `versions` that are not in this set. */
   lacking(actor: ActorId, versions: IntervalSet): readonly Interval[] {
     return missing(isPrefix(versions) ? versions.count : versions, this.#byActor.get(actor));
   }
 
-  /** Grouped by author, in the order the authors were added; ascending within each. */
+  /** Grouped by actor, in the order the actors were added; ascending within each. */
   ranges(): VersionRange[] {
     const ranges: VersionRange[] = [];
     this.#byActor.forEach((versions, actor) => {
@@ -130,7 +130,7 @@ export class VersionSet {
     else this.#intervalsOf(actor).add(from, to);
   }
 
-  /** The author's versions, in the form that can have gaps. */
+  /** The actor's versions, in the form that can have gaps. */
   #intervalsOf(actor: ActorId): IntervalSet {
     const intervals = asIntervals(this.#byActor.get(actor) ?? new IntervalSet());
     this.#byActor.set(actor, intervals);

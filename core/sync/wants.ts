@@ -1,5 +1,5 @@
 /**
- * Chooses what to request from a peer next: offered versions that are neither held nor on their way, each author's
+ * Chooses what to request from a peer next: offered versions that are neither held nor on their way, each actor's
  * oldest first. A request takes at most one slice, so that several peers share the work.
  */
 import type { Interval } from "../base/interval-set.ts";
@@ -26,7 +26,7 @@ export interface PartOffer {
   readonly have: readonly Interval[];
 }
 
-/** Each author gets at least this many versions of a slice, so that a request is not a thousand tiny wants. */
+/** Each actor gets at least this many versions of a slice, so that a request is not a thousand tiny wants. */
 const minPerActor = 8;
 
 /** The most partial versions that one request asks for. */

@@ -1,4 +1,4 @@
-/** Which versions a member names, so that the node that asks it also finds the last writes of absent authors (TU02). */
+/** Which versions a member names, so that the node that asks it also finds the last writes of absent actors (TU02). */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Head } from "../wire/turn-messages.ts";

@@ -18,9 +18,9 @@ export interface TurnView {
   holds(head: Head): boolean;
   /** Also of this node. */
   stallOf(member: Address): Stall | null;
-  /** What the node holds of all authors that write shared tables. */
+  /** What the node holds of all actors that write shared tables. */
   heads(): readonly Head[];
-  /** A digest of the heads of the authors for which no member speaks. Never 0. */
+  /** A digest of the heads of the actors for which no member speaks. Never 0. */
   absentDigest(): number;
   isInRegion(member: Address): boolean;
 }

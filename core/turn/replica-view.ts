@@ -42,7 +42,7 @@ export class ReplicaView implements TurnView {
       return { actor, version: Math.max(known, replica.booksOf(actor)?.held.max ?? 0) };
     };
     const { actor, regional } = replica;
-    return { shared: headOf(actor), regional: regional && headOf(regional.author) };
+    return { shared: headOf(actor), regional: regional && headOf(regional.actor) };
   }
 
   members(now: Now): MemberStatus[] {

@@ -9,11 +9,11 @@ export type PeersWanted = number | "all" | "decided";
 /** Whether only the members of this node's region get the actor's versions. */
 export function isRegional({ regional }: Replica, actor: ActorId): boolean {
   return (
-    regional !== null && (actor === regional.author || regional.ledger.get(actor) !== undefined)
+    regional !== null && (actor === regional.actor || regional.ledger.get(actor) !== undefined)
   );
 }
 
-/** The members that get this author's versions, this node among them. */
+/** The members that get this actor's versions, this node among them. */
 export function audienceOf(replica: Replica, actor: ActorId, wanted: PeersWanted): Address[] {
   const { members } = replica;
   // A member that is cut off may be writing the same rows.

@@ -40,7 +40,7 @@ export class VersionWaits<Wait extends Awaited> {
 
   /**
    * Removes and returns the waits whose version has arrived.
-   * @param actor the author to check; null for all authors
+   * @param actor the actor to check; null for all actors
    */
   takeMet(actor: ActorId | null): Wait[] {
     return this.take(actor, (wait) => this.#holds(wait.actor, wait.version));

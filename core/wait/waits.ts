@@ -90,9 +90,9 @@ export class Waits {
   readonly #checks: MajorityChecks;
   readonly #seen: SeenVersions;
   readonly #waits = new Map<number, Wait>();
-  /** Waits for a version and its author's earlier ones, of which some may be held back (OR05). */
+  /** Waits for a version and its actor's earlier ones, of which some may be held back (OR05). */
   readonly #versions: VersionWaits<Wait | OfPeer>;
-  /** Waits for all of an author's versions up to a given one to be applied. */
+  /** Waits for all of an actor's versions up to a given one to be applied. */
   readonly #pasts: VersionWaits<OfPeer>;
   readonly #seenByPeers: VersionWaits<OfSeen>;
   #nextId: number;
@@ -161,7 +161,7 @@ export class Waits {
     return id;
   }
 
-  /** Call when versions were applied or committed. @param actor their author; null if it is not known */
+  /** Call when versions were applied or committed. @param actor their actor; null if it is not known */
   moved(nowMs: number, actor: ActorId | null, out: WaitEffect[]): void {
     if (this.forVersions === 0) return;
     for (const wait of this.#versions.takeMet(actor)) {
@@ -297,7 +297,7 @@ export class Waits {
 
   #answer(nowMs: number, { peer: to, id, actor, isForDecision }: OfPeer, out: WaitEffect[]): void {
     const replica = this.#replica;
-    const own = (isRegional(replica, actor) ? replica.regional?.author : null) ?? replica.actor;
+    const own = (isRegional(replica, actor) ? replica.regional?.actor : null) ?? replica.actor;
     const past = { actor: own, version: replica.booksOf(own)?.head ?? 0 };
     const answer = { kind: "applied", id, past } as const;
     const isLeaving = replica.peerHoldings.condition?.(to).isLeaving === true;

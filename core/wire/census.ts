@@ -22,7 +22,7 @@ export interface CensusContent {
   readonly survivors: readonly RowChange[];
 }
 
-/** An author's id and two numbers. */
+/** An actor's id and two numbers. */
 const minRangeBytes = 18;
 
 export function isCensus(payload: Uint8Array): boolean {

@@ -1,11 +1,11 @@
 /**
- * The payload of chunks: the row changes of one version, split by its author. Layout: a format byte, then rows; a row
+ * The payload of chunks: the row changes of one version, split by its actor. Layout: a format byte, then rows; a row
  * begins with a flag that says whether a new table begins (its name and the number of key columns follow). Columns are
- * named once per table and payload and then referred to by number. Each payload is readable by itself, given the author
+ * named once per table and payload and then referred to by number. Each payload is readable by itself, given the actor
  * and number of its version.
  *
  * In format 2, the flag also says whose slot the row changes (CR36), and whether it is an insert. Another inserter than
- * the version's author is named once per payload. A life without a name can only begin in format 1 (CR39).
+ * the version's actor is named once per payload. A life without a name can only begin in format 1 (CR39).
  */
 import { assert } from "../base/assert.ts";
 import { filledArray } from "../base/arrays.ts";
@@ -50,7 +50,7 @@ export interface CellAdd {
   /** What this transaction added. */
   readonly add: Value;
   /**
-   * The total that this author has added since the row was inserted, this transaction included: a newer total replaces
+   * The total that this actor has added since the row was inserted, this transaction included: a newer total replaces
    * an older one.
    */
   readonly total: Value;
@@ -63,7 +63,7 @@ export interface CellAdd {
 
 /** Which life of a key a change writes or ends. */
 export interface Life {
-  /** The author of a named life's insert. Absent for the key's common slot. */
+  /** The actor of a named life's insert. Absent for the key's common slot. */
   readonly inserter?: ActorId | undefined;
   /** Odd: alive; even: deleted. At least 1. For a named life, twice the number of the insert's version, less 1. */
   readonly causalLength: number;
@@ -71,7 +71,7 @@ export interface Life {
   readonly isInsert?: boolean | undefined;
 }
 
-/** A version's author and number. */
+/** A version's actor and number. */
 export interface VersionName {
   readonly actor: ActorId;
   readonly version: number;
@@ -94,7 +94,7 @@ export const payloadFormats = { common: 1, named: 2, census: 3, abridged: 4 } as
 export const emptyPayload = Uint8Array.of(payloadFormats.common);
 /** The bits of a row's flag. */
 const nextTable = 1;
-/** The life is the author's own. Its causal length is given as the distance below twice the version's number. */
+/** The life is the actor's own. Its causal length is given as the distance below twice the version's number. */
 const ownLife = 2;
 const otherLife = 4;
 const insertsLife = 8;
@@ -111,7 +111,7 @@ const columns = new ColumnNumbers();
 /**
  * Splits `rows` (in table order) into payloads of about `targetBytes`. The same rows and target give the same bytes.
  * Without rows there are no payloads.
- * @param by the version that will carry them. Its author's lives then take no bytes to name.
+ * @param by the version that will carry them. Its actor's lives then take no bytes to name.
  */
 export function encodeChunks(
   rows: readonly RowChange[],

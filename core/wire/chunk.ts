@@ -1,4 +1,4 @@
-/** A chunk on the wire: its actor, version, index and count, its stamp, and the payload as its author encoded it. */
+/** A chunk on the wire: its actor, version, index and count, its stamp, and the payload as its actor encoded it. */
 import type { ActorId } from "../base/ids.ts";
 import { inHeapBytes, Slab } from "../base/slab.ts";
 import type { Hlc } from "../clock/hlc.ts";

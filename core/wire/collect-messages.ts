@@ -16,7 +16,7 @@ import { readRanges, versionBound, writeRanges } from "./sync-messages.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
 
-/** The versions of one author that a node reports in a round. */
+/** The versions of one actor that a node reports in a round. */
 export interface HeldOfActor {
   readonly actor: ActorId;
   readonly held: readonly Interval[];

@@ -52,7 +52,7 @@ export const maxRefs = 1024;
 const sealed = 1;
 /** Flag of a push: it may wait in batches on its way. */
 const untimed = 2;
-/** Flag of a push: its author sent it along the computed routes. */
+/** Flag of a push: its actor sent it along the computed routes. */
 const routed = 4;
 
 /** The offset of the hop count in a push. */

@@ -42,7 +42,7 @@ export type HostMessage =
       readonly seen?: readonly Head[];
     }
   /**
-   * `past`: the peer's own author and its latest version at that moment. `members`: a digest of the members that the
+   * `past`: the peer's own actor and its latest version at that moment. `members`: a digest of the members that the
    * peer would ask, if the question was for a decision or the peer is stopping.
    */
   | {

@@ -37,7 +37,7 @@ export const maxChunksPerVersion = 1 << 20;
 
 /**
  * The most rows and values (keys and cells) in one payload. A decoded object takes about fifty times the bytes of the
- * shortest value on the wire, so a byte limit alone would not bound memory. The author also starts a new chunk at these
+ * shortest value on the wire, so a byte limit alone would not bound memory. The actor also starts a new chunk at these
  * limits. SQLite allows at most 32,767 columns in a table, so one row always fits.
  */
 export const maxRowsPerPayload = 16 * 1024;

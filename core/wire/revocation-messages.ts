@@ -13,8 +13,8 @@ export interface Statement {
   readonly atMs: number;
   /** The mark of the one region whose regional versions `kept` covers. */
   readonly region: string;
-  /** The host's authors, for nodes that lack their credentials. */
-  readonly authors: readonly ActorId[];
+  /** The host's actors, for nodes that lack their credentials. */
+  readonly actors: readonly ActorId[];
   readonly kept: readonly VersionRange[];
 }
 
@@ -77,7 +77,7 @@ export function encodeStatement(statement: Statement): Uint8Array {
   w.varint(statement.generation);
   w.varint(statement.atMs);
   w.string(statement.region);
-  w.list(statement.authors, (actor) => w.id(actor));
+  w.list(statement.actors, (actor) => w.id(actor));
   writeVersions(w, statement.kept);
   return w.finish();
 }
@@ -90,7 +90,7 @@ export function decodeStatement(bytes: Uint8Array): Statement {
     generation: r.varint(),
     atMs: r.varint(),
     region: r.string(maxTextBytes),
-    authors: readList(r, () => r.id() as ActorId),
+    actors: readList(r, () => r.id() as ActorId),
     kept: readVersions(r),
   };
 }

@@ -22,7 +22,7 @@ import { readValue, writeValue } from "./values.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
 
-/** The author and time of a write. */
+/** The actor and time of a write. */
 export interface Stamp {
   readonly hlc: Hlc;
   readonly actor: ActorId;

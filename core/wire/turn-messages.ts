@@ -4,7 +4,7 @@ import type { Writer } from "./writer.ts";
 import type { Reader } from "./reader.ts";
 import { WireError } from "./wire-error.ts";
 
-/** An author's versions up to this one. */
+/** An actor's versions up to this one. */
 export interface Head {
   readonly actor: ActorId;
   readonly version: number;
@@ -37,7 +37,7 @@ export interface TurnAsk {
   readonly names: readonly string[];
   /** What the member must hold before its fence changes. */
   readonly after: readonly Head[];
-  /** A digest of what the asker holds of absent authors; 0 if it has compared that already. */
+  /** A digest of what the asker holds of absent actors; 0 if it has compared that already. */
   readonly digest: number;
   /** Whether the asker will commit a migration as soon as this is granted. */
   readonly commits: boolean;

@@ -260,7 +260,7 @@ export class PatinaClient {
     use: (rows: QueryRows) => Promise<T>,
   ): Promise<T> {
     const { minVersion, signal, timeout, infinity } = options;
-    const { actor_id: author, version = null } = minVersion ?? {};
+    const { actor_id: actor, version = null } = minVersion ?? {};
     const request: Request = {
       method: "POST",
       path: withQuery("/v1/queries", { timeout, infinity, ...this.#inspection }),
@@ -270,7 +270,7 @@ export class PatinaClient {
         (version === null ? 0 : msOf(timeout ?? usualSeconds.wait)),
       headers: {
         "x-patina-errors": "full",
-        ...(version === null ? {} : { "x-patina-min-version": `${author}:${version}` }),
+        ...(version === null ? {} : { "x-patina-min-version": `${actor}:${version}` }),
       },
       ...(signal === undefined ? {} : { signal }),
     };

@@ -8,19 +8,19 @@ import type { NodeService } from "../engine/service/node-service.ts";
 const maxWaitMs = 1000;
 
 export class RecentCommits {
-  /** The highest version of each author. Regional tables have an author of their own. */
+  /** The highest version of each actor. Regional tables have an actor of their own. */
   readonly #heads = new Map<string, number>();
 
-  add(author: string, version: number): void {
+  add(actor: string, version: number): void {
     // A repeated transaction is answered with the version of its first attempt.
-    if (version > (this.#heads.get(author) ?? 0)) this.#heads.set(author, version);
+    if (version > (this.#heads.get(actor) ?? 0)) this.#heads.set(actor, version);
   }
 
   /** Resolves when the network thread knows all versions that were added so far, or after `maxWaitMs`. */
   async reported(node: Pick<NodeService, "waitApplied">): Promise<void> {
-    const waits = Array.from(this.#heads, async ([author, version]) => {
-      await node.waitApplied(author, version, maxWaitMs);
-      if (this.#heads.get(author) === version) this.#heads.delete(author);
+    const waits = Array.from(this.#heads, async ([actor, version]) => {
+      await node.waitApplied(actor, version, maxWaitMs);
+      if (this.#heads.get(actor) === version) this.#heads.delete(actor);
     });
     await Promise.all(waits);
   }

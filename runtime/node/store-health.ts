@@ -164,7 +164,7 @@ export class StoreHealth {
   }
 
   #causeOf(
-    { job, author }: WriterState,
+    { job, actor }: WriterState,
     silentMs: number,
     activity: TransactionClient["activity"],
   ): Verdict {
@@ -180,7 +180,7 @@ export class StoreHealth {
       return { cause: "migrating", detail: "a migration occupies the writer" };
     if (job !== "merge")
       return { cause: "busy", detail: "the node's own work occupies the writer" };
-    const whose = author === null ? "other nodes" : this.#options.nameOf(author);
+    const whose = actor === null ? "other nodes" : this.#options.nameOf(actor);
     return { cause: "merging", detail: `the writer is merging changes of ${whose}` };
   }
 

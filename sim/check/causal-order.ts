@@ -1,7 +1,7 @@
 /**
  * Checks that the causally later write wins: a transaction's stamp exceeds that of every version its node held that
  * wrote the same cells in a living slot, and a slot's causal length never decreases (rule 5 of the merge). Also checks
- * that no author uses a stamp twice.
+ * that no actor uses a stamp twice.
  */
 import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -81,7 +81,7 @@ export class CausalOrder implements Check {
     this.#context.report(
       "causal-order",
       node.n,
-      `${name(version)} has the stamp ${stamp}, which its author used before`,
+      `${name(version)} has the stamp ${stamp}, which its actor used before`,
     );
   }
 
@@ -125,7 +125,7 @@ function shareStampedColumn(node: SimNode, row: RowChange, before: RowChange): b
   );
 }
 
-/** Inserts a stamp into its author's ascending list. Returns false if it is already there. */
+/** Inserts a stamp into its actor's ascending list. Returns false if it is already there. */
 function addStamp(used: Hlc[], stamp: Hlc): boolean {
   let at = used.length;
   while (at > 0 && compareHlc(used[at - 1] as Hlc, stamp) > 0) at--;

@@ -22,7 +22,7 @@ import { firstDifference, joinedRows } from "./whole-versions.ts";
 /** Why the history does not tell what a row means. */
 type Exclusion =
   /** Two nodes may have written it under one version number. */
-  | "shared author"
+  | "shared actor"
   /** A node wrote it, or ends, with only the marker of an earlier write, whose successor it holds in quarantine. */
   | "seen in part";
 
@@ -48,7 +48,7 @@ export class FinalRows implements Check {
     if (version === undefined || store === null) return;
     if (version.chunks !== chunks || (again && !this.#isRebuilding)) {
       for (const row of [...version.written, ...this.#context.history.rowsOf(chunks)])
-        this.#excluded.set(row, "shared author");
+        this.#excluded.set(row, "shared actor");
     } else if (again) {
       for (const [i, change] of version.rows.entries())
         if (change.causalLength % 2 === 0)

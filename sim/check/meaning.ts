@@ -52,7 +52,7 @@ type Filter = (write: ClientWrite) => boolean;
  */
 export function survivingLives(writes: readonly ClientWrite[], counts: Filter): Entry[][] {
   const byInserter = new Map<string, Life[]>();
-  // An author inserts a key again only once its earlier life has ended. So only its last known life can be alive.
+  // An actor inserts a key again only once its earlier life has ended. So only its last known life can be alive.
   const living = (has: Filter): Life[] =>
     [...byInserter.values()].flatMap((lives) => {
       const last = lives.findLast(({ insert, deletes }) => has(insert) || deletes.some(has));
@@ -99,7 +99,7 @@ export function visibleRow(
   });
 }
 
-/** Orders writes by stamp, then by author. */
+/** Orders writes by stamp, then by actor. */
 export function compareStamps(a: Stamped, b: Stamped): number {
   const byActor = a.actor === b.actor ? 0 : a.actor < b.actor ? -1 : 1;
   return a.hlc.ms - b.hlc.ms || a.hlc.counter - b.hlc.counter || byActor;

@@ -102,7 +102,7 @@ function hasAll({ dataColumns, columns }: TableSchema, { row: { cells } }: Write
   });
 }
 
-/** Of each author's running totals of a counter, only the latest counts. */
+/** Of each actor's running totals of a counter, only the latest counts. */
 function entriesOf(life: readonly Write[]): Entry[] {
   const entries: Entry[] = [];
   const totals = new Map<string, Entry & { readonly by: VersionRecord }>();

@@ -1,4 +1,4 @@
-/** Checks GO20: while all nodes know the same members, no push enters its author's region unless a member asks for it. */
+/** Checks GO20: while all nodes know the same members, no push enters its actor's region unless a member asks for it. */
 import type { Notice } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import { peekPush } from "../../core/wire/gossip-messages.ts";
@@ -9,8 +9,8 @@ import type { SendEffect } from "../host/sender.ts";
 
 export class RegionDetours implements Check {
   readonly #context: CheckContext;
-  /** By author: its region, and its first version since a member's state last changed or a push was requested. */
-  readonly #authors = new Map<string, { readonly region: string; readonly since: number }>();
+  /** By actor: its region, and its first version since a member's state last changed or a push was requested. */
+  readonly #actors = new Map<string, { readonly region: string; readonly since: number }>();
 
   constructor(context: CheckContext) {
     this.#context = context;
@@ -19,28 +19,28 @@ export class RegionDetours implements Check {
   committed({ replica }: SimNode, [chunk]: readonly Chunk[]): void {
     // A module may bring a dissemination of its own.
     if (this.#context.hasClients === true) return;
-    if (replica === null || chunk === undefined || this.#authors.has(chunk.actor)) return;
-    this.#authors.set(chunk.actor, {
+    if (replica === null || chunk === undefined || this.#actors.has(chunk.actor)) return;
+    this.#actors.set(chunk.actor, {
       region: replica.membership.identity.region,
       since: chunk.version,
     });
   }
 
   noticed(_node: SimNode, { type }: Notice): void {
-    if (type === "member" && this.#authors.size > 0) this.#authors.clear();
+    if (type === "member" && this.#actors.size > 0) this.#actors.clear();
   }
 
   sending({ n, replica }: SimNode, { kind, to, bytes }: SendEffect): void {
-    if (kind === "graft") this.#authors.clear();
+    if (kind === "graft") this.#actors.clear();
     if (kind !== "push" || replica === null || isRegional(bytes) || this.#context.hostile) return;
     const { membership } = replica;
     const region = membership.regionOf(to);
     const push = region === membership.identity.region ? null : peekPush(bytes);
-    const author = push === null ? undefined : this.#authors.get(push.actor);
+    const actor = push === null ? undefined : this.#actors.get(push.actor);
     if (
       push === null ||
-      author?.region !== region ||
-      push.version < author.since ||
+      actor?.region !== region ||
+      push.version < actor.since ||
       !this.#viewsAgree()
     )
       return;

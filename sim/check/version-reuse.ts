@@ -1,5 +1,5 @@
 /**
- * Checks that no version number is used for two transactions, by its author or in transit: what a node stores under a
+ * Checks that no version number is used for two transactions, by its actor or in transit: what a node stores under a
  * number is what was committed under it, byte for byte.
  */
 import { compareHlc } from "../../core/clock/hlc.ts";
@@ -36,7 +36,7 @@ export class VersionReuse implements Check {
       const known = this.#context.history.get(chunk.actor, chunk.version);
       const same =
         known !== undefined && (isSame(known.chunks[chunk.index], chunk) || isPartOf(known, chunk));
-      // A hostile peer may invent authors of its own; it must not forge other authors' versions.
+      // A hostile peer may invent actors of its own; it must not forge other actors' versions.
       if (same || (known === undefined && this.#context.hostile)) continue;
       const outcome = response.versions.find(
         (v) => v.actor === chunk.actor && v.version === chunk.version,

@@ -1,6 +1,6 @@
 /**
  * Checks the answers that clients get against the stores: a wait that was met, and a node that
- * reports it has caught up. A peer that has since changed its author is exempt, since it may have
+ * reports it has caught up. A peer that has since changed its actor is exempt, since it may have
  * lost or dropped what it confirmed.
  */
 import type { ActorId } from "../../core/base/ids.ts";
@@ -15,7 +15,7 @@ import type { Check, CheckContext } from "../host/check.ts";
 /** Another node at the moment when a wait began. */
 interface Peer {
   readonly node: SimNode;
-  readonly author: ActorId;
+  readonly actor: ActorId;
   /** Whether a `wait=decided` write must wait for this peer. */
   readonly decides: boolean;
   /** The peer's own versions, up to its latest. */
@@ -105,15 +105,15 @@ export class WaitsCheck implements Check {
       if (!own.has(actor, version)) return "it is not applied here";
       return this.#heldBy(node).hasAll(withEarlier) ? null : "earlier versions are missing here";
     }
-    const lacking = peers.filter(({ node: peer, author }) => {
-      return version > 0 && peer.actor === author && !this.#heldBy(peer).hasAll(withEarlier);
+    const lacking = peers.filter(({ node: peer, actor }) => {
+      return version > 0 && peer.actor === actor && !this.#heldBy(peer).hasAll(withEarlier);
     });
     const holders = this.#othersOf(node).length - lacking.length;
     if (holders < applied) return `${holders} other nodes hold it, not ${applied}`;
     const left = lacking.find(({ decides }) => decides);
     if (left !== undefined) return `${left.node.name} does not hold it`;
-    const ahead = peers.find(({ node: peer, author, decides, past }) => {
-      return decides && peer.actor === author && past !== null && !own.hasAll(past);
+    const ahead = peers.find(({ node: peer, actor, decides, past }) => {
+      return decides && peer.actor === actor && past !== null && !own.hasAll(past);
     });
     return ahead === undefined ? null : `earlier writes of ${ahead.node.name} are not applied here`;
   }
@@ -125,11 +125,11 @@ export class WaitsCheck implements Check {
     peers: readonly Peer[],
     applied: number,
   ): string | null {
-    const lacking = peers.filter(({ node: peer, author }) => {
+    const lacking = peers.filter(({ node: peer, actor }) => {
       const held = this.#heldBy(peer);
       const has = (head: Head): boolean =>
         held.has(head.actor, head.version) || peer.replica?.holds(head) === true;
-      return peer.actor === author && !seen.every(has);
+      return peer.actor === actor && !seen.every(has);
     });
     const holders = this.#othersOf(node).length - lacking.length;
     if (holders >= applied) return null;
@@ -149,7 +149,7 @@ export class WaitsCheck implements Check {
     const own = isRegional ? node.store?.regionalActor : node.actor;
     const to = decides ? (node.store?.holdings().find((one) => one.actor === own)?.head ?? 0) : 0;
     const past = own === undefined || to === 0 ? null : ({ actor: own, from: 1, to } as const);
-    return { node, author: node.actor, decides, past };
+    return { node, actor: node.actor, decides, past };
   }
 
   #heldBy(node: SimNode, only?: "applied"): VersionSet {

@@ -1,10 +1,10 @@
 /**
- * Checks that a node shows only states that the authors had (OR01 to OR03). It compares the rows that a client can read
+ * Checks that a node shows only states that the actors had (OR01 to OR03). It compares the rows that a client can read
  * with the transactions that clients have committed, and never asks which versions a node holds:
- * - A value that only one author wrote proves that the node shows that transaction.
+ * - A value that only one actor wrote proves that the node shows that transaction.
  * - A row that a transaction would have changed proves that the node lacks it.
  *
- * No author may have a transaction of the second kind before one of the first, nor both kinds in one migration.
+ * No actor may have a transaction of the second kind before one of the first, nor both kinds in one migration.
  */
 import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -38,7 +38,7 @@ import { waitingProblem } from "./waiting.ts";
 const stepsPerMerge = 24;
 const initialSteps = 20_000;
 
-/** What the rows of one node prove of one author. */
+/** What the rows of one node prove of one actor. */
 interface Evidence {
   shown?: { readonly version: VersionRecord; readonly row: string };
   lacking?: { readonly version: VersionRecord; readonly row: string };
@@ -63,7 +63,7 @@ const maxFindings = 8;
 
 export class WriteOrder implements Check {
   readonly #context: CheckContext;
-  /** Each author's open bracket, and the first version of the migration that a version belongs to. */
+  /** Each actor's open bracket, and the first version of the migration that a version belongs to. */
   readonly #open = new Map<ActorId, number>();
   readonly #beginnings = new Map<VersionRecord, number>();
   /** By table, the columns that it has had on all nodes at all times. A change that leaves one out is no insert. */

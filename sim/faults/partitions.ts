@@ -36,7 +36,7 @@ export class Partitions {
     });
   }
 
-  /** How many versions the nodes hold between them, taken as the sum of the highest count per author. */
+  /** How many versions the nodes hold between them, taken as the sum of the highest count per actor. */
   #versionsOfAll(nodes: readonly SimNode[]): number {
     const counts = new Map<string, number>();
     for (const node of nodes) {

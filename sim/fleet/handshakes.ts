@@ -106,7 +106,7 @@ export class Handshakes implements Check {
       self,
       nodeId,
       former,
-      authors: () => replica?.ledger.holdings().map(({ actor }) => actor) ?? [],
+      actors: () => replica?.ledger.holdings().map(({ actor }) => actor) ?? [],
       bootstrap: node.place === "unlisted" ? seeds : [self, ...seeds],
       mergeWith: this.mergeWith(node),
       seeds: () => seeds,

@@ -15,7 +15,7 @@ import type { Numbers } from "./numbers.ts";
 interface Row {
   readonly table: "kv" | "near";
   readonly key: string;
-  readonly author: SimNode;
+  readonly actor: SimNode;
   readonly text: string;
   /** Whether a disk that has been wiped held it. */
   wasOnLostDisk: boolean;
@@ -54,7 +54,7 @@ export class KeptRows implements Check {
       // An INSERT fails if the node has the key.
       if (Array.from(node.store?.rows(table) ?? []).some(([key]) => key === k)) return [];
       const text = `the row "${k}" of ${table} (${node.name}, ${Math.round(this.#fleet.nowMs)} ms)`;
-      this.#rows.set(v, { table, key: k, author: node, text, wasOnLostDisk: false });
+      this.#rows.set(v, { table, key: k, actor: node, text, wasOnLostDisk: false });
       return [["upsert", table, { k, v }]];
     };
     node.submit({ type: "work", ops, done: () => {} });
@@ -188,6 +188,6 @@ export class KeptRows implements Check {
   }
 }
 
-function belongsOn({ table, author }: Row, host: SimNode): boolean {
-  return table === "kv" || author.region === host.region;
+function belongsOn({ table, actor }: Row, host: SimNode): boolean {
+  return table === "kv" || actor.region === host.region;
 }

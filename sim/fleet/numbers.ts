@@ -180,7 +180,7 @@ export class Numbers implements Check, Histories {
 
   #rangesOf(node: SimNode): Ranges {
     const known = this.#ranges.get(node);
-    if (known?.author === node.actor) return known;
+    if (known?.actor === node.actor) return known;
     const ranges = new Ranges(node.actor, known?.toSave());
     this.#ranges.set(node, ranges);
     this.#allocators.delete(node);

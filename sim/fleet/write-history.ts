@@ -54,7 +54,7 @@ export class WriteHistory implements Check {
         one.key === key &&
         (read.includes(one.id) || (!one.isExcused && (has(held, one) || settled?.has(one)))),
     );
-    // A delete leaves an insert that has not reached its host, even if a later update by another author has.
+    // A delete leaves an insert that has not reached its host, even if a later update by another actor has.
     const passesOn = (one: Write) => kind !== "delete" || one.kind === "delete";
     const past = new Set(seen.flatMap((one) => (passesOn(one) ? [one, ...one.past] : one)));
     const text = `${kind} ${id} at ${node.name} (${Math.round(this.#fleet.nowMs)} ms)`;

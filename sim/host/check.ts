@@ -85,7 +85,7 @@ export interface CheckContext {
 
 export interface Check {
   /**
-   * @param again whether this rewrites a version of the node's former author
+   * @param again whether this rewrites a version of the node's former actor
    * @param ops what the client asked for, unless it wrote SQL
    */
   committed?(node: SimNode, chunks: readonly Chunk[], again?: boolean, ops?: readonly Op[]): void;

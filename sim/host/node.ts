@@ -9,7 +9,7 @@ import {
 } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import { emptySummary } from "../../core/crdt/state-summary.ts";
-import type { AuthorDoubt } from "../../core/node/author-watch.ts";
+import type { ActorDoubt } from "../../core/node/actor-watch.ts";
 import type { Effect, Event, FreshAuthor } from "../../core/node/event.ts";
 import type { Replica } from "../../core/node/replica.ts";
 import { runStore } from "../../core/node/run-store.ts";
@@ -54,7 +54,7 @@ export class SimNode extends Host {
   readonly disk: Disk;
   leaving = false;
   /** Whether the disk may be a copy of another node's. Survives restarts until the doubt is resolved. */
-  doubt: AuthorDoubt = "none";
+  doubt: ActorDoubt = "none";
   replica: Replica | null = null;
   store: SimStore | null = null;
   /** The node's readiness and client waits; null while it is down, and in a run without clients. */
@@ -92,11 +92,11 @@ export class SimNode extends Host {
   readonly #world: World;
   readonly #kernel: Kernel;
   readonly #rng: Rng;
-  /** Transactions held until it is known whether the node may write as its author. Null once it may write. */
+  /** Transactions held until it is known whether the node may write as its actor. Null once it may write. */
   #held: Task[] | null = null;
   /** Whether the next boot opens a snapshot. */
   #isRebuilt = false;
-  #freshAuthors = 0;
+  #freshActors = 0;
   #checkpointScheduled = false;
 
   constructor(
@@ -477,13 +477,13 @@ export class SimNode extends Host {
   #renewActor(store: SimStore): void {
     const { actor: former } = this;
     do {
-      const name = `fresh/${this.boot}/${this.#freshAuthors++}`;
+      const name = `fresh/${this.boot}/${this.#freshActors++}`;
       this.actor = actorId(randomHexId(this.#rng.fork(name)));
-    } while (this.actor < former && this.#freshAuthors % 64 !== 0);
+    } while (this.actor < former && this.#freshActors % 64 !== 0);
     store.renew(this.actor);
   }
 
-  /** Lets the node write, and requeues the held transactions. @param fresh if set, switch to a new author first */
+  /** Lets the node write, and requeues the held transactions. @param fresh if set, switch to a new actor first */
   #allowWrites(fresh: FreshAuthor | null): void {
     const { store, actor: former } = this;
     if (fresh !== null && store !== null) {

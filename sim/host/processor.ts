@@ -103,7 +103,7 @@ export class Processor {
     return this.#saturation.read(this.#kernel.nowUs, usedUs);
   }
 
-  /** One signature check covers all versions of an author in a request. */
+  /** One signature check covers all versions of an actor in a request. */
   storeCost(request: StoreRequest): number {
     const { transactionUs, mergeUs, signatureUs } = this.costs;
     if (request.type !== "receive") return transactionUs;

@@ -45,9 +45,9 @@ export interface World extends HostWorld {
   after(us: number, work: () => void): void;
   /** The number of the node at this address; −1 if there is none. */
   numberOf(address: Address): number;
-  /** A node has switched to a new author. */
+  /** A node has switched to a new actor. */
   renamed(node: SimNode): void;
-  /** A node has rewritten a version of its former author under its current author. */
+  /** A node has rewritten a version of its former actor under its current actor. */
   writtenAgain(node: SimNode, chunks: readonly Chunk[], summary: StoreSummary): void;
   /** Brings what only `former` has into the snapshot that replaces it. */
   carryOver(node: SimNode, former: Store, snapshot: Store, wallMs: number): void;

@@ -65,7 +65,7 @@ interface Books {
 export class SimTrace {
   readonly hash = new RunningHash();
   #sink: ((line: string) => void) | null;
-  readonly #authors = new Map<string, number>();
+  readonly #actors = new Map<string, number>();
 
   constructor(sink: ((line: string) => void) | null) {
     this.#sink = sink;
@@ -174,7 +174,7 @@ export class SimTrace {
     hash.word(codes.commit);
     hash.integer(t);
     hash.word(n);
-    this.#hashAuthor(actor);
+    this.#hashActor(actor);
     hash.integer(version);
     hash.integer(first.hlc.ms);
     hash.word(first.hlc.counter);
@@ -200,7 +200,7 @@ export class SimTrace {
     hash.word(codes.apply);
     hash.integer(t);
     hash.word(n);
-    this.#hashAuthor(actor);
+    this.#hashActor(actor);
     hash.integer(version);
     hash.word(via === "gossip" ? 1 : 2);
     hash.word(won);
@@ -213,7 +213,7 @@ export class SimTrace {
     hash.word(codes.buffer);
     hash.integer(t);
     hash.word(n);
-    this.#hashAuthor(actor);
+    this.#hashActor(actor);
     hash.integer(version);
     hash.word(have);
     hash.word(of);
@@ -225,13 +225,13 @@ export class SimTrace {
     hash.word(codes.need);
     hash.integer(t);
     hash.word(n);
-    this.#hashAuthor(actor);
+    this.#hashActor(actor);
     hash.integer(from);
     hash.integer(to);
     this.#sink?.(traceLine({ t, k: "need", n, actor, from, to }));
   }
 
-  /** Hashes the ledger's own hash in place of heads and gaps: walking all authors is slow. */
+  /** Hashes the ledger's own hash in place of heads and gaps: walking all actors is slow. */
   state(t: number, n: number, summary: StoreSummary, books: Books): void {
     const { hash } = this;
     const { rows } = summary;
@@ -259,12 +259,12 @@ export class SimTrace {
     this.#sink(traceLine(books.waiting ? { ...state, waiting: 1 } : state));
   }
 
-  /** Hashes an author's full id the first time, and only its number after that. */
-  #hashAuthor(actor: string): void {
-    let number = this.#authors.get(actor);
+  /** Hashes an actor's full id the first time, and only its number after that. */
+  #hashActor(actor: string): void {
+    let number = this.#actors.get(actor);
     if (number === undefined) {
-      number = this.#authors.size;
-      this.#authors.set(actor, number);
+      number = this.#actors.size;
+      this.#actors.set(actor, number);
       this.hash.text(actor);
     }
     this.hash.word(number);

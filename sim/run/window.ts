@@ -19,7 +19,7 @@ interface Write {
    * does not count.
    */
   readonly had: Uint8Array;
-  /** When the latest node received the version; −1 until a node other than its author has it. */
+  /** When the latest node received the version; −1 until a node other than its actor has it. */
   lastUs: number;
 }
 

@@ -31,7 +31,7 @@ export class MemoryCanaries {
     this.#held = heldBy(name, canariesIn(state));
   }
 
-  /** The hold-back test for another author's version with this stamp; null if no table is held back. */
+  /** The hold-back test for another actor's version with this stamp; null if no table is held back. */
   whyHeld(hlc: Hlc): WhyHeld | null {
     const held = this.#held;
     if (held.size === 0) return null;

@@ -19,7 +19,7 @@ interface Staged {
 export class MemoryOrder implements OrderPort {
   readonly sizes = { batchBytes: Infinity, segmentBytes: 0 };
   heldBack = new HeldBack();
-  /** By author and version. */
+  /** By actor and version. */
   readonly staged = new Map<ActorId, Map<number, Staged>>();
   readonly #state: MemoryState;
   readonly #logs: ReadonlyMap<ActorId, VersionLog>;

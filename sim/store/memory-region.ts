@@ -12,7 +12,7 @@ import {
   markOf,
   mixedWrites,
   type RegionMark,
-  regionalAuthor,
+  regionalActor,
 } from "../../core/node/region.ts";
 import type { Op } from "../../core/node/store.ts";
 import type { MemoryState } from "./memory-state.ts";
@@ -41,8 +41,8 @@ export class MemoryRegion {
     return isOfRegion(actor, this.#mark);
   }
 
-  authorOf(actor: ActorId): ActorId {
-    return regionalAuthor(actor, this.#mark);
+  actorOf(actor: ActorId): ActorId {
+    return regionalActor(actor, this.#mark);
   }
 
   /** Briefly refuses writes to regional tables, because the node is about to leave the region. */

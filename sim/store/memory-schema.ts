@@ -75,14 +75,14 @@ export function followSchema(state: MemoryState): readonly string[] {
 /**
  * The rows to write so that the cluster has this schema. `found` records what the node had from its
  * files (SC14).
- * @param author `id` names the version that will carry the change; `held` and `ahead` are recorded
+ * @param actor `id` names the version that will carry the change; `held` and `ahead` are recorded
  * if something is dropped
  */
 export function schemaChanges(
   state: MemoryState,
   now: readonly string[],
   next: readonly string[],
-  author: Pick<SchemaStep, "id" | "by" | "home" | "held" | "ahead">,
+  actor: Pick<SchemaStep, "id" | "by" | "home" | "held" | "ahead">,
   wallMs: number,
 ): { readonly found: readonly Op[]; readonly changed: readonly Op[] } {
   const [before, after] = [now, next].map(declared) as [Declared[], Declared[]];
@@ -97,7 +97,7 @@ export function schemaChanges(
       const table = [...state.tables.values()].find(({ rules }) => rules.id === one.table);
       return { ...one, digest: table?.sum.hex() ?? "" };
     });
-    const { id, by, home, held, ahead } = author;
+    const { id, by, home, held, ahead } = actor;
     const rest = { by, home, copies: found.length > 0, from };
     const dropping = drops.length > 0 ? { drops, held, ahead } : {};
     changed.push(opOfStep(nextStep(steps, id, wallMs, null, { ...rest, ...dropping })));
@@ -106,7 +106,7 @@ export function schemaChanges(
 }
 
 /**
- * For each author, the version up to which all are applied, and the highest applied version if that
+ * For each actor, the version up to which all are applied, and the highest applied version if that
  * is later.
  */
 export function versionsHeld(

@@ -210,7 +210,7 @@ export class MemoryState {
    * Merges a whole version, or none of it.
    * @throws WireError if the chunks are not a valid version
    * @param but skips changes to rows whose tombstones another store has forgotten
-   * @param isRegional whether the version's author writes only regional tables
+   * @param isRegional whether the version's actor writes only regional tables
    * @param whyHeld tests whether its changes are held back; null if none can be
    * @param whyBehind tests whether it must stay behind a quarantined version; null if there is none
    */

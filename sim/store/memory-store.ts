@@ -130,7 +130,7 @@ export class MemoryStore implements Store {
   }
 
   get regionalActor(): ActorId {
-    return this.#region.authorOf(this.actor);
+    return this.#region.actorOf(this.actor);
   }
 
   get region(): string {
@@ -191,8 +191,8 @@ export class MemoryStore implements Store {
     addSchemaTable(this.#state);
     const id = `${this.actor}/${(this.#logs.get(this.actor)?.head ?? 0) + 1}`;
     const versions = versionsHeld(this.#logs.values(), this.#quarantined);
-    const author = { id, by: this.#canaries.name, home: this.region, ...versions };
-    const { found, changed } = schemaChanges(this.#state, now, edit(now), author, wallMs);
+    const actor = { id, by: this.#canaries.name, home: this.region, ...versions };
+    const { found, changed } = schemaChanges(this.#state, now, edit(now), actor, wallMs);
     if (found.length === 0) return this.#commitSchemaRows(wallMs, changed);
     const chunks = [found, changed].flatMap((ops, i) => {
       const changes = ops.map(changeOfOp);

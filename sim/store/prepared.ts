@@ -31,8 +31,8 @@ const known: (Known | null)[] = Array.from({ length: slots }, () => null);
 /** @returns the changes, or why they cannot be applied here yet. @throws WireError */
 export function preparedChanges(rules: Rules, chunk: Chunk): readonly PreparedChange[] | string {
   const { actor, version, index } = chunk;
-  const author = (actor.charCodeAt(0) << 8) ^ (actor.charCodeAt(1) << 4) ^ actor.charCodeAt(2);
-  const slot = (Math.imul(version, 0x9e3779b1) ^ Math.imul(author + index, 0x85ebca6b)) >>> 21;
+  const actorBits = (actor.charCodeAt(0) << 8) ^ (actor.charCodeAt(1) << 4) ^ actor.charCodeAt(2);
+  const slot = (Math.imul(version, 0x9e3779b1) ^ Math.imul(actorBits + index, 0x85ebca6b)) >>> 21;
   const met = known[slot] as Known | null;
   if (met !== null && met.chunk === chunk && met.tables === rules.tables) return met.changes;
   const changes = prepareAll(rules, chunk);

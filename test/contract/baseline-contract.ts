@@ -8,7 +8,7 @@ import { carryOver } from "../../core/rejoin/carry-over.ts";
 import { regionalVersions } from "../../core/rejoin/copy-region.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { withUnnamedInserts } from "../support/unnamed-inserts.ts";
-import { alice, bob, carol, commit, deliver, dora, rows, sync, t0 } from "./authors.ts";
+import { alice, bob, carol, commit, deliver, dora, rows, sync, t0 } from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 

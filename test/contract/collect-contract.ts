@@ -15,7 +15,7 @@ import {
   sync,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 import { stopNamingInserts } from "../support/unnamed-inserts.ts";

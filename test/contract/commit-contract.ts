@@ -14,7 +14,7 @@ import {
   stamp,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 import { stopNamingInserts } from "../support/unnamed-inserts.ts";

@@ -19,7 +19,7 @@ import {
   sync,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 
 const first = nodeId("1".repeat(32));
 const second = nodeId("2".repeat(32));

@@ -2,14 +2,14 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Chunk, Op, Store } from "../../core/node/store.ts";
-import { alice, bob, carol, commit, deliver, dora, link, rows, t0 } from "./authors.ts";
+import { alice, bob, carol, commit, deliver, dora, link, rows, t0 } from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 
 /** An insert if the row is missing. Otherwise an update of `v`, or of a column that is added for it. */
-type Write = readonly [author: 0 | 1 | 2, key: string, column: "v" | "added"];
+type Write = readonly [actor: 0 | 1 | 2, key: string, column: "v" | "added"];
 
-/** The clock of this author is an hour ahead. */
+/** The clock of this actor is an hour ahead. */
 const ahead = 0;
 
 const schemaWith = (...columns: string[]) => [
@@ -23,23 +23,23 @@ export function heldBackContract(tested: StoreUnderTest): void {
   describe("held back", () => {
     const open = opener(tested);
 
-    /** @param asCatchUp whether all versions wait for their authors' first, and are then merged at once (OR04) */
+    /** @param asCatchUp whether all versions wait for their actors' first, and are then merged at once (OR04) */
     function expectNoRowBeforeInsert(writes: readonly Write[], asCatchUp: boolean): void {
-      const authors = [bob, carol, dora].map((actor) => open(actor, schemaWith("unknown")));
-      const write = (author: Store, wallMs: number, op: Op): readonly Chunk[] => {
-        const chunks = commit(author, wallMs, op);
-        for (const other of authors) deliver(other, chunks);
+      const actors = [bob, carol, dora].map((actor) => open(actor, schemaWith("unknown")));
+      const write = (actor: Store, wallMs: number, op: Op): readonly Chunk[] => {
+        const chunks = commit(actor, wallMs, op);
+        for (const other of actors) deliver(other, chunks);
         return chunks;
       };
-      const firsts = authors.flatMap((one, a) => write(one, t0, ["insert", "link", { a, b: "" }]));
+      const firsts = actors.flatMap((one, a) => write(one, t0, ["insert", "link", { a, b: "" }]));
       const history = writes.flatMap(([n, k, column], i) => {
-        const author = authors[n] as Store;
+        const actor = actors[n] as Store;
         const wallMs = t0 + i + (n === ahead ? 3_600_000 : 0);
-        if (!rows(author).some(([key]) => key === k))
-          return write(author, wallMs, ["insert", "kv", { k, unknown: i }]);
+        if (!rows(actor).some(([key]) => key === k))
+          return write(actor, wallMs, ["insert", "kv", { k, unknown: i }]);
         if (column === "added")
-          for (const one of authors) one.migrate(t0, schemaWith("unknown", "added"));
-        return write(author, wallMs, ["update", "kv", { k }, { [column]: i }]);
+          for (const one of actors) one.migrate(t0, schemaWith("unknown", "added"));
+        return write(actor, wallMs, ["update", "kv", { k }, { [column]: i }]);
       });
 
       // It quarantines every insert, for the column that it lacks.
@@ -57,7 +57,7 @@ export function heldBackContract(tested: StoreUnderTest): void {
       store.migrate(t0, schemaWith("added", "unrelated"));
       expect(rows(store)).toEqual([]);
       store.migrate(t0, schemaWith("added", "unrelated", "unknown"));
-      expect(valuesIn(store)).toEqual(valuesIn(authors[0] as Store));
+      expect(valuesIn(store)).toEqual(valuesIn(actors[0] as Store));
     }
 
     describe.each([

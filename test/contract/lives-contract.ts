@@ -1,4 +1,4 @@
-/** Named lives: what inserts, deletes and updates of one key by several authors come to, with and without purges. */
+/** Named lives: what inserts, deletes and updates of one key by several actors come to, with and without purges. */
 import { describe, expect, test } from "vitest";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Chunk, Op, Store } from "../../core/node/store.ts";
@@ -19,7 +19,7 @@ import {
   stamp,
   sync,
   t0,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 import { withUnnamedInserts } from "../support/unnamed-inserts.ts";
@@ -132,7 +132,7 @@ export function livesContract(tested: StoreUnderTest): void {
       expect(rows(b)).toEqual([[k, "bob's", 1, 1]]);
     });
 
-    test("CR36: an author that inserts a key again and again leaves one slot", () => {
+    test("CR36: an actor that inserts a key again and again leaves one slot", () => {
       const a = open(alice);
       for (let i = 0; i < 5; i++) for (const op of [insert(), remove]) commit(a, t0, op);
       a.checkpoint();

@@ -15,7 +15,7 @@ import {
   sync,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 
@@ -195,7 +195,7 @@ export function logContract(tested: StoreUnderTest): void {
     }
     const all: Want = { actor: bob, from: 1, to: 5 };
 
-    test("BK26: newest version first, chunks of a version in order, bytes as their author made them", () => {
+    test("BK26: newest version first, chunks of a version in order, bytes as their actor made them", () => {
       const store = filled();
       const made = version(bob, 4, stamp(4), [born("k4", 4)]);
       const { chunks, overwritten, rest } = store.serve([all], unlimited);
@@ -353,7 +353,7 @@ export function logContract(tested: StoreUnderTest): void {
       expect(overwritten).toEqual([{ actor: carol, from: 1, to: 1 }]);
     });
 
-    test("BK27: a counter's version lives until its author adds again", () => {
+    test("BK27: a counter's version lives until its actor adds again", () => {
       const schema = [
         "CREATE TABLE c (k INTEGER PRIMARY KEY, n INTEGER COUNTER NOT NULL DEFAULT 0)",
       ];

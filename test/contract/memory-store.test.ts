@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { memoryStores } from "../../sim/store/memory-disk.ts";
 import { MemoryStore } from "../../sim/store/memory-store.ts";
-import { alice } from "./authors.ts";
+import { alice } from "./actors.ts";
 import { diskContract } from "./disk-contract.ts";
 import { checkedTable, storeContract } from "./store-contract.ts";
 

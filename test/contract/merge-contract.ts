@@ -16,7 +16,7 @@ import {
   sync,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 
@@ -148,7 +148,7 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR09: a causally later write wins though its author's clock is behind", () => {
+    test("CR09: a causally later write wins though its actor's clock is behind", () => {
       const [one, two] = [open(alice), open(bob)];
       receive(two, t0 - 5_000, ...commit(one, t0, ["insert", "kv", { k: "a", v: "first", n: 1 }]));
       const second = commit(two, t0 - 5_000, ["update", "kv", { k: "a" }, { v: "second" }]);
@@ -195,7 +195,7 @@ export function mergeContract(tested: StoreUnderTest): void {
       }
     });
 
-    test("CR16: values that an author did not normalise are normalised", () => {
+    test("CR16: values that an actor did not normalise are normalised", () => {
       const store = open();
       receive(store, t0, ...version(bob, 1, stamp(1), [kvChange("a", 1, { v: 7, n: "12" })]));
       expect(rows(store)).toEqual([["a", "7", 12]]);

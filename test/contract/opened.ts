@@ -2,7 +2,7 @@
 import { afterEach } from "vitest";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { Store } from "../../core/node/store.ts";
-import { alice, kv, link } from "./authors.ts";
+import { alice, kv, link } from "./actors.ts";
 import type { CheckedStore, StoreUnderTest } from "./store-contract.ts";
 
 export interface Opener {

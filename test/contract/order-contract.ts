@@ -20,7 +20,7 @@ import {
   stamp,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 
@@ -34,7 +34,7 @@ export function orderContract(tested: StoreUnderTest): void {
   describe("order", () => {
     const open = opener(tested);
 
-    test("OR01: a version behind a gap is neither shown nor held, and delays no other author", () => {
+    test("OR01: a version behind a gap is neither shown nor held, and delays no other actor", () => {
       const store = open();
       expect(deliver(store, inserts(2, "b")).versions).toEqual([
         { type: "buffered", actor: bob, version: 2, have: 1, of: 1 },
@@ -53,7 +53,7 @@ export function orderContract(tested: StoreUnderTest): void {
       expect(store.gate.staged()).toEqual([]);
     });
 
-    test("OR01, OR03: in any order of chunks, a store shows a state that the author had outside its migrations", () => {
+    test("OR01, OR03: in any order of chunks, a store shows a state that the actor had outside its migrations", () => {
       const op = fc.tuple(
         fc.constantFrom("upsert", "update", "delete"),
         fc.constantFrom("a", "b", "c"),
@@ -64,13 +64,13 @@ export function orderContract(tested: StoreUnderTest): void {
       });
       const property = fc.property(steps, fc.infiniteStream(fc.nat(1000)), (all, draws) => {
         const draw = (below: number) => (draws.next().value as number) % below;
-        const author = open(bob);
+        const actor = open(bob);
         const store = open();
         const chunks: Chunk[] = [];
-        const states = [fullState(author)];
+        const states = [fullState(actor)];
         const addBracket = () => {
           chunks.push(bracket(bob, (chunks.at(-1)?.version ?? 0) + 1, t0));
-          author.receive(t0, chunks.slice(-1), []);
+          actor.receive(t0, chunks.slice(-1), []);
         };
         for (const transactions of all) {
           if (transactions.length > 1) addBracket();
@@ -82,23 +82,23 @@ export function orderContract(tested: StoreUnderTest): void {
               if (verb === "update") return [verb, "kv", { k }, { n }];
               return verb === "delete" ? [verb, "kv", { k }] : [verb, "kv", { k, v, n }];
             };
-            chunks.push(...commit(author, t0, ...ops.map(toOp)));
+            chunks.push(...commit(actor, t0, ...ops.map(toOp)));
           }
           if (transactions.length > 1) addBracket();
-          states.push(fullState(author));
+          states.push(fullState(actor));
         }
         const left = [...chunks, ...chunks.filter(() => draw(4) === 0)];
         while (left.length > 0) {
           deliver(store, left.splice(draw(left.length), 1 + draw(3)));
           expect(states).toContainEqual(fullState(store));
         }
-        expect(store.holdings()).toEqual(author.holdings());
+        expect(store.holdings()).toEqual(actor.holdings());
         expect(store.gate.staged()).toEqual([]);
       });
       fc.assert(property, { numRuns: 25 });
     });
 
-    test("OR02: an update waits for another author's insert, also in a row's second life", () => {
+    test("OR02: an update waits for another actor's insert, also in a row's second life", () => {
       const store = open();
       deliver(store, update);
       expect(rows(store)).toEqual([]);
@@ -146,7 +146,7 @@ export function orderContract(tested: StoreUnderTest): void {
       expect(store.holdings()).toEqual([{ actor: bob, head: 3, gaps: [], partial: [] }]);
     });
 
-    test("OR05: a quarantined version holds back its author's writes to the same tables and its rows' updates, and nothing else", () => {
+    test("OR05: a quarantined version holds back its actor's writes to the same tables and its rows' updates, and nothing else", () => {
       const store = open();
       deliver(store, inserts(1, "old"));
       deliver(store, version(bob, 2, stamp(2), [kvChange("a", 1, { v: "a", n: 0, extra: "x" })]));
@@ -167,16 +167,16 @@ export function orderContract(tested: StoreUnderTest): void {
         const draw = (below: number) => (draws.next().value as number) % below;
         const [one, two] = [open(bob, [wideKv]), open(carol, [wideKv])];
         const history = Array.from({ length: 8 }, (_, i) => {
-          const [author, other] = draw(2) === 0 ? [one, two] : [two, one];
+          const [actor, other] = draw(2) === 0 ? [one, two] : [two, one];
           const k = draw(2) === 0 ? "a" : "b";
           const changes: Op[] = [
             ["update", "kv", { k }, { n: i }],
             ["update", "kv", { k }, { extra: `${i}` }],
             ["delete", "kv", { k }],
           ];
-          const exists = rows(author).some(([key]) => key === k);
+          const exists = rows(actor).some(([key]) => key === k);
           const op: Op = exists ? (changes[draw(3)] as Op) : ["insert", "kv", { k, v: "written" }];
-          const chunks = commit(author, t0, op);
+          const chunks = commit(actor, t0, op);
           deliver(other, chunks);
           return chunks;
         }).flat();

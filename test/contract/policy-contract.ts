@@ -18,7 +18,7 @@ import {
   sync,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 
@@ -154,7 +154,7 @@ export function policyContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR14: an increment carries what it adds and the author's total in this life", () => {
+    test("CR14: an increment carries what it adds and the actor's total in this life", () => {
       const store = openC();
       commit(store, t0, ["insert", "c", { k: "a", n: 10 }]);
       add(store, 5);

@@ -7,7 +7,7 @@ import { regionalVersions } from "../../core/rejoin/copy-region.ts";
 import { markOf } from "../../core/node/region.ts";
 import type { Store } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
-import { alice, bob, carol, commit, kv, rows, sync, t0 } from "./authors.ts";
+import { alice, bob, carol, commit, kv, rows, sync, t0 } from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 import { stopNamingInserts } from "../support/unnamed-inserts.ts";

@@ -1,7 +1,7 @@
 /** Tables of which each region has its own rows. */
 import { describe, expect, test } from "vitest";
 import { carryOver } from "../../core/rejoin/carry-over.ts";
-import { isOfRegion, leavingMs, markOf, regionalAuthor } from "../../core/node/region.ts";
+import { isOfRegion, leavingMs, markOf, regionalActor } from "../../core/node/region.ts";
 import { runStore } from "../../core/node/run-store.ts";
 import type { Store } from "../../core/node/store.ts";
 import {
@@ -19,7 +19,7 @@ import {
   sync,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 
@@ -34,10 +34,10 @@ export function regionContract(tested: StoreUnderTest): void {
   describe("regional tables", () => {
     const open = opener(tested);
 
-    test("RG01: have an author and a hash of their own", () => {
+    test("RG01: have an actor and a hash of their own", () => {
       const store = open(alice, schema, "ams");
       const before = store.summary();
-      const inAms = regionalAuthor(alice, markOf("ams"));
+      const inAms = regionalActor(alice, markOf("ams"));
       const [chunk] = commit(store, t0, ["insert", "near", { k: "a" }]);
       expect(chunk).toMatchObject({ actor: inAms, version: 1 });
       expect([store.regionalActor, isOfRegion(inAms, markOf("iad"))]).toEqual([inAms, false]);
@@ -59,9 +59,9 @@ export function regionContract(tested: StoreUnderTest): void {
       expect(error).toMatch(/^a transaction cannot write both regional and non-regional tables/);
     });
 
-    test("RG02: versions by an author of the other kind wait", () => {
+    test("RG02: versions by an actor of the other kind wait", () => {
       const store = open(alice, schema, "ams");
-      const there = regionalAuthor(bob, markOf("ams"));
+      const there = regionalActor(bob, markOf("ams"));
       const shared = version(bob, 1, stamp(1), [change("near", ["a"], 1, { hits: 1 })]);
       const own = version(there, 1, stamp(1), [change("kv", ["a"], 1, { v: "x", n: 1 })]);
       expect(receive(store, t0, ...shared, ...own)).toMatchObject([

@@ -18,7 +18,7 @@ import {
   sync,
   t0,
   version,
-} from "./authors.ts";
+} from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 
@@ -53,7 +53,7 @@ export function schemaContract(tested: StoreUnderTest): void {
       expect(receive(store, t0, ...first)).toMatchObject([{ type: "known" }]);
     });
 
-    test("BK29: it blocks no other author", () => {
+    test("BK29: it blocks no other actor", () => {
       const store = open();
       receive(store, t0, ...unknown().flat());
       receive(store, t0, ...version(carol, 1, stamp(3), [kvChange("d", 1, { v: "d", n: 4 })]));

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { chunkSize } from "../../core/wire/chunk.ts";
 import type { Chunk, Want } from "../../core/node/store.ts";
-import { bob, carol, fullState, kvChange, receive, stamp, t0, version } from "./authors.ts";
+import { bob, carol, fullState, kvChange, receive, stamp, t0, version } from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 

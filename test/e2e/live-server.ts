@@ -131,6 +131,6 @@ export function commitOf(name: string, version: number, value: string): LiveEven
   };
 }
 
-export function applyOf(author: string, version: number): LiveEvent {
-  return { k: "apply", actor: actorOf(author), version, via: "gossip", won: 1, lost: 0 };
+export function applyOf(actor: string, version: number): LiveEvent {
+  return { k: "apply", actor: actorOf(actor), version, via: "gossip", won: 1, lost: 0 };
 }

@@ -28,10 +28,10 @@ describe("conversations", () => {
     const cluster = new Cluster({ nodes: 4 });
     cluster.run(500);
     const transcript = new Transcript(cluster);
-    transcript.note("the author sends to all others");
+    transcript.note("the actor sends to all others");
     cluster.put(0, "a");
     cluster.run(400);
-    transcript.note("so does another author, and both are announced");
+    transcript.note("so does another actor, and both are announced");
     cluster.put(2, "b");
     cluster.run(400);
     transcript.states();

@@ -32,16 +32,16 @@ function applyAll(entries: readonly Listed[]): number {
 const amounts = fc.array(fc.integer({ min: -9, max: 9 }), { minLength: 6, maxLength: 6 });
 const upTo = fc.integer({ min: 2, max: 6 });
 
-test("CT29: nodes that were away together add each increment of each author once", () => {
+test("CT29: nodes that were away together add each increment of each actor once", () => {
   const nodes = fc.array(fc.tuple(upTo, upTo), { minLength: 1, maxLength: 5 });
   const property = fc.property(
     fc.tuple(amounts, amounts),
     nodes,
     fc.nat(1),
-    (authors, held, had) => {
+    (actors, held, had) => {
       const entries = held.map((heads) =>
         entryOf(
-          authors.map((own, i) => {
+          actors.map((own, i) => {
             const head = heads[i] as number;
             const [amount, total] = [sum(own.slice(had, head)), sum(own.slice(0, head))];
             const stamps = { after: stampAt(had), upTo: stampAt(head) };
@@ -56,7 +56,7 @@ test("CT29: nodes that were away together add each increment of each author once
           }),
         ),
       );
-      const known = authors.flatMap((own, i) =>
+      const known = actors.flatMap((own, i) =>
         own.slice(had, Math.max(...held.map((one) => one[i] as number))),
       );
       expect(applyAll(entries)).toBe(sum(known));

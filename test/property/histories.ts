@@ -147,7 +147,7 @@ export function anyHistory(nodes: number, maxSteps: number): fc.Arbitrary<Histor
 
 export type MakeStore = (actor: ActorId, schema: readonly string[]) => Store;
 
-/** Versions as their authors made them. */
+/** Versions as their actors made them. */
 type Contents = Map<string, readonly Chunk[]>;
 
 const all = Number.MAX_SAFE_INTEGER;

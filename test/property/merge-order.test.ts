@@ -1,18 +1,18 @@
-/** The order in which versions of several authors are merged at once. */
+/** The order in which versions of several actors are merged at once. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ActorId } from "../../core/base/ids.ts";
 import { type Head, inMergeOrder } from "../../core/order/merge-order.ts";
 import type { VersionName } from "../../core/wire/changes.ts";
-import { alice, bob, carol, stamp } from "../contract/authors.ts";
+import { alice, bob, carol, stamp } from "../contract/actors.ts";
 
 interface Version extends Head {
   readonly inserts: readonly VersionName[];
 }
 
 function ordered(versions: readonly Version[]): Version[] {
-  const byAuthor = Map.groupBy(versions, ({ actor }) => actor);
-  const streams = byAuthor.values().map((own) => own.values());
+  const byActor = Map.groupBy(versions, ({ actor }) => actor);
+  const streams = byActor.values().map((own) => own.values());
   return [...inMergeOrder(streams, ({ inserts }) => inserts)];
 }
 
@@ -24,12 +24,12 @@ function mustFollow(one: Version, other: Version): boolean {
   return one.inserts.includes(other) || (other.actor === one.actor && other.version < one.version);
 }
 
-test("OR05: versions that name no insert go by stamp, but each author's by number", () => {
+test("OR05: versions that name no insert go by stamp, but each actor's by number", () => {
   const all = [version(bob, 1, 1), version(alice, 1, 2), version(bob, 2, 9), version(bob, 3, 3)];
   expect(ordered(all)).toEqual(all);
 });
 
-test("OR05: with any stamps, a version follows its author's earlier ones and the inserts that it names", () => {
+test("OR05: with any stamps, a version follows its actor's earlier ones and the inserts that it names", () => {
   const write = fc.tuple(fc.constantFrom(alice, bob, carol), fc.nat(20), fc.array(fc.nat(30)));
   const property = fc.property(fc.array(write, { maxLength: 30, size: "max" }), (writes) => {
     const all: Version[] = [];

@@ -16,7 +16,7 @@ import { isAbridged } from "../../core/wire/changes.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { rebuild } from "../../runtime/engine/writer/rebuild/build-store.ts";
 import { MemoryStore } from "../../sim/store/memory-store.ts";
-import { commit, deliver, t0 } from "../contract/authors.ts";
+import { commit, deliver, t0 } from "../contract/actors.ts";
 import { deep } from "../depth.ts";
 import { stopNamingInserts } from "../support/unnamed-inserts.ts";
 

@@ -9,15 +9,15 @@ import { maxSyncBytes, syncDecoders } from "../../core/wire/sync-messages.ts";
 import { createRng } from "../../sim/kernel/rng.ts";
 import { actorOf, Cluster, startMs } from "../unit/core/node/cluster.ts";
 
-const authors = [5, 6, 7];
+const actorNumbers = [5, 6, 7];
 const versionsEach = 24;
 
-/** Version `n` of an author: one row of its own, in 1 to 3 chunks. */
-function versionOf(author: number, n: number): Chunk[] {
-  const count = 1 + ((author + n) % 3);
+/** Version `n` of an actor: one row of its own, in 1 to 3 chunks. */
+function versionOf(actorNumber: number, n: number): Chunk[] {
+  const count = 1 + ((actorNumber + n) % 3);
   const rows = Array.from({ length: count }, (_, i) => ({
     table: "kv",
-    key: [`${author}/${String(n).padStart(3, "0")}/${i}`],
+    key: [`${actorNumber}/${String(n).padStart(3, "0")}/${i}`],
     causalLength: 1,
     cells: [
       { column: "v", value: `v${n}` },
@@ -25,8 +25,8 @@ function versionOf(author: number, n: number): Chunk[] {
     ],
   }));
   const payloads = encodeChunks(rows, 1);
-  const hlc = { ms: startMs + n, counter: author };
-  const actor: ActorId = actorOf(author);
+  const hlc = { ms: startMs + n, counter: actorNumber };
+  const actor: ActorId = actorOf(actorNumber);
   return payloads.map((payload, index) => ({
     actor,
     version: n,
@@ -47,11 +47,11 @@ test("SY04, SY05, SY07: replicas of random holdings end equal, and each asks not
         const rng = createRng(`holdings/${seed}`);
         // Every chunk is somewhere.
         const owners = new Map<string, number>();
-        for (const author of authors) {
+        for (const actorNumber of actorNumbers) {
           for (let v = 1; v <= versionsEach; v++) {
-            const chunks = versionOf(author, v);
+            const chunks = versionOf(actorNumber, v);
             for (const { index } of chunks) {
-              owners.set(`${author}/${v}/${index}`, rng.below(nodes));
+              owners.set(`${actorNumber}/${v}/${index}`, rng.below(nodes));
             }
           }
         }
@@ -59,11 +59,11 @@ test("SY04, SY05, SY07: replicas of random holdings end equal, and each asks not
           nodes,
           seed: `${seed}`,
           fill: (store, n) => {
-            for (const author of authors) {
+            for (const actorNumber of actorNumbers) {
               for (let v = 1; v <= versionsEach; v++) {
-                const chunks = versionOf(author, v).filter(
+                const chunks = versionOf(actorNumber, v).filter(
                   ({ index }) =>
-                    owners.get(`${author}/${v}/${index}`) === n || rng.below(100) < percent,
+                    owners.get(`${actorNumber}/${v}/${index}`) === n || rng.below(100) < percent,
                 );
                 store.receive(startMs, chunks, []);
               }
@@ -72,8 +72,10 @@ test("SY04, SY05, SY07: replicas of random holdings end equal, and each asks not
         });
         for (let i = 0; i < 60 && !cluster.agrees; i++) cluster.run(500);
         expect(cluster.agrees).toBe(true);
-        expect(cluster.node(0).store.holdings()).toHaveLength(authors.length);
-        expect(cluster.node(0).replica.ledger.heldVersions).toBe(authors.length * versionsEach);
+        expect(cluster.node(0).store.holdings()).toHaveLength(actorNumbers.length);
+        expect(cluster.node(0).replica.ledger.heldVersions).toBe(
+          actorNumbers.length * versionsEach,
+        );
         for (const { replica } of cluster.nodes) {
           expect(replica.stats().sync.duplicates).toBe(0);
           expect(replica.ledger.partialCount).toBe(0);

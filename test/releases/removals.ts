@@ -23,4 +23,6 @@ export const removals: readonly RegExp[] = [
   /^Agent\.node\.(accept|refuse)Snapshot|^SqliteStoreOptions\.thresholds\./,
   // The manual calls the classes within `Run.world` internal.
   /^Run\.world\.(reusedAddresses|readdress|numberByNodeId|snapshotDue|imageOf|rebuildFrom|tellState|lookedOver) is gone$/,
+  // Members of classes that the package does not export, which no reference page shows.
+  /^Replica\.regional\.author is gone$/,
 ];

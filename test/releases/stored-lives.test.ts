@@ -8,7 +8,7 @@ import { address } from "../../core/base/ids.ts";
 import { Ranges } from "../../core/sequence/ranges.ts";
 import { encodeCensus } from "../../core/wire/census.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
-import { alice, carol, dora, stamp } from "../contract/authors.ts";
+import { alice, carol, dora, stamp } from "../contract/actors.ts";
 import { suiteFolder } from "../support/folders.ts";
 import { skipFor } from "../support/needs.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/engine/store/stores.ts";

@@ -84,9 +84,9 @@ export class RevertNode {
       idOf: (one) =>
         `${name}:${one.version}${[actor, this.store.actor].includes(one.actor) ? "" : "@regional"}`,
       region: () => region,
-      waitApplied: async (author, version) => {
+      waitApplied: async (actor, version) => {
         this.receive();
-        return (this.store.engine.actors.find(actorId(author))?.head ?? 0) >= version;
+        return (this.store.engine.actors.find(actorId(actor))?.head ?? 0) >= version;
       },
       run: async (job) => {
         const { result, versions } = runRevertJob(this.store, job);

@@ -205,7 +205,7 @@ class RegionalTally {
   readonly #trace: Trace;
   readonly #regions: Regions;
   readonly #counts: Int32Array;
-  /** By node: the heads of regional authors that it last reported. */
+  /** By node: the heads of regional actors that it last reported. */
   readonly #heads: Map<number, number>[] = [];
 
   constructor(trace: Trace, regions: Regions) {

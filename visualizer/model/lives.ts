@@ -43,7 +43,7 @@ function raiseRow(trace: Trace, held: HeldIndex, from: number, to: number): void
     if (latest < 0) continue;
     const before = writeLength[latest] as number;
     let more = raised[latest - from] as number;
-    // Its author held the tombstone's version, but had already purged the tombstone.
+    // Its actor held the tombstone's version, but had already purged the tombstone.
     if (before % 2 === 0 && (writeLength[w] as number) + more <= before) more = before;
     raised[w - from] = more;
     writeLength[w] = (writeLength[w] as number) + more;

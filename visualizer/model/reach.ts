@@ -7,7 +7,7 @@ import { eventsOf, type TraceIndex } from "./trace-index.ts";
 
 export interface Arrival {
   readonly node: number;
-  /** Microseconds after the commit; 0 for its author. */
+  /** Microseconds after the commit; 0 for its actor. */
   readonly delay: number;
   /** The node never applied it: newer writes had replaced it by the time it counted it as held. */
   readonly overtaken: boolean;

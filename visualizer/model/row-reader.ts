@@ -116,7 +116,7 @@ export class RowReader {
     for (let w = writeStart[row] as number; w < (writeStart[row + 1] as number); w++)
       if (this.isAt(w, lives) && sees(vision, writeVersion[w] as number) && this.writes(w, c))
         writes.push(w);
-    // A live trace has no joins, but an author's write includes its earlier ones.
+    // A live trace has no joins, but an actor's write includes its earlier ones.
     const includes = (w: number, other: number): boolean =>
       this.trace.header.source === "live"
         ? of(actor, w) === of(actor, other) && of(rank, w) > of(rank, other)

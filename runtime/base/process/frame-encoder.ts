@@ -9,7 +9,7 @@ const slabBytes = 32 * 1024;
  * tens of milliseconds.
  */
 export const longBytes = 256 * 1024;
-/** Keys may be data, such as the ids of authors. With more than this many in its shapes, an encoder forgets them all. */
+/** Keys may be data, such as the ids of actors. With more than this many in its shapes, an encoder forgets them all. */
 const maxKnownKeys = 2048;
 /** An object with more keys is a dictionary, and gets no shape. */
 const maxShapeKeys = 32;

@@ -28,7 +28,7 @@ export async function quarantineCommand(
       String(version),
       shownLine(why),
     ]);
-    const all = [["AUTHOR", "VERSION", "WHY"], ...rows];
+    const all = [["ACTOR", "VERSION", "WHY"], ...rows];
     for (const line of formatTable(all, ["left", "right", "left"])) terminal.print(line);
     if (failed > rows.length) terminal.talk(`and ${formatCount(failed - rows.length)} more`);
   }

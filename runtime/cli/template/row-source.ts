@@ -91,11 +91,11 @@ export class RowSource<Client extends Node = PatinaClient> {
   #doubtOf(status: Status): string | null {
     const last = this.#last;
     if (last !== null && isSame(status, last)) return null;
-    const authors = Object.keys(status.heads);
-    if (authors.length === 0) return "is empty";
+    const actors = Object.keys(status.heads);
+    if (actors.length === 0) return "is empty";
     const hadPeers = last !== null && Object.values(last.members).reduce((a, b) => a + b) > 1;
     const isCutOff =
-      hadPeers && status.members.alive <= 1 && !authors.some((one) => one in last.heads);
+      hadPeers && status.members.alive <= 1 && !actors.some((one) => one in last.heads);
     return isCutOff ? "has no peers and none of the cluster's data" : null;
   }
 }

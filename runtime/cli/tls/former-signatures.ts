@@ -2,7 +2,7 @@
 import { ConfigError } from "../../engine/config/config-error.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { readTls } from "../../engine/config/tls-files.ts";
-import { Authors } from "../../engine/security/authors.ts";
+import { ActorKeys } from "../../engine/security/actor-keys.ts";
 import { CertificateError, readCertificate } from "../../engine/security/certificate-info.ts";
 import { openReader } from "../../engine/store/local/reader.ts";
 
@@ -24,9 +24,9 @@ export function formerSignatures(path: string, { gossip }: NodeConfig): string |
   try {
     const { ca, cert } = readTls(tls);
     const { cluster } = readCertificate(cert);
-    const authors = new Authors({ clusterId, cluster, ca });
-    authors.load(credentials);
-    former = authors.withPast.size;
+    const actorKeys = new ActorKeys({ clusterId, cluster, ca });
+    actorKeys.load(credentials);
+    former = actorKeys.withPast.size;
   } catch (error) {
     if (error instanceof ConfigError || error instanceof CertificateError) return null;
     throw error;

@@ -168,7 +168,7 @@ export interface Status {
     readonly conflicts: Integer;
     /** Entries of `patina_left_out`: writes that could not be applied. */
     readonly left_out: Integer;
-    /** Versions that have arrived and wait for an earlier write, by author, the longest wait first. */
+    /** Versions that have arrived and wait for an earlier write, by actor, the longest wait first. */
     readonly waiting: readonly {
       readonly actor_id: string;
       readonly versions: Integer;

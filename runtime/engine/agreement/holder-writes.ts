@@ -4,7 +4,7 @@ import type { Head } from "../../../core/wire/turn-messages.ts";
 import { limits } from "../../../core/agreement/config.ts";
 import type { HolderCommand } from "../../../core/agreement/holders.ts";
 import {
-  authorOf,
+  memberOf,
   isRunning,
   lostAfterMs,
   mayReturn,
@@ -14,7 +14,7 @@ import {
 } from "../../../core/agreement/lost-writes.ts";
 import type { ActorId, Address } from "../../../core/base/ids.ts";
 import type { AwaitedMember } from "../../../core/members/waiting.ts";
-import { markOf, regionalAuthor } from "../../../core/node/region.ts";
+import { markOf, regionalActor } from "../../../core/node/region.ts";
 import type { Logger } from "../observe/logger.ts";
 import type { AgreementApi, AskOptions } from "../service/agreement-service.ts";
 import type { MemberInfo, NodeService } from "../service/node-service.ts";
@@ -101,13 +101,13 @@ export class HolderWrites {
   /** What a holder may have written at this actor's node since that last told the voters. @throws Behind */
   async #latest(actor: ActorId): Promise<readonly Head[]> {
     const fleet = this.#fleet();
-    const author = authorOf(actor, fleet.members);
-    const actors = [actor, regionalAuthor(actor, markOf(author?.region ?? fleet.region))];
-    if (author !== undefined && isRunning(author) && !author.silence) {
-      const heads = await this.#headsAt(author, actors);
+    const writer = memberOf(actor, fleet.members);
+    const actors = [actor, regionalActor(actor, markOf(writer?.region ?? fleet.region))];
+    if (writer !== undefined && isRunning(writer) && !writer.silence) {
+      const heads = await this.#headsAt(writer, actors);
       if (heads !== null) return heads;
-      if (!this.#isOutOfReach(author))
-        throw new Behind(`${author.name} has not said what the lock's last holder wrote there`);
+      if (!this.#isOutOfReach(writer))
+        throw new Behind(`${writer.name} has not said what the lock's last holder wrote there`);
     }
     const asked = membersToAsk(actor, fleet).map((member) => this.#headsAt(member, actors));
     return (await Promise.all(asked)).flatMap((heads) => heads ?? []);
@@ -135,21 +135,21 @@ export class HolderWrites {
   /** How much of a missing version's past can still arrive. */
   async #stillAwaited({ actor, version }: Head): Promise<number> {
     const fleet = { ...this.#fleet(), absent: await this.#node.awaitedMembers() };
-    const author = authorOf(actor, fleet.members);
+    const writer = memberOf(actor, fleet.members);
     const headAt = async (member: MemberInfo): Promise<number | null> =>
       (await this.#headsAt(member, [actor]))?.[0]?.version ?? null;
-    // A running author may have lost its database, or a client may have named a version that does not exist.
-    const atAuthor = author !== undefined && isRunning(author) ? await headAt(author) : null;
-    if (atAuthor === null ? mayReturn(actor, fleet) : atAuthor >= version) return version;
+    // A running actor may have lost its database, or a client may have named a version that does not exist.
+    const atWriter = writer !== undefined && isRunning(writer) ? await headAt(writer) : null;
+    if (atWriter === null ? mayReturn(actor, fleet) : atWriter >= version) return version;
     // A node that is still joining may not know all members.
     if (this.#node.unready !== null) return version;
     const asked = membersToAsk(actor, fleet).map(
       async (member) => (await headAt(member)) ?? (this.#isOutOfReach(member) ? 0 : null),
     );
-    const surviving = survivingVersion(version, [atAuthor ?? 0, ...(await Promise.all(asked))]);
+    const surviving = survivingVersion(version, [atWriter ?? 0, ...(await Promise.all(asked))]);
     if (surviving < version)
       this.#log.warn(
-        { actor, from: surviving + 1, to: version, host: author?.name },
+        { actor, from: surviving + 1, to: version, host: writer?.name },
         "a lock is granted without writes of its last holder, since no member has them",
       );
     return surviving;
@@ -178,13 +178,13 @@ export class HolderWrites {
 
   #fleet(): { region: string; members: readonly MemberInfo[] } {
     const members = this.#node.members();
-    return { region: authorOf(this.#node.actorId as ActorId, members)?.region ?? "", members };
+    return { region: memberOf(this.#node.actorId as ActorId, members)?.region ?? "", members };
   }
 
   #explain({ actor, version }: Head): string {
-    const author = authorOf(actor, this.#node.members());
-    const lack = `this node has not applied what a holder of the lock wrote at ${author?.name ?? "another node"} (version ${version} of ${actor})`;
-    if (author !== undefined && isRunning(author)) return `${lack}; see patina status`;
+    const writer = memberOf(actor, this.#node.members());
+    const lack = `this node has not applied what a holder of the lock wrote at ${writer?.name ?? "another node"} (version ${version} of ${actor})`;
+    if (writer !== undefined && isRunning(writer)) return `${lack}; see patina status`;
     return `${lack}; that host is awaited for ${lostAfterMs / 60_000} minutes, or until patina members forget`;
   }
 }

@@ -2,7 +2,7 @@
 import { closing } from "../../base/closing.ts";
 import { openReader } from "../store/local/reader.ts";
 import { clusterText, listBackups } from "./find-backup.ts";
-import { beginsAnew, type Lineage, sampleAuthors } from "./lineage.ts";
+import { beginsAnew, type Lineage, sampleActors } from "./lineage.ts";
 import { BackupError, type Target } from "./target.ts";
 
 /**
@@ -23,7 +23,7 @@ export async function unrelatedBackup(
     throw error;
   });
   using db = closing(openReader(path));
-  const authors = sampleAuthors(db);
+  const authors = sampleActors(db);
   const cluster = clusterText(about.cluster);
   const earlier = found.find(
     ({ head }) =>

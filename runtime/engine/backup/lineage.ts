@@ -1,6 +1,6 @@
 /**
  * Determines whether a backup continues an earlier one. A node that loses its disk starts again empty, and its backups
- * are then the newest without having any of the rows. Each head has a sample of the authors whose versions the database
+ * are then the newest without having any of the rows. Each head has a sample of the actors whose versions the database
  * holds: those with the smallest hashes, so that the samples of related databases overlap. A node that is cut off
  * also goes on making backups, and a clock may be wrong, so each head counts its versions too.
  */
@@ -17,7 +17,7 @@ const usualLagMs = 30_000;
 
 export type Lineage = Pick<Head, "node" | "cluster" | "authors" | "versions" | "regionalVersions">;
 
-export function sampleAuthors(db: Db): string[] {
+export function sampleActors(db: Db): string[] {
   // `held` is written only when the log is folded.
   const select = `SELECT actor FROM patina_actor WHERE held <> x''
     OR n IN (SELECT actor FROM patina_log WHERE id > (SELECT folded FROM patina_state))`;

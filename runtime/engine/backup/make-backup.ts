@@ -17,7 +17,7 @@ import { writeGently } from "../store/file/gentle-sync.ts";
 import { copyOwner } from "../store/copies/backup-access.ts";
 import { regionalOf } from "../store/copies/backup-origin.ts";
 import { PageSnapshot } from "../store/copies/page-snapshot.ts";
-import { countVersions, sampleAuthors } from "./lineage.ts";
+import { countVersions, sampleActors } from "./lineage.ts";
 import {
   type Block,
   digestOf,
@@ -102,7 +102,7 @@ export async function makeBackup(options: MakeOptions): Promise<Made> {
     const contents = {
       node: { ...about.node, region },
       regional: [...(regional?.tables ?? [])],
-      authors: sampleAuthors(snapshot.db),
+      authors: sampleActors(snapshot.db),
       ...countVersions(snapshot.db, region),
     };
     const { pageBytes, bytes, mark } = snapshot;

@@ -27,7 +27,7 @@ const headForm = v.object({
   keepDays: whole,
   /** The tables whose rows are those of `node.region` alone. Absent in backups of earlier releases. */
   regional: v.optional(v.array(v.string())),
-  /** A sample of the database's authors (see `lineage.ts`). Absent in backups of earlier releases. */
+  /** A sample of the database's actors (see `lineage.ts`). Absent in backups of earlier releases. */
   authors: v.optional(v.array(v.string())),
   /** How many versions of shared tables the database holds. Absent in backups of earlier releases. */
   versions: v.optional(whole),

@@ -45,7 +45,7 @@ export interface NodeConfig {
     /** Whether a node with API tokens admits peers without certificates. `force`: on non-loopback addresses too. */
     readonly plaintext: boolean | "force";
     readonly tls: TlsFiles | null;
-    /** Versions carry their author's signature and are checked before they are applied. */
+    /** Versions carry their actor's signature and are checked before they are applied. */
     readonly sign: boolean;
     /** Whether an issuer renews the node's certificate. */
     readonly autoRenew?: boolean;

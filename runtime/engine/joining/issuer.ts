@@ -251,7 +251,7 @@ export class Issuer {
     const [nowMs, key, { name }] = [this.#options.nowMs(), keyHashOf(own), subject];
     const last = ledger.holder("name", name);
     if (last?.key === key && !usesToken) {
-      // Each certificate lets its holder fill some of every node's memory (`authors.ts`), so none is made early.
+      // Each certificate lets its holder fill some of every node's memory (`actor-keys.ts`), so none is made early.
       const info = readCertificate(last.cert);
       if (info.role === subject.role && info.notBeforeMs < nowMs && nowMs < renewalDueMs(info))
         return { cert: last.cert, token };

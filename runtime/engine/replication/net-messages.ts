@@ -170,7 +170,7 @@ export type NetReport =
   | Started
   /** The cluster's schema has changed, and this node has applied it. */
   | { readonly type: "schema"; readonly schema: StoredSchema }
-  /** The node writes as a different author from now on. */
+  /** The node writes as a different actor from now on. */
   | {
       readonly type: "author";
       readonly actorId: string;

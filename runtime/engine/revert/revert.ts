@@ -1,5 +1,5 @@
 /**
- * Carries out one revert: gathers the history, has this node's store plan and write the rows, and then has each author take
+ * Carries out one revert: gathers the history, has this node's store plan and write the rows, and then has each actor take
  * back its own increments. Every step can be repeated, so a revert that was interrupted is finished by running it again.
  */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
@@ -14,7 +14,7 @@ import {
   revertMs,
   runAgain,
 } from "../service/revert/questions.ts";
-import type { AuthorsIncrement, HistoryPage, RowsJob } from "../store/revert/jobs.ts";
+import type { ActorsIncrement, HistoryPage, RowsJob } from "../store/revert/jobs.ts";
 import {
   accountedFor,
   completeFromMs,
@@ -49,8 +49,8 @@ export class Revert {
   async run(): Promise<RevertAnswer> {
     const { askMembers } = this.#host;
     const { named, told, asked, notes } = await select(askMembers, this.#request);
-    const author = this.#soleAuthor(told);
-    if (author !== null) return await this.#leaveTo(author);
+    const actor = this.#soleActor(told);
+    if (actor !== null) return await this.#leaveTo(actor);
     const around = await writesAround(askMembers, told);
     await this.#awaitWrites(told, around);
     const { allowsIncomplete, limit } = this.#request;
@@ -82,12 +82,12 @@ export class Revert {
   }
 
   /** Another member of this region that has written all the transactions. It can revert them in one, with their increments. */
-  #soleAuthor(told: readonly Told[]): AskedMember | null {
-    const authors = told.filter(({ pages }) => pages.length > 0).map(({ member }) => member);
-    const [author] = authors;
-    if (author === undefined || author.isSelf || this.#request.isForwarded === true) return null;
-    const isSole = authors.every(({ addr }) => addr === author.addr);
-    return isSole && author.region === this.#host.region() ? author : null;
+  #soleActor(told: readonly Told[]): AskedMember | null {
+    const actors = told.filter(({ pages }) => pages.length > 0).map(({ member }) => member);
+    const [actor] = actors;
+    if (actor === undefined || actor.isSelf || this.#request.isForwarded === true) return null;
+    const isSole = actors.every(({ addr }) => addr === actor.addr);
+    return isSole && actor.region === this.#host.region() ? actor : null;
   }
 
   async #leaveTo({ addr }: AskedMember): Promise<RevertAnswer> {
@@ -109,19 +109,19 @@ export class Revert {
     });
   }
 
-  /** @param known the versions that an author must have first, besides those of this revert */
+  /** @param known the versions that an actor must have first, besides those of this revert */
   async #takeBack(
     { others, written }: NamedReport,
     told: readonly Told[],
     known: readonly VersionName[],
   ): Promise<void> {
     const after = [...known, ...written.map(({ actor, head }) => ({ actor, version: head }))];
-    const authors = new Map(
+    const actors = new Map(
       told.flatMap((one) => transactionsOf(one).map(({ actor }) => [actor, one.member] as const)),
     );
-    const byAuthor = Map.groupBy(others, ({ actor }) => authors.get(actor) as AskedMember);
+    const byActor = Map.groupBy(others, ({ actor }) => actors.get(actor) as AskedMember);
     const failures = await Promise.all(
-      Array.from(byAuthor, ([member, increments]) => this.#askAuthor(member, increments, after)),
+      Array.from(byActor, ([member, increments]) => this.#askActor(member, increments, after)),
     );
     const why = failures.flatMap((one) => one ?? []).join("; ");
     if (why === "") return;
@@ -133,9 +133,9 @@ export class Revert {
   }
 
   /** @returns why it has failed; null if it has not */
-  async #askAuthor(
+  async #askActor(
     { name, addr }: AskedMember,
-    all: readonly AuthorsIncrement[],
+    all: readonly ActorsIncrement[],
     after: readonly VersionName[],
   ): Promise<string | null> {
     for (let at = 0; at < all.length; at += incrementsAtOnce) {

@@ -16,7 +16,7 @@ export class CredentialIndex {
   readonly #byKey = new Map<string, number | Uint8Array>();
   /** The ids of each name's keys. The names are in lower case, and a name record adds no key. */
   #keysOfNames: Map<string, string[]> | null = null;
-  /** By the digits that both authors of a node share. */
+  /** By the digits that both actors of a node share. */
   #owners: Map<string, string> | null = null;
 
   /** @param packed the database's rows, from `packedCredentials` */

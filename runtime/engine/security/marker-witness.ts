@@ -1,6 +1,6 @@
 /**
  * A marker says that a version was overwritten and its content is gone, which no signature can prove. With a false
- * marker a peer could keep another author's version from nodes that lack it. So a marker is accepted only when a second
+ * marker a peer could keep another actor's version from nodes that lack it. So a marker is accepted only when a second
  * peer confirms it, or when it was claimed a while ago and no peer has served the content since, although they are
  * asked for it constantly.
  */
@@ -24,7 +24,7 @@ interface Claim {
   readonly ranges: IntervalSet;
 }
 
-/** What one peer says of one author's versions. */
+/** What one peer says of one actor's versions. */
 interface Claims {
   /** Claims old enough to be believed without a second witness. */
   readonly old: IntervalSet;

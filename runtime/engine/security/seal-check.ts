@@ -1,12 +1,12 @@
 /**
  * Checks the seals of many chunks at once. A valid signature proves its own chunk and, through its link, the content
- * and seal of the author's previous chunk. So in a run of one author's chunks only the last signature is checked.
+ * and seal of the actor's previous chunk. So in a run of one actor's chunks only the last signature is checked.
  * Checks run in this thread while they take little of its time. Beyond that they run on libuv's threads, so that they do
  * not delay datagrams.
  */
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Chunk } from "../../../core/node/store.ts";
-import type { Author } from "./authors.ts";
+import type { ActorKey } from "./actor-keys.ts";
 import { verifyBytes, verifyOnThreadPool } from "./signatures.ts";
 import {
   chunkDigest,
@@ -18,10 +18,10 @@ import {
   sliceBytes,
 } from "./signing.ts";
 
-/** A seal whose author's key is known. */
+/** A seal whose actor's key is known. */
 interface Signed {
   readonly seal: Seal;
-  readonly author: Author;
+  readonly actor: ActorKey;
   readonly bytes: Uint8Array;
 }
 
@@ -39,15 +39,15 @@ interface Entry extends Omit<Signed, "bytes"> {
 export const unconfirmed =
   "it is signed under a former authority, and neither the node that wrote it nor a second member has offered it";
 
-/** The verdict on a chunk that cannot be checked until its author's credential arrives. */
+/** The verdict on a chunk that cannot be checked until its actor's credential arrives. */
 export const unknownKey = "it is signed with an unknown key";
 
 /** Looks up keys, and remembers what was proven lately. */
 export interface SealCheckOptions {
   readonly clusterId: number;
-  readonly find: (keyId: string) => Author | undefined;
-  /** The actor under which an author writes to this node's region. Null or absent if there are no regional tables. */
-  readonly regionalOf?: (author: ActorId) => ActorId | null;
+  readonly find: (keyId: string) => ActorKey | undefined;
+  /** The actor under which an actor writes to this node's region. Null or absent if there are no regional tables. */
+  readonly regionalOf?: (actor: ActorId) => ActorId | null;
   /** Yields to other work. Awaited between two slices of a long payload. */
   readonly giveWay: () => Promise<void>;
 }
@@ -99,7 +99,7 @@ export class SealCheck {
    */
   async check(
     chunks: readonly Chunk[],
-    mayTake: (author: Author, version: number) => boolean = () => false,
+    mayTake: (actor: ActorKey, version: number) => boolean = () => false,
   ): Promise<readonly (string | null)[]> {
     const entries: (Entry | string)[] = [];
     for (const chunk of chunks) {
@@ -120,7 +120,7 @@ export class SealCheck {
   /** @returns the chunk's entry, or the reason to reject it without checking a signature */
   #enter(
     chunk: Chunk,
-    mayTake: (author: Author, version: number) => boolean,
+    mayTake: (actor: ActorKey, version: number) => boolean,
   ): Entry | string | Promise<Entry> {
     if (chunk.seal === undefined) return "it is not signed";
     const seal = parseSeal(chunk.seal);
@@ -128,12 +128,11 @@ export class SealCheck {
     const owner = this.#options.find(seal.keyId);
     if (owner === undefined) return unknownKey;
     const isRegional = this.#options.regionalOf?.(owner.actor) === chunk.actor;
-    const author = isRegional ? { ...owner, actor: chunk.actor } : owner;
-    if (author.actor !== chunk.actor)
-      return `it is signed by ${author.name}, which did not write it`;
-    if (author.former && !mayTake(author, chunk.version)) return unconfirmed;
+    const actor = isRegional ? { ...owner, actor: chunk.actor } : owner;
+    if (actor.actor !== chunk.actor) return `it is signed by ${actor.name}, which did not write it`;
+    if (actor.former && !mayTake(actor, chunk.version)) return unconfirmed;
     const { clusterId, giveWay } = this.#options;
-    const signed = { seal, author, bytes: chunk.seal };
+    const signed = { seal, actor, bytes: chunk.seal };
     if (chunk.payload.length <= sliceBytes) {
       return this.#entry(signed, chunkDigest(clusterId, seal.link, chunk));
     }
@@ -141,12 +140,12 @@ export class SealCheck {
     return digest.then((known) => this.#entry(signed, known));
   }
 
-  #entry({ seal, author, bytes }: Signed, digest: Buffer): Entry {
+  #entry({ seal, actor, bytes }: Signed, digest: Buffer): Entry {
     const mark = chunkMark(digest, bytes);
     const before = seal.link.toString("latin1");
     const proven = this.#young.has(mark) || this.#old.has(mark);
     if (proven) this.counts.remembered++;
-    return { seal, author, digest, mark, before, proven, why: null };
+    return { seal, actor, digest, mark, before, proven, why: null };
   }
 
   async #prove(byMark: ReadonlyMap<string, Entry>): Promise<void> {
@@ -172,7 +171,7 @@ export class SealCheck {
           this.#proveLinked(byMark, entry);
           continue;
         }
-        entry.why = `the signature of ${entry.author.name} is invalid`;
+        entry.why = `the signature of ${entry.actor.name} is invalid`;
         // The chunk that a bad seal links to needs its own signature checked.
         const before = chunkBefore(byMark, entry);
         if (before?.proven === false && before.why === null) tips.push(before);
@@ -180,12 +179,12 @@ export class SealCheck {
     }
   }
 
-  #verify({ digest, author, seal }: Entry): boolean | Promise<boolean> {
+  #verify({ digest, actor, seal }: Entry): boolean | Promise<boolean> {
     const bytes = signedBytes(digest);
     const nowMs = performance.now();
     if ((this.#paidUpMs - nowMs) * inlinePart >= inlineBurstMs)
-      return verifyOnThreadPool(author.publicKey, bytes, seal.signature);
-    const isValid = verifyBytes(author.publicKey, bytes, seal.signature);
+      return verifyOnThreadPool(actor.publicKey, bytes, seal.signature);
+    const isValid = verifyBytes(actor.publicKey, bytes, seal.signature);
     // A check that seems to take longer has been waiting for a core.
     const tookMs = Math.min(performance.now() - nowMs, inlineBurstMs);
     this.#paidUpMs = Math.max(this.#paidUpMs, nowMs) + tookMs / inlinePart;

@@ -1,7 +1,7 @@
 /**
- * A seal is an author's Ed25519 or ECDSA signature of one chunk. It covers the cluster, author, version, position,
- * stamp and payload. A seal also links to the author's previous chunk, by a hash of that chunk's content and seal. So
- * when many chunks of one author arrive together, checking the last signature proves them all (`seal-check.ts`). Each
+ * A seal is an actor's Ed25519 or ECDSA signature of one chunk. It covers the cluster, actor, version, position,
+ * stamp and payload. A seal also links to the actor's previous chunk, by a hash of that chunk's content and seal. So
+ * when many chunks of one actor arrive together, checking the last signature proves them all (`seal-check.ts`). Each
  * can still be checked on its own.
  *
  * Bytes of a seal: format (1), id of the key (8), link to the previous chunk or zeros (24), signature (64; P-384: 96).
@@ -128,21 +128,21 @@ export class Signer {
   readonly #clusterId: number;
   readonly #privateKey: KeyObject;
   readonly #publicKey: KeyObject;
-  readonly #author: ActorId | null;
+  readonly #actor: ActorId | null;
   readonly #keyIds = new Map<ActorId, Buffer>();
   readonly #link = Buffer.alloc(linkBytes);
 
   /**
-   * @param author the actor that the credential names, also used for writes to regional tables. If omitted, each
+   * @param actor the actor that the credential names, also used for writes to regional tables. If omitted, each
    *   chunk's own actor.
    */
   constructor(
     clusterId: number,
     keys: { readonly privateKey: KeyObject; readonly publicKey: KeyObject },
-    author: ActorId | null = null,
+    actor: ActorId | null = null,
   ) {
     this.#clusterId = clusterId;
-    this.#author = author;
+    this.#actor = actor;
     this.#privateKey = keys.privateKey;
     this.#publicKey = keys.publicKey;
   }
@@ -152,7 +152,7 @@ export class Signer {
     const signature = signBytes(this.#privateKey, signedBytes(digest));
     const seal = Buffer.alloc(signatureAt + signature.length);
     seal[0] = format;
-    seal.set(this.#keyId(this.#author ?? chunk.actor), keyIdAt);
+    seal.set(this.#keyId(this.#actor ?? chunk.actor), keyIdAt);
     seal.set(this.#link, linkAt);
     seal.set(signature, signatureAt);
     this.#link.write(chunkMark(digest, seal), "latin1");

@@ -417,7 +417,7 @@ export class ClientService {
   }
 
   async #wait(
-    { version, author }: Omit<Committed, "tables">,
+    { version, author: actor }: Omit<Committed, "tables">,
     { peers, timeoutMs }: NonNullable<WriteRequest["wait"]>,
     writes: ReadonlySet<string>,
     slot: Slot,
@@ -428,7 +428,7 @@ export class ClientService {
       version ?? 0,
       peers,
       hasRoom ? (timeoutMs ?? longestMs) : 0,
-      author,
+      actor,
       [...writes],
     );
   }

@@ -322,7 +322,7 @@ export type TransactResult =
       readonly type: "committed";
       /** The committed version; null if no replicated table changed. */
       readonly version: number | null;
-      /** The version's author, if it is not the node's `actorId` (for regional tables, or a retry after a rebuild). */
+      /** The version's actor, if it is not the node's `actorId` (for regional tables, or a retry after a rebuild). */
       readonly author?: string;
       /** The new schema, if the transaction changed it. */
       readonly schema?: Omit<SchemaInfo, "version">;
@@ -447,7 +447,7 @@ export interface NodeStatus {
   readonly catalog: CatalogStatus | null;
   readonly members: Readonly<Record<MemberInfo["state"], number>>;
   readonly lag: readonly PeerLag[];
-  /** The 99th percentile of replication lag over all authors, in seconds. */
+  /** The 99th percentile of replication lag over all actors, in seconds. */
   readonly p99Lag: number;
   /** Versions known to be missing, including those that the store failed to write. */
   readonly gaps: number;
@@ -468,7 +468,7 @@ export interface NodeStatus {
       readonly local: number;
       readonly peer: number;
     }[];
-    /** The writes that have arrived and wait for an earlier one, by author. */
+    /** The writes that have arrived and wait for an earlier one, by actor. */
     readonly waiting: readonly WaitingWrites[];
     readonly quarantined: number;
     /** The tables and columns that the quarantined versions need. */
@@ -634,7 +634,7 @@ export interface NodeService {
   waitApplied(actorId: string, version: number, timeoutMs: number): Promise<boolean>;
   /**
    * Waits until this many peers have applied this node's version (`all`: every member alive or suspect).
-   * @param author the author in `TransactResult`. If it is regional, only members of the region count.
+   * @param actor the actor in `TransactResult`. If it is regional, only members of the region count.
    * @param tables those that a client's transaction may write. The peers must then hold all that the transaction could
    *   read, and `version` is 0 if it changed nothing
    */
@@ -642,7 +642,7 @@ export interface NodeService {
     version: number,
     peers: PeersWanted,
     timeoutMs: number,
-    author?: string,
+    actor?: string,
     tables?: readonly string[],
   ): Promise<{ readonly wanted: number; readonly applied: number }>;
   /** For how long this node has not reached a majority of the members; 0 while it does. */

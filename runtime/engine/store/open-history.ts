@@ -22,7 +22,7 @@ export function openHistory(
     engine.region.isKept ? [engine.identity.actor, engine.regionalActor] : [engine.identity.actor];
   return new HistoryRecorder({
     files: new HistoryFiles({ ...history, folder, actors, headOf, now: () => Date.now() }),
-    authorOf: (actor) => {
+    actorOf: (actor) => {
       const region = actor === engine.identity.actor ? null : engine.region.name;
       return { actor, node: name, region };
     },

@@ -122,7 +122,7 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
     });
   }
 
-  /** Takes versions off that list which have been applied after all, because their author has returned. */
+  /** Takes versions off that list which have been applied after all, because their actor has returned. */
   unlistApplied(store: Store): void {
     const { statements } = this.#engine;
     const listed = (this.#abandoned ??= abandonedVersions(statements));

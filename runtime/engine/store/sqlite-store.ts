@@ -616,7 +616,7 @@ export class SqliteStore implements Store {
     schema: readonly (string | SchemaSource)[],
     options: ApplyOptions = {},
   ): CommitOutcome {
-    return this.schemaChanges.author.change(wallMs, schema.map(asSource), options);
+    return this.schemaChanges.schemaWriter.change(wallMs, schema.map(asSource), options);
   }
 
   /** Tries a change on an empty copy of the schema. @throws SchemaRefusedError if the change is not possible */
@@ -669,7 +669,7 @@ export class SqliteStore implements Store {
     return readTable(this.#engine, plan);
   }
 
-  /** Records that no other node uses this author id, and that peers reach this node at `address`. */
+  /** Records that no other node uses this actor id, and that peers reach this node at `address`. */
   settle(address: string): void {
     this.#work.guard(() => this.opening.settle(address));
   }

@@ -10,10 +10,10 @@ import type { MergeJournal } from "./database/isolation.ts";
 import type { HistoryBounds } from "./history/history-files.ts";
 import type { Thresholds } from "../../base/process/thresholds.ts";
 
-/** The file, author and schema with which a `SqliteStore` is opened. */
+/** The file, actor and schema with which a `SqliteStore` is opened. */
 export interface SqliteStoreOptions {
   readonly path: string;
-  /** The author id for a new database; an existing one keeps its own. */
+  /** The actor id for a new database; an existing one keeps its own. */
   readonly actor: ActorId;
   readonly node?: NodeId;
   /** The node's name, by which canary tables list the nodes that apply changes first. */

@@ -121,10 +121,10 @@ export type StoreCommand =
   | { readonly type: "yield"; readonly peer: Address; readonly lineage: SavedLineage }
   | { readonly type: "markRestored" }
   | { readonly type: "saveEpoch"; readonly epoch: number }
-  /** Confirms that no other node uses this author, and records the address at which peers reach this node. */
+  /** Confirms that no other node uses this actor, and records the address at which peers reach this node. */
   | { readonly type: "settle"; readonly address: string }
   | { readonly type: "saveComplete"; readonly isComplete: boolean }
-  /** Switch to a fresh author, and rewrite under it everything written since `sinceMs`. */
+  /** Switch to a fresh actor, and rewrite under it everything written since `sinceMs`. */
   | { readonly type: "renew"; readonly sinceMs: number }
   | {
       readonly type: "saveCredential";
@@ -343,9 +343,9 @@ export type StoreAnswer =
       readonly unacceptedWrites?: readonly string[];
       /** Versions that are quarantined because the schema lacks a table or column that they need. */
       readonly quarantined: readonly HeldVersion[];
-      /** The credentials that prove authors' keys, including this node's own, from `packedCredentials`. */
+      /** The credentials that prove actors' keys, including this node's own, from `packedCredentials`. */
       readonly credentials: Uint8Array;
-      /** Whether the file may be a disk image of another node's, and so share its author. */
+      /** Whether the file may be a disk image of another node's, and so share its actor. */
       readonly mayBeImage: boolean;
       /** The node's advertised address when the file was last open; "" if unknown. */
       readonly addressBefore: string;
@@ -353,12 +353,12 @@ export type StoreAnswer =
       readonly region: string;
       readonly movesTo: string | null;
     }
-  /** `credential`: what proves the author's key; null if versions are not signed. */
+  /** `credential`: what proves the actor's key; null if versions are not signed. */
   | {
       readonly type: "renewed";
       readonly actor: ActorId;
       readonly credential: Uint8Array | null;
-      /** The new author's first versions, which hold the rewritten changes. */
+      /** The new actor's first versions, which hold the rewritten changes. */
       readonly versions: readonly CommittedVersion[];
     }
   | {

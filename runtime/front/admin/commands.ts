@@ -150,7 +150,7 @@ async function rowsOf(service: ClientService, sql: string): Promise<readonly (re
 }
 
 interface Held {
-  /** The last version of each author, by its id. */
+  /** The last version of each actor, by its id. */
   readonly heads: Readonly<Record<string, number>>;
   readonly gaps: readonly { readonly actor: string; readonly from: number; readonly to: number }[];
 }

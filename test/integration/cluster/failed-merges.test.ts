@@ -27,9 +27,9 @@ test("BK40: versions that cannot be merged are kept aside and named, and other t
   const tables = Array.from({ length: 8 }, (_, i) => `t${i}`);
   const schema = tables.map((table) => kvSchema.replace("kv", table)).join("\n");
   const cluster = await plannedCluster({ nodes: 2, schema });
-  const author = await cluster.start(0);
+  const actor = await cluster.start(0);
   const write = (table: string, v: string, query = "") =>
-    author.transact([[`INSERT INTO ${table} VALUES (?, ?)`, [`${table} ${v}`, v]]], query);
+    actor.transact([[`INSERT INTO ${table} VALUES (?, ?)`, [`${table} ${v}`, v]]], query);
   for (const [i, value] of ["a", "throw", "exit", "b", "exit", "c"].entries())
     await write(`t${i}`, value);
   const [script, flag] = [join(cluster.dir, "fault.cjs"), join(cluster.dir, "faulty")];
@@ -55,7 +55,7 @@ test("BK40: versions that cannot be merged are kept aside and named, and other t
   await write("t7", "d");
   await expect.poll(values, { timeout: 100_000, interval: 500 }).toBe("a,b,c,d");
   const failed = (version: number, why: string) => ({
-    actor: author.actorId,
+    actor: actor.actorId,
     version,
     why: expect.stringContaining(why) as unknown,
   });

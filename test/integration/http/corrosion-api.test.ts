@@ -29,7 +29,7 @@ describe.each(clients)("over %s", (_name, call, workers) => {
   const query = (served: Served, body: unknown): Promise<Answer> =>
     call(served, posted("/v1/queries", body));
 
-  test("a transaction reports each statement's result, its version and its author", async () => {
+  test("a transaction reports each statement's result, its version and its actor", async () => {
     const served = await start();
     const answer = await execute(served, [
       ["INSERT INTO kv VALUES (?, ?)", ["a", 1]],

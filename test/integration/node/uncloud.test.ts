@@ -12,7 +12,7 @@ import { json, jsonType, lines, overHttp2, type Served, server } from "../http/s
 const versions = '{"query":"SELECT site_id, db_version FROM crsql_db_versions","params":null}';
 const gaps = '{"query":"SELECT actor_id, start, end FROM __corro_bookkeeping_gaps","params":null}';
 
-test("every node reports the last version of each author, as 16 bytes and a number, and no gap", async () => {
+test("every node reports the last version of each actor, as 16 bytes and a number, and no gap", async () => {
   const { token, hash } = createToken();
   const few = createToken();
   const cluster = await plannedCluster({ nodes: 2 });

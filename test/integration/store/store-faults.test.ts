@@ -120,7 +120,7 @@ describe("a damaged file", () => {
         const at = (page - 1) * pageSize + i;
         bytes[at] = (bytes[at] as number) ^ 0x5a;
       }
-      // In place: a copy would go on under a fresh author.
+      // In place: a copy would go on under a fresh actor.
       for (const end of ["-wal", "-shm"]) rmSync(path + end, { force: true });
       writeFileSync(path, bytes);
       if (isFound(payloads)) found++;

@@ -79,7 +79,7 @@ describe("random histories of SQLite stores", () => {
     return answers;
   }
 
-  test("CR12: versions of two authors in turn lose their content at once, their runs gone after the first", () => {
+  test("CR12: versions of two actors in turn lose their content at once, their runs gone after the first", () => {
     const wallMs = 1_780_000_000_000;
     const steps: HistoryStep[] = [
       { type: "commit", node: 1, wallMs, ops: [["upsert", "kv", { k: "c" }]] },

@@ -5,15 +5,15 @@ import { actorId } from "../../../core/base/ids.ts";
 import type { Chunk } from "../../../core/node/store.ts";
 import { asLongMerge } from "../../../runtime/engine/store/merge/long-merge.ts";
 import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
-import { t0 } from "../../contract/authors.ts";
+import { t0 } from "../../contract/actors.ts";
 import { deep } from "../../depth.ts";
 import { anyThresholds } from "../arbitraries.ts";
 
-const authors = ["a", "b", "c", "d", "e"];
+const actors = ["a", "b", "c", "d", "e"];
 const value = fc.nat(3);
 const writes = fc.array(
   fc.record({
-    author: fc.nat(authors.length - 1),
+    actor: fc.nat(actors.length - 1),
     slot: fc.nat(2),
     kind: fc.constantFrom("insert", "insert", "x", "y", "delete"),
     x: value,
@@ -59,15 +59,15 @@ test("CR15: the earliest row keeps a unique value, in short merges and in long o
           schema,
           thresholds,
         });
-      const [stores, reader] = [authors.map(open), open("f")];
+      const [stores, reader] = [actors.map(open), open("f")];
       const isYUnique = terms.length > 1;
       const ranks = new Map<number, number>();
       const sent: (Write & { chunks: readonly Chunk[] })[] = [];
       try {
         for (const [at, write] of all.entries()) {
-          // Each author has keys of its own, so its table shows the final values of its rows.
-          const key = 10 * write.author + write.slot;
-          const outcome = (stores[write.author] as SqliteStore).transact(t0 + at, (transaction) => {
+          // Each actor has keys of its own, so its table shows the final values of its rows.
+          const key = 10 * write.actor + write.slot;
+          const outcome = (stores[write.actor] as SqliteStore).transact(t0 + at, (transaction) => {
             transaction.run(statementOf(write, key), []);
           });
           if (outcome.type === "failed" || outcome.chunks.length === 0) continue;

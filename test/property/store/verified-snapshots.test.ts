@@ -5,7 +5,7 @@ import { actorId } from "../../../core/base/ids.ts";
 import { SqliteStore } from "../../../runtime/engine/store/sqlite-store.ts";
 import { rebuild } from "../../../runtime/engine/writer/rebuild/build-store.ts";
 import { findDifference } from "../../../runtime/engine/writer/rebuild/compare-stores.ts";
-import { commit, fullState, sync, t0 } from "../../contract/authors.ts";
+import { commit, fullState, sync, t0 } from "../../contract/actors.ts";
 import { deep } from "../../depth.ts";
 import { anyHistory, History, historySchema } from "../histories.ts";
 import { anyThresholds } from "../arbitraries.ts";

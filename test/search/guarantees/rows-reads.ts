@@ -38,8 +38,8 @@ export const readsRows: readonly Row[] = [
       {
         name: "client-drops-min-version",
         file: "runtime/client/client.ts",
-        find: '{ "x-patina-min-version": `${author}:${version}` }',
-        replace: '{ "x-patina-version": `${author}:${version}` }',
+        find: '{ "x-patina-min-version": `${actor}:${version}` }',
+        replace: '{ "x-patina-version": `${actor}:${version}` }',
         fault: "the client does not pass minVersion on",
       },
       {

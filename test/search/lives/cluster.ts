@@ -54,7 +54,7 @@ export type Step =
   | Write
   /** `rejoin` installs a fresh snapshot. `fetch` takes one for a later `install`, by when it may be stale. */
   | { readonly type: "pull" | "rejoin" | "fetch"; readonly at: string; readonly from: string }
-  | { readonly type: "take"; readonly at: string; readonly from: string; readonly author: string }
+  | { readonly type: "take"; readonly at: string; readonly from: string; readonly actor: string }
   /** `rekey` changes the table's key, while the node reaches these others. */
   | { readonly type: "round" | "rekey"; readonly at: string; readonly others: readonly string[] }
   | { readonly type: "sweep"; readonly at: string; readonly key?: string }
@@ -77,14 +77,14 @@ export interface Setup {
   readonly prelude?: readonly Step[];
 }
 
-function authorOf(name: string, rebuilds: number, scope: Scope): string {
+function actorOf(name: string, rebuilds: number, scope: Scope): string {
   return `${scope === "shared" ? name : name.toLowerCase()}${rebuilds}`;
 }
 
 export function newCluster(setup: Setup, mutant: Mutant | null): Cluster {
   const nodes = setup.nodes.split("").map((name): Node => {
     const storeOf = (scope: Scope): Store => ({
-      ...emptyStore(authorOf(name, 0, scope), mutant),
+      ...emptyStore(actorOf(name, 0, scope), mutant),
       lacksSchema: setup.lackingSchema?.includes(name) === true,
       isOld: setup.old?.includes(name) === true,
     });
@@ -132,10 +132,10 @@ export function nodeOf(cluster: Cluster, name: string): Node {
 }
 
 function write(cluster: Cluster, store: Store, step: Write): void {
-  const { mutant, isOld, author } = store;
+  const { mutant, isOld, actor } = store;
   const { statements } = step;
   const version = nextVersion(store);
-  const writer = { author, number: version.number, clock: step.clock, isOld, mutant };
+  const writer = { actor, number: version.number, clock: step.clock, isOld, mutant };
   const changes = transact(store.slots, writer, statements);
   const inTwin = twinChanges(cluster, store, writer, statements, changes);
   if (changes.length === 0 && inTwin.length === 0) return;
@@ -161,13 +161,13 @@ export function install(cluster: Cluster, node: Node, snapshot: Database): void 
   node.shared = rejoin(
     node.shared,
     snapshot.shared,
-    authorOf(node.name, node.rebuilds, "shared"),
+    actorOf(node.name, node.rebuilds, "shared"),
     listed,
   );
-  const author = authorOf(node.name, node.rebuilds, "regional");
+  const actor = actorOf(node.name, node.rebuilds, "regional");
   node.regional = takesRegion
-    ? rejoin(node.regional, snapshot.regional, author, listed)
-    : copyRegion(node.regional, author);
+    ? rejoin(node.regional, snapshot.regional, actor, listed)
+    : copyRegion(node.regional, actor);
 }
 
 /** One round covers the shared tables of all members, and the regional tables within each region. */
@@ -216,7 +216,7 @@ export function take(cluster: Cluster, step: Step): void {
     case "take": {
       const peer = nodeOf(cluster, step.from);
       for (const scope of peer.region === node.region ? scopes : scopes.slice(0, 1)) {
-        if (step.type === "take") takeOne(node[scope], peer[scope], step.author);
+        if (step.type === "take") takeOne(node[scope], peer[scope], step.actor);
         else pull(node[scope], peer[scope]);
       }
       return;

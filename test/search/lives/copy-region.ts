@@ -11,8 +11,8 @@ function isRemembered(own: Store, change: Change): boolean {
   return hasReached(own.slots, change);
 }
 
-export function copyRegion(own: Store, author: string): Store {
-  const copy = emptyStore(author, own.mutant);
+export function copyRegion(own: Store, actor: string): Store {
+  const copy = emptyStore(actor, own.mutant);
   for (const version of inOrder(own.held.values())) {
     if (own.quarantine.has(version.id)) continue;
     const changes = version.changes.filter((change) => isRemembered(own, change));

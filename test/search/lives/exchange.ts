@@ -31,9 +31,9 @@ function mustWait(store: Store, { isOld }: Version, change: Change): boolean {
   return !isThere && store.mutant !== "common-update-passes-gate";
 }
 
-/** Takes the next version of one author, if it has a content and the gate lets it pass (OR01, OR02). */
-export function takeOne(store: Store, from: Store, author: string): void {
-  const version = from.held.get(versionId(author, nextNumber(store, author)));
+/** Takes the next version of one actor, if it has a content and the gate lets it pass (OR01, OR02). */
+export function takeOne(store: Store, from: Store, actor: string): void {
+  const version = from.held.get(versionId(actor, nextNumber(store, actor)));
   if (store.era !== from.era || version?.form !== "content") return;
   // Like a marker, a remade version needs its successors and its census.
   if (version.isRemade && store.mutant !== "remade-travels-alone") return;

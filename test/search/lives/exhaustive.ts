@@ -55,8 +55,8 @@ function stepsOf(type: Step["type"], cluster: Cluster, at: string, bounds: Bound
       return peers.map(({ name }) => ({ type, at, from: name }));
     case "take":
       return peers.flatMap((peer) => {
-        const authors = new Set([...peer[bounds.scope].held.values()].map(({ author }) => author));
-        return [...authors].map((author) => ({ type, at, from: peer.name, author }));
+        const actors = new Set([...peer[bounds.scope].held.values()].map(({ actor }) => actor));
+        return [...actors].map((actor) => ({ type, at, from: peer.name, actor }));
       });
     case "round": {
       // Without proposals, it makes no difference which member leads.

@@ -1,6 +1,6 @@
 /**
  * Histories as text, such as `A upsert a=1 delete b @20; B take A0 A; A round BC; A forget; join B`. Each step names its
- * node and its type, then what it needs: a peer, an author and a peer, other members, or a key. The last names the winner.
+ * node and its type, then what it needs: a peer, an actor and a peer, other members, or a key. The last names the winner.
  */
 import type { Setup, Step, Write } from "./cluster.ts";
 import type { History } from "./histories.ts";
@@ -20,7 +20,7 @@ function wordsOf(step: Step): string[] {
     case "fetch":
       return [step.type, step.from];
     case "take":
-      return [step.type, step.author, step.from];
+      return [step.type, step.actor, step.from];
     case "round":
     case "rekey":
       return [step.type, step.others.join("")];
@@ -57,7 +57,7 @@ function parseStep(text: string): Step {
     case "fetch":
       return { type, at, from: first };
     case "take":
-      return { type, at, author: first, from: second };
+      return { type, at, actor: first, from: second };
     case "round":
     case "rekey":
       return { type, at, others: first.split("") };

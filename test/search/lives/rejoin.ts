@@ -94,11 +94,11 @@ function takeCensus(own: Store, snapshot: Store): Census | null {
 }
 
 /**
- * @param author one that has written nothing yet
+ * @param actor one that has written nothing yet
  * @param listed gets the keys of the rows that are in doubt
  */
-export function rejoin(own: Store, snapshot: Store, author: string, listed: Set<string>): Store {
-  const merged: Store = { ...cloneStore(snapshot), author, proposal: null };
+export function rejoin(own: Store, snapshot: Store, actor: string, listed: Set<string>): Store {
+  const merged: Store = { ...cloneStore(snapshot), actor, proposal: null };
   restOn(merged, own.restsOn);
   for (const version of lackedBy(snapshot, own))
     receive(merged, version.form === "stripped" ? remake(own, version) : version);

@@ -96,7 +96,7 @@ function drawSteps(drawing: Drawing, type: Step["type"], at: string, clock: numb
       const [peer, scope] = [dice.oneOf(peers), dice.oneOf(family.scopes)];
       const lacked = lackedBy(nodeOf(cluster, at)[scope], peer[scope]);
       if (lacked.length === 0) return [];
-      return [{ type, at, from: peer.name, author: dice.oneOf(lacked).author }];
+      return [{ type, at, from: peer.name, actor: dice.oneOf(lacked).actor }];
     }
     case "rejoin":
     case "fetch":

@@ -1,11 +1,11 @@
 /** Rows as slots: one for each inserter of a key, and a common one. Nothing here knows of purges. */
 import type { Mutant } from "./mutants.ts";
 
-/** An author and the number of one of its versions, such as `A0.3`. */
+/** An actor and the number of one of its versions, such as `A0.3`. */
 export type VersionId = string;
 
-export function versionId(author: string, number: number): VersionId {
-  return `${author}.${number}`;
+export function versionId(actor: string, number: number): VersionId {
+  return `${actor}.${number}`;
 }
 
 export interface Cell {
@@ -15,8 +15,8 @@ export interface Cell {
 }
 
 /**
- * By name: `text` and `note` are last-writer-wins columns, `best` is a MAX column, `base` and `tally AUTHOR` make a
- * counter, and `tags AUTHOR` a set of bits. A tombstone has the one cell `end`.
+ * By name: `text` and `note` are last-writer-wins columns, `best` is a MAX column, `base` and `tally ACTOR` make a
+ * counter, and `tags ACTOR` a set of bits. A tombstone has the one cell `end`.
  */
 export type Cells = Readonly<Record<string, Cell>>;
 

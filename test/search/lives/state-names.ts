@@ -21,7 +21,7 @@ export class StateNames {
 
   #ofStore(store: Store): number {
     return this.#number(store, () => {
-      const { author, era, isOld, lacksSchema, proposal } = store;
+      const { actor, era, isOld, lacksSchema, proposal } = store;
       const parts = [...store.held.values(), ...store.slots.values()];
       const numbers = parts.map((part) => this.#number(part, () => JSON.stringify(part)));
       const sets = [
@@ -32,7 +32,7 @@ export class StateNames {
         store.baseline,
       ];
       const lists = [numbers.sort((a, b) => a - b), ...sets.map((set) => [...set].sort())];
-      return [author, era, isOld, lacksSchema, proposal, ...lists].join("|");
+      return [actor, era, isOld, lacksSchema, proposal, ...lists].join("|");
     });
   }
 

@@ -25,7 +25,7 @@ export interface Statement {
 }
 
 export interface Writer {
-  readonly author: string;
+  readonly actor: string;
   readonly number: number;
   readonly clock: number;
   readonly isOld: boolean;
@@ -43,35 +43,34 @@ function tagOf(value: number): number {
 }
 
 function cellsOf(writer: Writer, values: Readonly<Record<string, number>>): Cells {
-  const version = versionId(writer.author, writer.number);
+  const version = versionId(writer.actor, writer.number);
   const cellOf = (value: number) => ({ value, stamp: writer.clock, version });
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, cellOf(value)]));
 }
 
 function insert(slots: Slots, writer: Writer, { verb, key, value }: Statement): Change {
-  const { author, number } = writer;
-  const counter = verb === "copy" ? { base: 1 } : { base: 0, [`tally ${author}`]: 1 };
-  const rich = { note: value, best: value, ...counter, [`tags ${author}`]: tagOf(value) };
+  const { actor, number } = writer;
+  const counter = verb === "copy" ? { base: 1 } : { base: 0, [`tally ${actor}`]: 1 };
+  const rich = { note: value, best: value, ...counter, [`tags ${actor}`]: tagOf(value) };
   const cells = cellsOf(writer, { text: value, ...(key === richKey && rich) });
-  if (!writer.isOld)
-    return { kind: "insert", key, inserter: author, length: 2 * number - 1, cells };
+  if (!writer.isOld) return { kind: "insert", key, inserter: actor, length: 2 * number - 1, cells };
   const last = slots.get(slotName({ key, inserter: null }))?.length ?? 0;
   const length = last % 2 === 0 ? last + 1 : last + 2;
   return { kind: "insert", key, inserter: null, length, cells };
 }
 
 function end(life: Slot, writer: Writer): Change {
-  const version = versionId(writer.author, writer.number);
+  const version = versionId(writer.actor, writer.number);
   const ended = endOf(life, { value: 0, stamp: writer.clock, version });
-  return life.inserter === writer.author ? { ...ended, length: 2 * writer.number - 2 } : ended;
+  return life.inserter === writer.actor ? { ...ended, length: 2 * writer.number - 2 } : ended;
 }
 
 function update(life: Slot, row: Row, writer: Writer, value: number): Change {
   const values: Record<string, number> = { text: value };
   if (life.key === richKey) {
-    const tally = `tally ${writer.author}`;
+    const tally = `tally ${writer.actor}`;
     values[tally] = (life.cells[tally]?.value ?? 0) + 1;
-    values[`tags ${writer.author}`] = row.tags | tagOf(value);
+    values[`tags ${writer.actor}`] = row.tags | tagOf(value);
     if (row.best === null || value > row.best) values["best"] = value;
   }
   return { ...life, kind: "update", cells: cellsOf(writer, values) };

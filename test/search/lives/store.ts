@@ -24,9 +24,9 @@ export interface Census {
 
 export interface Version {
   readonly id: VersionId;
-  readonly author: string;
+  readonly actor: string;
   readonly number: number;
-  /** How many versions its author held. Sorting by it puts causes before effects. */
+  /** How many versions its actor held. Sorting by it puts causes before effects. */
   readonly depth: number;
   /** No cell stems from a marker. A stripped version is stable, and has lost its changes although cells stem from it. */
   readonly form: "content" | "marker" | "stripped";
@@ -44,7 +44,7 @@ export interface Version {
 
 export interface Store {
   readonly mutant: Mutant | null;
-  author: string;
+  actor: string;
   /** Whether the node still runs an earlier release. */
   isOld: boolean;
   /** Whoever has applied these versions has had every unnamed life that this store has had (CR39). */
@@ -65,10 +65,10 @@ export interface Store {
   restsOn: ReadonlySet<VersionId>;
 }
 
-export function emptyStore(author: string, mutant: Mutant | null): Store {
+export function emptyStore(actor: string, mutant: Mutant | null): Store {
   return {
     mutant,
-    author,
+    actor,
     isOld: false,
     baseline: new Set(),
     lacksSchema: false,
@@ -93,20 +93,20 @@ export function cloneStore(store: Store): Store {
   };
 }
 
-/** The number of the first version of this author that the store lacks. */
-export function nextNumber(store: Store, author: string): number {
+/** The number of the first version of this actor that the store lacks. */
+export function nextNumber(store: Store, actor: string): number {
   let number = 1;
-  while (store.held.has(versionId(author, number))) number++;
+  while (store.held.has(versionId(actor, number))) number++;
   return number;
 }
 
 /** The store's next version, still without changes. */
 export function nextVersion(store: Store): Version {
-  const { author } = store;
-  const number = nextNumber(store, author);
+  const { actor } = store;
+  const number = nextNumber(store, actor);
   return {
-    id: versionId(author, number),
-    author,
+    id: versionId(actor, number),
+    actor,
     number,
     depth: store.held.size,
     form: "content",
@@ -177,11 +177,11 @@ function apply(store: Store, { id, changes, census }: Version): void {
 }
 
 /** BK29 and OR05. */
-function mustHoldBack(store: Store, { author, form, changes, needsSchema }: Version): boolean {
+function mustHoldBack(store: Store, { actor, form, changes, needsSchema }: Version): boolean {
   if (!store.lacksSchema || form !== "content") return false;
   if (needsSchema) return true;
   if (store.quarantine.size === 0) return false;
-  if (heldBack(store).some((earlier) => earlier.author === author)) return true;
+  if (heldBack(store).some((earlier) => earlier.actor === actor)) return true;
   return changes.some((change) => change.kind === "update" && !hasReached(store.slots, change));
 }
 

@@ -15,7 +15,7 @@ export const lifeMutants: readonly Mutant[] = [
     file: "core/crdt/life.ts",
     find: "causalLength: 2 * version - 1,",
     replace: "causalLength: Math.min(2 * version - 1, 1),",
-    fault: "an author's lives of one key have the same name",
+    fault: "an actor's lives of one key have the same name",
     ...caught,
   },
   {
@@ -23,7 +23,7 @@ export const lifeMutants: readonly Mutant[] = [
     file: "core/crdt/net-change.ts",
     find: "const ended = lives.filter(",
     replace: "const ended = lives.slice(-1).filter(",
-    fault: "a delete leaves lives that its author has seen",
+    fault: "a delete leaves lives that its actor has seen",
     ...caught,
   },
   {

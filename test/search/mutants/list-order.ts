@@ -21,7 +21,7 @@ export const orderMutants: readonly Mutant[] = [
     file: "core/order/needs.ts",
     find: "if (missing !== undefined) this.#missingRow",
     replace: "if (missing === null) this.#missingRow",
-    fault: "an update does not wait for another author's insert",
+    fault: "an update does not wait for another actor's insert",
     ...everything,
   },
   {
@@ -63,7 +63,7 @@ export const orderMutants: readonly Mutant[] = [
     file: "core/sync/stalls.ts",
     find: "return isDenied && this.#isOverdue",
     replace: "return false && this.#isOverdue",
-    fault: "versions behind one that was lost with its author are never given up",
+    fault: "versions behind one that was lost with its actor are never given up",
     ...everything,
     tests: ["test/unit/core/sync/stalls.test.ts"],
   },

@@ -63,9 +63,9 @@ export const revokeMutants: readonly Mutant[] = [
   {
     name: "revoke-fresh-author-escapes",
     file: "core/revoke/void-versions.ts",
-    find: "this.#nameOf(author) ?? ",
+    find: "this.#nameOf(actor) ?? ",
     replace: "",
-    fault: "the host goes on under a new author",
+    fault: "the host goes on under a new actor",
     ...caught,
   },
   {

@@ -10,9 +10,9 @@ export const sequenceMutants: readonly Mutant[] = [
   {
     name: "sequence-copy-keeps-numbers",
     file: "core/sequence/ranges.ts",
-    find: "saved?.author === author ? saved : undefined",
+    find: "saved?.author === actor ? saved : undefined",
     replace: "saved",
-    fault: "a restored or copied file goes on with its former author's numbers",
+    fault: "a restored or copied file goes on with its former actor's numbers",
     ...byNemesis,
   },
   {

@@ -167,16 +167,16 @@ export class OrderCheck {
     return lines.length === 0 ? null : lines.join("\n");
   }
 
-  /** A fresh author id begins a new order, and so a new run. Null if the node does not answer. */
+  /** A fresh actor id begins a new order, and so a new run. Null if the node does not answer. */
   async #currentRun(node: number): Promise<Run | null> {
     const response = await fetch(`${this.#api(node)}/livez`, { method: "HEAD" }).catch(() => null);
-    const author = response?.headers.get("x-patina-actor") ?? null;
-    if (author === null) return null;
+    const actor = response?.headers.get("x-patina-actor") ?? null;
+    if (actor === null) return null;
     const last = this.#runs.get(node);
-    if (last?.author === author) return last;
+    if (last?.actor === actor) return last;
     // A rebuilt node writes again, under its new id, what only it had, and may leave some of that out.
     if (last?.hasSpread === false) this.#excusedFromMs.set(last.name, last.acknowledgedMs);
-    const run = new Run(`n${node}-${author.slice(0, 8)}`, author, this.#judge);
+    const run = new Run(`n${node}-${actor.slice(0, 8)}`, actor, this.#judge);
     this.#runs.set(node, run);
     return run;
   }
@@ -200,7 +200,7 @@ export class OrderCheck {
   async #checkMinVersion(node: number, run: Run, { version }: TransactionAnswer): Promise<void> {
     if (this.#cluster.running(node) === null) return;
     const step = run.acknowledged;
-    const headers = { "x-patina-min-version": `${run.author}:${version}` };
+    const headers = { "x-patina-min-version": `${run.actor}:${version}` };
     const rows = await readByQuery<Row>(this.#api(node), views.all, { ...this.#asking, headers });
     if (rows === null) return;
     this.counts.minVersions++;

@@ -1,4 +1,4 @@
-/** Sends the steps of one run to a node, for as long as that node keeps its author id. */
+/** Sends the steps of one run to a node, for as long as that node keeps its actor id. */
 import type { TransactionAnswer } from "../../../runtime/lab/cluster/node-process.ts";
 import type { Judge } from "../../../bench/order/judge.ts";
 import { post } from "../../../bench/order/readers.ts";
@@ -8,7 +8,7 @@ const largeBytes = 50_000;
 
 export class Run {
   readonly name: string;
-  readonly author: string;
+  readonly actor: string;
   /** The number of the last step that was acknowledged. */
   acknowledged = 0;
   /** When that was, by `performance.now()`. */
@@ -20,9 +20,9 @@ export class Run {
   /** Sent again until it is acknowledged, so that the run goes on across a crash of its node. */
   #pending: Step | null = null;
 
-  constructor(name: string, author: string, judge: Judge) {
+  constructor(name: string, actor: string, judge: Judge) {
     this.name = name;
-    this.author = author;
+    this.actor = actor;
     this.#judge = judge;
     this.#steps = stepsOf(name, largeBytes);
   }
@@ -36,12 +36,12 @@ export class Run {
     this.hasSpread = false;
     const headers = {
       "idempotency-key": `order/${this.name}/${this.acknowledged}`,
-      "x-patina-actor": this.author,
+      "x-patina-actor": this.actor,
     };
     try {
       const response = await post(url, [this.#pending.sql], { headers, signal });
       const answer = (await response.json()) as TransactionAnswer;
-      if (!response.ok || answer.actor_id !== this.author) return null;
+      if (!response.ok || answer.actor_id !== this.actor) return null;
       this.#pending = null;
       this.acknowledged++;
       this.acknowledgedMs = performance.now();

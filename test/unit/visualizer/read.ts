@@ -81,9 +81,9 @@ export function commit(
 export function apply(
   t: number,
   n: number,
-  author: number,
+  actor: number,
   version: number,
   via = "gossip",
 ): Record<string, unknown> {
-  return { t, k: "apply", n, actor: actors[author], version, via, won: 1, lost: 0 };
+  return { t, k: "apply", n, actor: actors[actor], version, via, won: 1, lost: 0 };
 }

@@ -385,7 +385,7 @@ export class TraceBuilder {
       sum += scanner.headVersions.at(i);
       change(actor, scanner.headVersions.at(i));
     }
-    // Authors that the line no longer names: lost with a disk, or left behind in a region.
+    // Actors that the line no longer names: lost with a disk, or left behind in a region.
     for (const actor of this.#namedBy[n] ?? [])
       if (this.#namedAt.get(actor) !== this.#lines) change(actor, 0);
     this.#namedBy[n] = named;

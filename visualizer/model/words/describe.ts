@@ -101,14 +101,14 @@ export function titleOf(trace: Trace, i: number): string {
   }
 }
 
-/** "n2:17": author and number of the version that an event is about. */
+/** "n2:17": actor and number of the version that an event is about. */
 export function versionName(trace: Trace, i: number): string {
   const actor = trace.actors[trace.peer[i] as number];
-  const author =
+  const name =
     actor === undefined || actor.node < 0
       ? (actor?.id.slice(0, 6) ?? "?")
       : nodeName(trace, actor.node);
-  return `${author}:${trace.value[i]}`;
+  return `${name}:${trace.value[i]}`;
 }
 
 /** "n2:17 since 1.5 s, and 3 more". @param open the events that began the waits, oldest first */

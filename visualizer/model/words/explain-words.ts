@@ -28,7 +28,7 @@ export function whyShown(
   else if (!state.alive && winner?.life != null)
     sentences.push(
       `${who} has deleted the row: every insert of it has been ended, last by ${winner.name}. A delete ` +
-        "ends the inserts that its author has seen, and wins over every update made to them.",
+        "ends the inserts that its actor has seen, and wins over every update made to them.",
     );
   else if (!state.alive && winner !== undefined)
     sentences.push(
@@ -146,7 +146,7 @@ function whySurvives(old: readonly Candidate[], winner: Candidate): string {
       ? "one write of an ended life no longer counts"
       : `${old.length} writes of ended lives no longer count`;
   const late = old.some((one) => later(one, winner)) ? ", although one has a later stamp" : "";
-  return `A delete ends only the inserts that its author has seen, and none here has seen ${insert}. The ${count}${late}.`;
+  return `A delete ends only the inserts that its actor has seen, and none here has seen ${insert}. The ${count}${late}.`;
 }
 
 function lifeSentence(old: readonly Candidate[], winner: Candidate): string {
@@ -177,7 +177,7 @@ function overStamp(winner: Candidate, rival: Candidate): string {
   );
 }
 
-/** Whether the winner's author held the other write when it wrote. */
+/** Whether the winner's actor held the other write when it wrote. */
 function whoKnew(
   { versions }: Trace,
   { held }: TraceIndex,
@@ -187,10 +187,10 @@ function whoKnew(
   if (winner.actor === rival.actor) return "One node wrote both, one after the other.";
   const knew = (one: Candidate, other: Candidate): boolean => {
     const commit = versions.commit[one.version] as number;
-    return holds(heldSince(held, one.author, commit), other.version, commit);
+    return holds(heldSince(held, one.node, commit), other.version, commit);
   };
   if (knew(winner, rival)) return `${winner.name} was written by a node that had ${rival.name}.`;
-  // A write normally has a later stamp than those its author held; a badly skewed clock may break
+  // A write normally has a later stamp than those its actor held; a badly skewed clock may break
   // that.
   if (knew(rival, winner)) return `${rival.name} was written by a node that had ${winner.name}.`;
   return "They were concurrent: neither node had the other's write.";

@@ -1,6 +1,6 @@
 /**
  * Why a cell shows what it shows: every write that ever competed for it, with its life, stamp
- * and author, and the rule by which each of them won or lost (`core/SPEC.md`, CR).
+ * and actor, and the rule by which each of them won or lost (`core/SPEC.md`, CR).
  */
 import type { MergePolicy } from "../../../core/crdt/schema.ts";
 import { compareValues } from "../../../core/crdt/value-order.ts";
@@ -41,8 +41,8 @@ export type Verdict =
 export interface Candidate {
   readonly write: number;
   readonly version: number;
-  readonly author: number;
-  /** "n2:17": the author's version. */
+  readonly node: number;
+  /** "n2:17": the actor's version. */
   readonly name: string;
   readonly causalLength: number;
   /** "n2:5": the insert that began the life that it writes or ends. Null in the common slot (CR36). */
@@ -178,13 +178,13 @@ function candidatesOf(
 function describe(
   trace: Trace,
   version: number,
-): Pick<Candidate, "version" | "author" | "name" | "ms" | "counter" | "actor" | "committedAt"> {
+): Pick<Candidate, "version" | "node" | "name" | "ms" | "counter" | "actor" | "committedAt"> {
   const { versions, actors } = trace;
   const actor = actors[versions.actor[version] as number] ?? { id: "", node: -1 };
   const commit = versions.commit[version] as number;
   return {
     version,
-    author: actor.node,
+    node: actor.node,
     name: `${actorName(trace, actor.id)}:${versions.number[version]}`,
     ms: versions.ms[version] as number,
     counter: versions.counter[version] as number,
@@ -193,7 +193,7 @@ function describe(
   };
 }
 
-/** An author's tombstone for its own lives is above them all, so the life is the last one below it. */
+/** An actor's tombstone for its own lives is above them all, so the life is the last one below it. */
 function lifeName(trace: Trace, row: number, write: number): string | null {
   const { writeStart, writeLength, writeSlot, inserters } = trace.rows;
   const [slot, length] = [writeSlot[write] as number, writeLength[write] as number];
@@ -227,13 +227,13 @@ function valueText(reader: RowReader, held: HeldIndex, cell: WrittenCell): strin
   return signed(formatValue(added));
 }
 
-/** Detects an insert. A named life tells its version; in the common slot, the author held no other write of the life. */
+/** Detects an insert. A named life tells its version; in the common slot, the actor held no other write of the life. */
 function beginsLife(trace: Trace, held: HeldIndex, { row, write }: WrittenCell): boolean {
   const { writeStart, writeVersion, writeLength, writeSlot, cellStart, tables, table } = trace.rows;
   if (writeSlot[write] !== 0) {
     const version = writeVersion[write] as number;
-    const author = trace.actors[trace.versions.actor[version] as number]?.id;
-    const isOwn = author === trace.rows.inserters[writeSlot[write] as number];
+    const actor = trace.actors[trace.versions.actor[version] as number]?.id;
+    const isOwn = actor === trace.rows.inserters[writeSlot[write] as number];
     return isOwn && writeLength[write] === 2 * (trace.versions.number[version] as number) - 1;
   }
   const columns = tables[table[row] as number]?.columns.length ?? 0;

@@ -59,7 +59,7 @@ export type Source = "api" | "file" | "removed";
 
 export interface Registered<Definition> {
   readonly definition: Definition;
-  /** Random, and new with each request or change of a file, so that a removal applies only to what its author saw. */
+  /** Random, and new with each request or change of a file, so that a removal applies only to what its actor saw. */
   readonly registration: string;
   readonly source: Source;
 }

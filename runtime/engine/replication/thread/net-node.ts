@@ -3,7 +3,7 @@
  * main thread's commands.
  */
 import type { ActorId, Address, NodeId } from "../../../../core/base/ids.ts";
-import type { AuthorDoubt } from "../../../../core/node/author-watch.ts";
+import type { ActorDoubt } from "../../../../core/node/actor-watch.ts";
 import type { Notice } from "../../../../core/node/event.ts";
 import type { Identity } from "../../../../core/swim/identity.ts";
 import type { Transport, TransportOptions, TransportTls } from "../../transport/transport.ts";
@@ -20,7 +20,7 @@ import type { MainThread, NetCommand, NetFailure, NetOptions, NetReport } from "
 import { NetRequests, type NodeParts } from "./net-requests.ts";
 import { makeSigning } from "./signatures/net-signing.ts";
 import { logNotice } from "./monitoring/notice-log.ts";
-import { freshAuthorReason, logOpened } from "./monitoring/opened-log.ts";
+import { freshActorReason, logOpened } from "./monitoring/opened-log.ts";
 import { randomHexId } from "../../../base/process/random.ts";
 import { failedPrefix } from "../../store/database/isolation.ts";
 import { limitDeadBuffers } from "../../../base/process/dead-buffers.ts";
@@ -34,7 +34,7 @@ import { afterDamage } from "../../../base/sqlite/store-error.ts";
 import { Admission } from "./peers/admission.ts";
 import { RevocationHost } from "./peers/revocation-host.ts";
 import { DecreeHost } from "./peers/decree-host.ts";
-import { Authorship, doubtOf } from "./authorship.ts";
+import { OwnActor, doubtOf } from "./own-actor.ts";
 import { MemberReports } from "./monitoring/member-reports.ts";
 import { OwnCertificates } from "./signatures/own-certificates.ts";
 import { transportEvents } from "./transport-events.ts";
@@ -64,7 +64,7 @@ export class NetNode {
   readonly #admission: Admission;
   readonly #certificates: OwnCertificates;
   readonly #members: MemberReports;
-  readonly #authorship: Authorship;
+  readonly #ownActor: OwnActor;
   #left: (() => void) | null = null;
   #stopping = false;
   /** The latest identity epoch taken since startup. */
@@ -115,7 +115,7 @@ export class NetNode {
     };
     this.#certificates = new OwnCertificates(options, this.#parts);
     this.#members = new MemberReports(this.#parts);
-    this.#authorship = new Authorship(this.#parts, (why) => {
+    this.#ownActor = new OwnActor(this.#parts, (why) => {
       if (!this.#stopping) this.#fail(why, "disk");
     });
     this.#requests = new NetRequests(this.#parts, async (tls) => {
@@ -205,7 +205,7 @@ export class NetNode {
       });
       transport.closeRefused?.();
     }
-    if (doubt === "none") this.#authorship.admitWrites(null);
+    if (doubt === "none") this.#ownActor.admitWrites(null);
     this.#parts.host.replica.schemaChanged(
       schema.hash,
       opened.quarantined.length > 0,
@@ -228,7 +228,7 @@ export class NetNode {
       log: (level, message, fields) => this.#reports.rareLog(level, message, fields),
     });
     const { listening } = transport;
-    const freshAuthor = opened.renewal === null ? null : freshAuthorReason(opened.renewal.why);
+    const freshAuthor = opened.renewal === null ? null : freshActorReason(opened.renewal.why);
     const { schemaGrew } = opened;
     const names = { actorId: actor, nodeId, address, listening };
     const started = { ...names, schema, schemaGrew, freshAuthor, region };
@@ -410,7 +410,7 @@ export class NetNode {
   #makeHost(
     identity: Identity,
     opened: Opened,
-    doubt: AuthorDoubt,
+    doubt: ActorDoubt,
     transport: Transport,
   ): ReplicaHost {
     return new ReplicaHost({
@@ -437,8 +437,8 @@ export class NetNode {
           done(response);
         }),
       notice: (notice) => this.#onNotice(notice),
-      author: (fresh) => this.#authorship.admitWrites(fresh),
-      handedOver: (upTo) => this.#authorship.moveRegion(this.#options.gossip.region, upTo),
+      actor: (fresh) => this.#ownActor.admitWrites(fresh),
+      handedOver: (upTo) => this.#ownActor.moveRegion(this.#options.gossip.region, upTo),
       needsSnapshot: (need) => this.#snapshots.needs(need),
       quarantined: (version, why) => {
         this.#requests.quarantined.add(version);
@@ -447,14 +447,14 @@ export class NetNode {
           const message = "a version could not be merged and is kept aside: see patina quarantine";
           this.#reports.rareLog("error", message, {
             why,
-            author: version.actor,
+            actor: version.actor,
             version: version.version,
           });
           return;
         }
         const description =
           "versions from a peer are not applied yet: this node's schema lacks a table or column that they need, or merges it by another policy";
-        this.#reports.rareLog("warn", description, { why, author: version.actor });
+        this.#reports.rareLog("warn", description, { why, actor: version.actor });
       },
       moved: (actor) => this.#requests.moved(actor),
       trace: (event) => this.#reports.trace(event),

@@ -290,7 +290,7 @@ export class NetRequests {
   }
 
   writerState(): WriterState & { readonly waitedMs: number } {
-    const idle = { silentMs: 0, workedMs: null, job: "other", author: null } as const;
+    const idle = { silentMs: 0, workedMs: null, job: "other", actor: null } as const;
     return { ...(this.#parts.store?.state ?? idle), waitedMs: this.waitedMs() };
   }
 
@@ -325,15 +325,15 @@ export class NetRequests {
     if (host !== null) transport?.send(to, "host", true, encodeForPeer(host.replica, to, message));
   }
 
-  /** Call when versions of this author were applied. */
+  /** Call when versions of this actor were applied. */
   moved(actor: ActorId): void {
     this.#waits?.moved(actor);
     this.#turn?.moved();
     this.#locks?.moved();
   }
 
-  async waitApplied(author: string, version: number, timeoutMs: number): Promise<boolean> {
-    const request = { actor: author as ActorId, version, peers: null, timeoutMs };
+  async waitApplied(actor: string, version: number, timeoutMs: number): Promise<boolean> {
+    const request = { actor: actor as ActorId, version, peers: null, timeoutMs };
     return await this.#isMet((waits, done) => waits.wait(request, done));
   }
 
@@ -363,7 +363,7 @@ export class NetRequests {
   /** The last versions that this node has written. */
   ownHeads(): Head[] {
     const replica = this.#parts.host?.replica;
-    return [replica?.actor, replica?.regional?.author].flatMap((actor) =>
+    return [replica?.actor, replica?.regional?.actor].flatMap((actor) =>
       actor === undefined ? [] : { actor, version: replica?.booksOf(actor)?.held.max ?? 0 },
     );
   }
@@ -373,14 +373,14 @@ export class NetRequests {
     version: number,
     peers: PeersWanted,
     timeoutMs: number,
-    author: string | undefined = this.#parts.host?.replica.actor,
+    actor: string | undefined = this.#parts.host?.replica.actor,
     tables?: readonly string[],
   ): Promise<WaitResult> {
     const untilMs = performance.now() + timeoutMs;
     const head =
       version === 0
         ? await this.#latestOwn(tables ?? [], timeoutMs)
-        : { actor: author as ActorId, version };
+        : { actor: actor as ActorId, version };
     if (head === null || this.#waits === null)
       return { wanted: typeof peers === "number" ? peers : 1, applied: 0 };
     const leftMs = Math.max(0, untilMs - performance.now());

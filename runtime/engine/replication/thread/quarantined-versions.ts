@@ -8,7 +8,7 @@ export class QuarantinedVersions {
   policyFault: string | null = null;
   readonly #of = new Map<ActorId, Set<number>>();
 
-  /** Whether any of this author's versions from `from` to `to` is quarantined. */
+  /** Whether any of this actor's versions from `from` to `to` is quarantined. */
   hasAny(actor: ActorId, from: number, to: number): boolean {
     const versions = this.#of.get(actor);
     if (versions === undefined || from === to) return versions?.has(from) ?? false;
@@ -22,7 +22,7 @@ export class QuarantinedVersions {
     else versions.add(version);
   }
 
-  /** Replaces the whole set. @returns the authors that had quarantined versions before */
+  /** Replaces the whole set. @returns the actors that had quarantined versions before */
   replace(left: readonly HeldVersion[]): readonly ActorId[] {
     const before = [...this.#of.keys()];
     this.#of.clear();

@@ -9,7 +9,7 @@ import type { Chunk } from "../../../../core/node/store.ts";
 const forgottenMs = 120_000;
 
 interface Refused {
-  /** The highest refused version. An author's numbers have no holes, so all lower ones exist too. */
+  /** The highest refused version. An actor's numbers have no holes, so all lower ones exist too. */
   head: number;
   sinceMs: number;
 }
@@ -27,7 +27,7 @@ export class RefusedVersions {
   /**
    * How many refused versions lie above those held. A later successful write says nothing about them: a small version
    * may fit where a large one did not.
-   * @param headOf the highest version held of an author, or 0
+   * @param headOf the highest version held of an actor, or 0
    */
   above(nowMs: number, headOf: (actor: ActorId) => number): number {
     let count = 0;

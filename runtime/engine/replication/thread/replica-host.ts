@@ -7,7 +7,7 @@ import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { heldFor } from "../../../../core/schema/canary.ts";
 import { isCopyStamp, tellsTime } from "../../../../core/crdt/copy-stamp.ts";
-import type { AuthorDoubt } from "../../../../core/node/author-watch.ts";
+import type { ActorDoubt } from "../../../../core/node/actor-watch.ts";
 import type { ReplicaConfig } from "../../../../core/node/config.ts";
 import type {
   AbsentMember,
@@ -43,12 +43,12 @@ export interface ReplicaHostOptions {
   readonly identity: Identity;
   readonly opened: Opened;
   readonly config: ReplicaConfig;
-  readonly doubt: AuthorDoubt;
+  readonly doubt: ActorDoubt;
   send(to: Address, plane: Plane, reliable: boolean, bytes: Uint8Array, bulk?: boolean): void;
   store(request: StoreRequest, done: (response: StoreResponse) => void): void;
   notice(notice: Notice): void;
-  /** Called when the node may start writing. @param fresh if set, it must switch to a fresh author first */
-  author(fresh: FreshAuthor | null): void;
+  /** Called when the node may start writing. @param fresh if set, it must switch to a fresh actor first */
+  actor(fresh: FreshAuthor | null): void;
   /** The node may move to another region, unless it has written to its current one after this version. */
   handedOver(upTo: number): void;
   /** The node must be rebuilt from a peer's snapshot. Called repeatedly until it is. */
@@ -58,7 +58,7 @@ export interface ReplicaHostOptions {
    * @param why null if the wait is intended
    */
   quarantined(version: HeldVersion, why: string | null): void;
-  /** Versions of this author were applied or committed here. */
+  /** Versions of this actor were applied or committed here. */
   moved(actor: ActorId): void;
   trace(event: LiveEvent): void;
   /** Reports how late timers ran. */
@@ -118,7 +118,7 @@ export class ReplicaHost {
   #handling = false;
   #stopped = false;
 
-  /** `opened` lists all authors, so it is not kept. */
+  /** `opened` lists all actors, so it is not kept. */
   constructor({ opened, ...options }: ReplicaHostOptions) {
     this.#options = options;
     const { identity, config, doubt } = options;
@@ -156,7 +156,7 @@ export class ReplicaHost {
   /** Like `ownHead`, for this node's writes to regional tables. */
   get regionalHead(): number {
     const { regional } = this.replica;
-    return regional?.ledger.get(regional.author)?.head ?? 0;
+    return regional?.ledger.get(regional.actor)?.head ?? 0;
   }
 
   message(from: Address, plane: Plane, bytes: Uint8Array): void {
@@ -273,7 +273,7 @@ export class ReplicaHost {
         break;
       }
       case "author":
-        this.#options.author(effect.fresh);
+        this.#options.actor(effect.fresh);
         break;
       case "outdated": {
         const { peers, era } = effect;
@@ -429,8 +429,8 @@ export class ReplicaHost {
   }
 
   /**
-   * The highest version held of each author, and how many known versions are not held.
-   * @param isListed chooses the heads. It is asked in the order of the authors' ids.
+   * The highest version held of each actor, and how many known versions are not held.
+   * @param isListed chooses the heads. It is asked in the order of the actors' ids.
    */
   books(isListed: (actor: ActorId) => boolean = () => true): {
     readonly heads: Record<string, number>;
@@ -453,7 +453,7 @@ export class ReplicaHost {
     return this.#refused.above(performance.now(), headOf);
   }
 
-  /** Versions of one author known to be missing. */
+  /** Versions of one actor known to be missing. */
   behind(actor: ActorId): number {
     return this.replica.behind(this.#now, actor);
   }

@@ -53,7 +53,7 @@ export class ClusterLocks {
   readonly #network: Network;
   readonly #wishes = new Map<number, ClusterWish>();
   readonly #grants = new WeakMap<LockOwner, Set<number>>();
-  /** The last version of each author that a client has been told of. */
+  /** The last version of each actor that a client has been told of. */
   readonly #committed = new Map<ActorId, number>();
   #ids = 0;
 

@@ -34,7 +34,7 @@ export class NodeTurn {
   readonly fences: Fences;
   history: ChangeHistory = { latest: [], foreign: 0 };
   readonly #network: Network;
-  readonly #author: () => ActorId;
+  readonly #actor: () => ActorId;
   readonly #claims = new Set<Claim>();
   /** The last version that the node has committed during its turn, and the last that the members must have. */
   #written: Head | null = null;
@@ -43,14 +43,14 @@ export class NodeTurn {
   #stall: Stall | null = null;
   #idleCheck: NodeJS.Timeout | undefined;
 
-  constructor(fences: Fences, network: Network, author: () => ActorId) {
+  constructor(fences: Fences, network: Network, actor: () => ActorId) {
     this.fences = fences;
     this.#network = network;
-    this.#author = author;
+    this.#actor = actor;
   }
 
   committed(version: number): void {
-    if (this.#claims.size > 0) this.#written = { actor: this.#author(), version };
+    if (this.#claims.size > 0) this.#written = { actor: this.#actor(), version };
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
  * Backs up a database that is in use, and restores it. A copy is marked as a backup, so the node that opens it takes a
- * fresh author id (`renewal.ts`): the original may have written more versions since.
+ * fresh actor id (`renewal.ts`): the original may have written more versions since.
  */
 import {
   accessSync,

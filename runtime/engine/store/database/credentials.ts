@@ -1,4 +1,4 @@
-/** Stores authors' credentials by key id, and name records by actor. `runtime/engine/security` interprets them. */
+/** Stores actors' credentials by key id, and name records by actor. `runtime/engine/security` interprets them. */
 import type { Engine } from "./engine.ts";
 
 export type StoredCredential = readonly [key: Uint8Array, bytes: Uint8Array];

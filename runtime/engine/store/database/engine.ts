@@ -207,13 +207,13 @@ export class Engine {
     return this.#own;
   }
 
-  /** The author id under which this node writes to regional tables. */
+  /** The actor id under which this node writes to regional tables. */
   get regionalActor(): ActorId {
-    return this.region.authorOf(this.identity.actor);
+    return this.region.actorOf(this.identity.actor);
   }
 
-  /** The author id under which this node writes to the table. */
-  authorOf({ schema }: Pick<TablePlan, "schema">): ActorId {
+  /** The actor id under which this node writes to the table. */
+  actorOf({ schema }: Pick<TablePlan, "schema">): ActorId {
     return schema.regional === true ? this.regionalActor : this.identity.actor;
   }
 
@@ -564,7 +564,7 @@ export class Engine {
   }
 
   /**
-   * Switches to a new author id and, unless `node` is null, a new node id. Version numbers that peers may have seen
+   * Switches to a new actor id and, unless `node` is null, a new node id. Version numbers that peers may have seen
    * under the old id are thus never reused.
    */
   renew(actor: ActorId, node: NodeId | null): void {
@@ -580,7 +580,7 @@ export class Engine {
     });
   }
 
-  /** The author's last version that this node has written, also before a restore or rebuild; 0 if there is none. */
+  /** The actor's last version that this node has written, also before a restore or rebuild; 0 if there is none. */
   ownHeadOf(log: ActorLog): number {
     return Math.min(log.head, this.isOwn(log) ? Infinity : this.formerActors.headOf(log.n));
   }

@@ -10,18 +10,18 @@
  *   a row with version 0 holds only a stamp, such as one that came by repair.
  * - `patina_pack`: small versions, many to a row. `head` lists them, and `content` is their payloads and seals
  *   concatenated (`version-pack.ts`). `id` and `last`: their first and last log id.
- * - `patina_stripped`: the author, number and stamp of versions whose content a purge has dropped (`stamp-log.ts`).
+ * - `patina_stripped`: the actor, number and stamp of versions whose content a purge has dropped (`stamp-log.ts`).
  * - `patina_live`: each version's current reference count, 256 log ids to a row (`ref-counts.ts`). `dead`: how many
  *   of these counts are zero.
  * - `patina_run`: maps versions to log ids: `count` versions from `version` on have the log ids from `id` on.
  *   Versions whose content was dropped are missing at those ids.
- * - `patina_actor`: authors, each with the ranges of versions held and a checksum of both; the checksum is NULL
+ * - `patina_actor`: actors, each with the ranges of versions held and a checksum of both; the checksum is NULL
  *   in the node's own row of a new file.
  * - `patina_part`: chunks of versions that are not complete yet. Older files have it WITHOUT ROWID, where a search
  *   reads the payload of each row that it passes.
  * - `patina_stage`: complete versions that wait for earlier ones (`stage-table.ts`).
- * - `seal`, in `patina_log`, `patina_chunk` and `patina_part`: the author's signature of a chunk; NULL if unsigned.
- * - `patina_credential`: authors' keys, each with proof of its owner, and the names of actors whose keys are not needed.
+ * - `seal`, in `patina_log`, `patina_chunk` and `patina_part`: the actor's signature of a chunk; NULL if unsigned.
+ * - `patina_credential`: actors' keys, each with proof of its owner, and the names of actors whose keys are not needed.
  * - `patina_quarantine`: versions that wait for a schema that knows them, or for the release of a canary table.
  * - `patina_object`: tables, indexes, views and triggers of the schema files. For replicated tables also the digest,
  *   and the log id since which each column exists.

@@ -38,7 +38,7 @@ export class Opening {
     writeOpening(this.#engine.statements, opening);
   }
 
-  /** Whether the file may be one of several disk images, so that another node may write as the same author. */
+  /** Whether the file may be one of several disk images, so that another node may write as the same actor. */
   get mayBeImage(): boolean {
     return this.#before !== null && mayBeImage(this.#before, this.#now);
   }
@@ -48,7 +48,7 @@ export class Opening {
     return this.#before?.address ?? "";
   }
 
-  /** Records that no other node uses this author id, and that peers reach this node at `address`. */
+  /** Records that no other node uses this actor id, and that peers reach this node at `address`. */
   settle(address: string): void {
     this.#now = { ...this.#now, address };
     this.#write(this.#now);

@@ -1,7 +1,7 @@
 /**
  * Decides when a store must write under a new id. Version numbers that peers may have seen must never be reused, so a
- * file that may have lost commits, because it is a copy or the power failed, continues as a fresh author. Its old
- * versions are treated like any other author's: missing ones are fetched from peers.
+ * file that may have lost commits, because it is a copy or the power failed, continues as a fresh actor. Its old
+ * versions are treated like any other actor's: missing ones are fetched from peers.
  */
 import { readFileSync } from "node:fs";
 import type { ActorId, NodeId } from "../../../../core/base/ids.ts";
@@ -17,7 +17,7 @@ export const noNode = "0".repeat(32) as NodeId;
 export interface Renewal {
   /** `asked` by the options, a `backup` opened for the first time, a `copy` of the file, or `lost commits`. */
   readonly why: "asked" | "backup" | "copy" | "lost commits";
-  /** `actor`: only the author id is replaced. `node`: the node id too. */
+  /** `actor`: only the actor id is replaced. `node`: the node id too. */
   readonly what: "actor" | "node";
   readonly before: { readonly actor: ActorId; readonly node: NodeId };
 }
@@ -48,7 +48,7 @@ export function renewalOf(state: StoredState, options: RenewalOptions): Renewal 
 }
 
 /**
- * Whether the file may be one of several disk images, so that its author may be writing elsewhere too. True if the
+ * Whether the file may be one of several disk images, so that its actor may be writing elsewhere too. True if the
  * operating system has rebooted since, or the file is on another device.
  */
 export function mayBeImage(

@@ -63,7 +63,7 @@ export function listSegments(statements: StatementCache): Iterable<VersionRange>
     .iterate() as Iterable<VersionRange>;
 }
 
-/** When the author's first staged version arrived. */
+/** When the actor's first staged version arrived. */
 export function stagedSince(statements: StatementCache, actor: ActorId): number {
   const first = "SELECT since FROM patina_stage WHERE actor = ? ORDER BY last, idx LIMIT 1";
   return statements.pluck(first).get(actor) as number;

@@ -7,7 +7,7 @@ import {
   isOfRegion,
   markOf,
   type RegionMark,
-  regionalAuthor,
+  regionalActor,
 } from "../../../../core/node/region.ts";
 import type { Db, StatementCache } from "../../../base/sqlite/db.ts";
 
@@ -36,14 +36,14 @@ export class StoredRegion {
     this.#mark = markOf(name);
   }
 
-  /** Whether `author` is an id under which some node writes to this region's tables. */
-  has(author: ActorId): boolean {
-    return this.isKept && isOfRegion(author, this.#mark);
+  /** Whether `actor` is an id under which some node writes to this region's tables. */
+  has(actor: ActorId): boolean {
+    return this.isKept && isOfRegion(actor, this.#mark);
   }
 
-  /** The author id under which `actor` writes to regional tables. */
-  authorOf(actor: ActorId): ActorId {
-    return regionalAuthor(actor, this.#mark);
+  /** The actor id under which `actor` writes to regional tables. */
+  actorOf(actor: ActorId): ActorId {
+    return regionalActor(actor, this.#mark);
   }
 
   /** Reloads the region from the file. */

@@ -1,6 +1,6 @@
 /**
  * The files of a node's history. Each is a *segment*: a header, and then frames that are only ever appended. A frame has
- * a length, a checksum and one record. Texts, tables and authors are defined once in a segment, and then go by their
+ * a length, a checksum and one record. Texts, tables and actors are defined once in a segment, and then go by their
  * number, so that a segment can be read and deleted by itself.
  */
 import { readdirSync } from "node:fs";
@@ -16,11 +16,11 @@ export const pieceBytes = 256 * 1024;
 export const recordKinds = {
   text: 1,
   table: 2,
-  author: 3,
+  actor: 3,
   /** Its `rows` follow at once. */
   transaction: 4,
   rows: 5,
-  /** The history accounts for all of an author's versions up to one, also for those that are not a client's. */
+  /** The history accounts for all of an actor's versions up to one, also for those that are not a client's. */
   head: 6,
   gap: 7,
 } as const;

@@ -92,7 +92,7 @@ export class HistoryFiles {
       this.#attempt(() => {
         for (const transaction of transactions) {
           segment.transaction(transaction);
-          this.#heads.set(transaction.author.actor, transaction.version);
+          this.#heads.set(transaction.actor.actor, transaction.version);
         }
         this.#encodeHeads(segment);
         this.#isAppended = transactions.length > 0 || segment.encoder.out.length > 0;

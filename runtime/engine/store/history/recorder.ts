@@ -10,14 +10,14 @@ import type { RowChange } from "../capture/row-changes.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { pieceBytes } from "./format.ts";
 import type { HistoryFiles } from "./history-files.ts";
-import type { RecordedAuthor, RecordedRow, WriteSource } from "./records.ts";
+import type { RecordedActor, RecordedRow, WriteSource } from "./records.ts";
 import { type ChangedRow, writeRow, writesColumn } from "./row-codec.ts";
 import type { PendingTable, PendingTransaction } from "./segment-encoder.ts";
 import { StatementFilter } from "./statement-filter.ts";
 
 export interface RecorderOptions {
   readonly files: HistoryFiles;
-  readonly authorOf: (actor: ActorId) => RecordedAuthor;
+  readonly actorOf: (actor: ActorId) => RecordedActor;
   readonly headOf: (actor: ActorId) => number;
   /** The replicated tables. It is another object after each change of the schema. */
   readonly plans: () => ReadonlyMap<string, TablePlan>;
@@ -87,7 +87,7 @@ export class HistoryRecorder {
     this.#endPiece();
     const tables = this.#tables;
     this.#pending.push({
-      author: this.#options.authorOf(actor),
+      actor: this.#options.actorOf(actor),
       version,
       ms: Math.floor(wallMs),
       hlc,
@@ -100,7 +100,7 @@ export class HistoryRecorder {
   /** Call after a rollback, once the store knows its versions again. */
   rolledBack(): void {
     const { headOf } = this.#options;
-    this.#pending = this.#pending.filter(({ author, version }) => version <= headOf(author.actor));
+    this.#pending = this.#pending.filter(({ actor, version }) => version <= headOf(actor.actor));
     this.files.takeBack();
   }
 

@@ -32,7 +32,7 @@ export interface RecordedColumn {
   readonly affinity: Affinity;
 }
 
-export interface RecordedAuthor {
+export interface RecordedActor {
   readonly actor: ActorId;
   /** The node's name at the time. */
   readonly node: string;
@@ -49,7 +49,7 @@ export interface RowCounts {
   isRecorded: boolean;
 }
 
-export interface RecordedTransaction extends RecordedAuthor {
+export interface RecordedTransaction extends RecordedActor {
   readonly version: number;
   /** The wall clock at its commit. */
   readonly ms: number;

@@ -6,7 +6,7 @@ import { type ColumnSchema, idOf } from "../../../../core/crdt/schema.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { frameHeadBytes, recordKinds } from "./format.ts";
-import type { HistoryGap, RecordedAuthor, RowCounts, WriteSource } from "./records.ts";
+import type { HistoryGap, RecordedActor, RowCounts, WriteSource } from "./records.ts";
 import { cut, maxSqlLength, writeParameters } from "./row-codec.ts";
 
 /** Runs of one statement count once. */
@@ -14,7 +14,7 @@ const maxStatements = 100;
 
 /** A transaction that is about to commit. */
 export interface PendingTransaction {
-  readonly author: RecordedAuthor;
+  readonly actor: RecordedActor;
   readonly version: number;
   readonly ms: number;
   readonly hlc: Hlc;
@@ -33,13 +33,13 @@ export class SegmentEncoder {
   readonly out = new Writer(4096);
   readonly #texts = new Map<string, number>();
   readonly #tables = new Map<TablePlan, number>();
-  readonly #authors = new Map<ActorId, number>();
+  readonly #actors = new Map<ActorId, number>();
 
   /** Encodes all but its rows, which must follow. */
-  transaction({ author, version, ms, hlc, source, tables }: PendingTransaction): void {
+  transaction({ actor, version, ms, hlc, source, tables }: PendingTransaction): void {
     const w = this.out;
     // Definitions come before the frame that uses them.
-    const by = this.#author(author);
+    const by = this.#actor(actor);
     const token = source.token === null ? 0 : this.#text(source.token) + 1;
     const runs = this.#runsOf(source.statements);
     for (const { plan } of tables) this.#table(plan);
@@ -113,15 +113,15 @@ export class SegmentEncoder {
     return numbered(this.#texts, text);
   }
 
-  #author({ actor, node, region }: RecordedAuthor): number {
-    const known = this.#authors.get(actor);
+  #actor({ actor, node, region }: RecordedActor): number {
+    const known = this.#actors.get(actor);
     if (known !== undefined) return known;
-    const start = this.#begin(recordKinds.author);
+    const start = this.#begin(recordKinds.actor);
     this.out.id(actor);
     this.out.string(node);
     if (region !== null) this.out.string(region);
     this.#end(start);
-    return numbered(this.#authors, actor);
+    return numbered(this.#actors, actor);
   }
 
   #table(plan: TablePlan): number {

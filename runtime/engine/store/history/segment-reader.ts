@@ -21,7 +21,7 @@ import {
 import {
   type HistoryGap,
   HistoryLostError,
-  type RecordedAuthor,
+  type RecordedActor,
   type RecordedColumn,
   type RecordedRow,
   type RecordedTable,
@@ -48,7 +48,7 @@ export class SegmentReader {
   readonly #end: number;
   readonly #texts: string[] = [];
   readonly #tables: RecordedTable[] = [];
-  readonly #authors: RecordedAuthor[] = [];
+  readonly #actors: RecordedActor[] = [];
   /** The piece of the file that was read last. */
   #piece = { from: -1, bytes: noBytes as Buffer };
 
@@ -88,14 +88,14 @@ export class SegmentReader {
     else if (kind === recordKinds.table) {
       const [id, name] = [readText(r), readText(r)];
       this.#tables.push({ id, name, keys: readColumns(r), columns: readColumns(r) });
-    } else if (kind === recordKinds.author) {
+    } else if (kind === recordKinds.actor) {
       const [actor, node] = [r.id() as ActorId, readText(r)];
-      this.#authors.push({ actor, node, region: r.remaining > 0 ? readText(r) : null });
+      this.#actors.push({ actor, node, region: r.remaining > 0 ? readText(r) : null });
     }
   }
 
   #transaction(r: Reader, rowsAt: number): { transaction: RecordedTransaction; pieces: number } {
-    const { actor, node, region } = this.#authors[r.varint()] as RecordedAuthor;
+    const { actor, node, region } = this.#actors[r.varint()] as RecordedActor;
     const [version, ms] = [r.varint(), r.varint()];
     const hlc = { ms: r.varint(), counter: r.varint() };
     const token = this.#texts[r.varint() - 1] ?? null;

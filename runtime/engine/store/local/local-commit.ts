@@ -80,9 +80,9 @@ export function commitChanges(
   if (count > engine.thresholds.clocksInLog) engine.beginBulk();
   const { plan } = changes.streams[0] as CapturedStream;
   if (engine.region.isKept) refuseRegional(engine, wallMs, changes);
-  const author = engine.authorOf(plan);
-  if (engine.actors.size >= maxActorsForWrites) refuseNewActor(engine, author);
-  const commit = new LocalCommit(engine, wallMs, changes, chunkBytes, author);
+  const actor = engine.actorOf(plan);
+  if (engine.actors.size >= maxActorsForWrites) refuseNewActor(engine, actor);
+  const commit = new LocalCommit(engine, wallMs, changes, chunkBytes, actor);
   const told = reportedRows(changes);
   if (told !== null && commit.insertTold(plan, told)) return commit.finish();
   const only = count === 1 ? onlyRow(changes) : null;
@@ -91,9 +91,9 @@ export function commitChanges(
   return commit.finish();
 }
 
-/** @throws OpError unless the author has written before. Peers may have no room for its versions (SY29). */
-function refuseNewActor({ actors }: Engine, author: ActorId): void {
-  if ((actors.find(author)?.head ?? 0) > 0) return;
+/** @throws OpError unless the actor has written before. Peers may have no room for its versions (SY29). */
+function refuseNewActor({ actors }: Engine, actor: ActorId): void {
+  if ((actors.find(actor)?.head ?? 0) > 0) return;
   throw new OpError(
     "SQLITE_ERROR",
     `this node cannot begin to write: ${actorsText(actors.size)}`,
@@ -225,10 +225,10 @@ class LocalCommit {
     wallMs: number,
     changes: CapturedChanges,
     chunkBytes: number,
-    author: ActorId,
+    actor: ActorId,
   ) {
     this.#engine = engine;
-    this.#name = { actor: author, version: (engine.actors.find(author)?.head ?? 0) + 1 };
+    this.#name = { actor: actor, version: (engine.actors.find(actor)?.head ?? 0) + 1 };
     this.#wallMs = wallMs;
     this.#changes = changes;
     this.#encoder = new ChunkEncoder(chunkBytes, this.#name);

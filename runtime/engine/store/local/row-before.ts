@@ -65,5 +65,5 @@ export function overwrittenBy(
   // This runs before rows are validated, so counters must be checked here.
   if (plan.hasPolicies && pending.alive) checkCounts(plan, pending.values);
   if (plan.rules.joined.length > 0 && pending.alive) applyPolicies(plan, pending, cell);
-  return netChange(plan.rules, row, pending, engine.authorOf(plan), named)?.overwrites ?? null;
+  return netChange(plan.rules, row, pending, engine.actorOf(plan), named)?.overwrites ?? null;
 }

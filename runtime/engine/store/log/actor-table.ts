@@ -1,6 +1,6 @@
 /**
- * Tracks in memory which versions of each author this node holds: ranges of complete versions, and parts of others.
- * There are few authors and few ranges, so this stays small for any database size. The database refers to authors by
+ * Tracks in memory which versions of each actor this node holds: ranges of complete versions, and parts of others.
+ * There are few actors and few ranges, so this stays small for any database size. The database refers to actors by
  * small numbers; the first is this node itself.
  */
 import { CorruptionError } from "../../../base/sqlite/store-error.ts";
@@ -17,9 +17,9 @@ import { HeldVersions, type PartialVersion } from "../../../../core/node/held-ve
 /** The received chunks of its partial versions are in `patina_part`. */
 export class ActorLog extends HeldVersions {
   readonly n: number;
-  /** Whether `patina_actor` has a row for this author. */
+  /** Whether `patina_actor` has a row for this actor. */
   stored: boolean;
-  /** Whether this author's `patina_actor` row is out of date. */
+  /** Whether this actor's `patina_actor` row is out of date. */
   changed: boolean;
 
   constructor(n: number, actor: ActorId, held: IntervalSet, stored: boolean) {
@@ -41,7 +41,7 @@ export class ActorLog extends HeldVersions {
     this.changed = true;
   }
 
-  /** Forgets all versions of this author. */
+  /** Forgets all versions of this actor. */
   forget(): void {
     this.held.clear();
     for (const version of this.partials.keys()) this.dropPartial(version);
@@ -63,7 +63,7 @@ export class ActorLog extends HeldVersions {
 export class ActorTable {
   readonly #byId = new Map<ActorId, ActorLog>();
   readonly #byNumber: (ActorLog | undefined)[] = [];
-  /** Whether `patina_actor` has a row for every author. */
+  /** Whether `patina_actor` has a row for every actor. */
   allStored = true;
 
   get logs(): Iterable<ActorLog> {
@@ -85,14 +85,14 @@ export class ActorTable {
     );
   }
 
-  /** Adds an author from its `patina_actor` row. */
+  /** Adds an actor from its `patina_actor` row. */
   load(n: number, actor: ActorId, held: Uint8Array): void {
     this.#add(new ActorLog(n, actor, decodeRanges(held), true));
   }
 
   byNumber(n: number): ActorLog {
     const log = this.#byNumber[n];
-    assert(log !== undefined, `author ${n} is known`);
+    assert(log !== undefined, `actor ${n} is known`);
     return log;
   }
 
@@ -140,7 +140,7 @@ export function decodeRanges(bytes: Uint8Array): IntervalSet {
   return ranges;
 }
 
-/** Replaces the content of `actors` with the authors in the file. */
+/** Replaces the content of `actors` with the actors in the file. */
 export function loadActors(statements: StatementCache, actors: ActorTable): void {
   actors.clear();
   const rows = statements.get("SELECT n, actor, held, sum FROM patina_actor ORDER BY n");
@@ -160,7 +160,7 @@ export function loadActors(statements: StatementCache, actors: ActorTable): void
   }
 }
 
-/** Saves which versions of an author are held, if that has changed. */
+/** Saves which versions of an actor are held, if that has changed. */
 export function saveActor(statements: StatementCache, log: ActorLog): void {
   if (!log.changed) return;
   const held = encodeRanges(log.held);

@@ -122,8 +122,8 @@ export class Origins {
       mark("origin: displaced");
       this.#displaced.set(id, origin);
     }
-    const author = this.#actors.find(actor)?.n;
-    if (author !== undefined) this.#known.put(id, author, version, hlc.ms, hlc.counter);
+    const actorNumber = this.#actors.find(actor)?.n;
+    if (actorNumber !== undefined) this.#known.put(id, actorNumber, version, hlc.ms, hlc.counter);
     return origin;
   }
 

@@ -79,7 +79,7 @@ export class PackedLog {
     >;
     for (const [id, actor, version, ms, counter, sum, payload, seal] of rows) {
       // A damaged row is not packed; the damage is reported when the row is read.
-      const head = { author: actor, version, index: 0, count: 1, ms, counter, seal };
+      const head = { actorNumber: actor, version, index: 0, count: 1, ms, counter, seal };
       if (payload.length >= this.#thresholds.packBelowBytes || !isWholePlain(sum, payload, head))
         continue;
       this.add({ id, version, hlc: { ms, counter } }, actor, payload, seal);

@@ -20,8 +20,8 @@ const deflate = 2;
 
 /** A chunk's metadata, stored in the columns next to its payload. */
 export interface ChunkHead {
-  /** The author's number. */
-  readonly author: number;
+  /** The actor's number. */
+  readonly actorNumber: number;
   readonly version: number;
   readonly index: number;
   readonly count: number;
@@ -128,11 +128,11 @@ const beginnings = Array.from({ length: copied.length + 1 }, (_, n) => copied.su
 
 function crcOf(head: ChunkHead | null, bytes: Uint8Array, how: number): number {
   if (head === null) return crc32(Uint8Array.of(how), crc32(bytes));
-  const { author, version, index, count, ms, counter, seal } = head;
+  const { actorNumber, version, index, count, ms, counter, seal } = head;
   const isCopied = bytes.length <= maxCopied;
   const at = isCopied ? bytes.length : 0;
   putNumber(at, how);
-  putNumber(at + 8, author);
+  putNumber(at + 8, actorNumber);
   putNumber(at + 16, version);
   putNumber(at + 24, index);
   putNumber(at + 32, count);
@@ -152,7 +152,7 @@ function putNumber(at: number, number: number): void {
   copiedView.setFloat64(at, number, true);
 }
 
-/** The checksum of an author's stored ranges of held versions. */
+/** The checksum of an actor's stored ranges of held versions. */
 export function sumOfHeld(actor: string, held: Uint8Array): number {
   return crc32(held, crc32(actor));
 }

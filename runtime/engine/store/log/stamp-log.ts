@@ -1,5 +1,5 @@
 /**
- * `patina_stripped`: what is left of stripped versions while clocks refer to them. Each keeps its author, number and stamp,
+ * `patina_stripped`: what is left of stripped versions while clocks refer to them. Each keeps its actor, number and stamp,
  * in a few bytes. A row lists neighbouring log ids, in the form of a pack's head (`version-pack.ts`).
  */
 import type { StatementCache } from "../../../base/sqlite/db.ts";

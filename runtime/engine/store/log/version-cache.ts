@@ -1,12 +1,12 @@
 /**
- * Caches the author, version and stamp of recently seen log rows in numeric arrays. There are tens of thousands, and
+ * Caches the actor, version and stamp of recently seen log rows in numeric arrays. There are tens of thousands, and
  * keeping them as objects would cost more in garbage collection than recreating one from these numbers.
  */
 
 export class VersionCache {
   /** The cached log ids, indexed by their low bits; 0 is an empty slot. A new entry evicts the old one. */
   readonly #ids: Float64Array;
-  /** The author's number. */
+  /** The actor's number. */
   readonly #actors: Int32Array;
   readonly #versions: Float64Array;
   readonly #ms: Float64Array;

@@ -27,7 +27,7 @@ export interface LoggedVersion {
   readonly count: number;
 }
 
-/** Consecutive versions of one author, with consecutive log ids. */
+/** Consecutive versions of one actor, with consecutive log ids. */
 interface Run {
   readonly actor: number;
   readonly version: number;
@@ -52,12 +52,12 @@ export class VersionLog {
   #tail: Run[] = [];
   #tailSize = 0;
   /**
-   * Fast INSERT statements for unsigned one-chunk versions of author `#preparedAuthor`. The second is for a stamp with
+   * Fast INSERT statements for unsigned one-chunk versions of actor `#preparedActor`. The second is for a stamp with
    * counter 0.
    */
   #insertUnsigned: Statement | null = null;
   #insertZeroCounter: Statement | null = null;
-  #preparedAuthor = -1;
+  #preparedActor = -1;
 
   constructor(statements: StatementCache, packs: PackedLog, stamps: StampLog, live: RefCounts) {
     this.#statements = statements;
@@ -103,7 +103,7 @@ export class VersionLog {
     const told = inRow ? effects : null;
     if (single !== null && seal === null && live !== null) {
       // The common case gets a statement with fewer parameters, since binding each takes time.
-      if (this.#preparedAuthor !== log.n) this.#prepareInserts(log.n);
+      if (this.#preparedActor !== log.n) this.#prepareInserts(log.n);
       const { sum, bytes } = single;
       if (hlc.counter === 0)
         this.#insertZeroCounter?.run(id, version, hlc.ms, live, sum, told, bytes);
@@ -136,15 +136,15 @@ export class VersionLog {
     if (small) this.#packs.add(origin, log.n, payload, seal);
   }
 
-  #prepareInserts(author: number): void {
+  #prepareInserts(actorNumber: number): void {
     const sql = (counter: string) =>
-      `INSERT INTO patina_log VALUES (?, ${author}, ?, ?, ${counter}, 1, ?, ?, ?, ?, NULL)`;
+      `INSERT INTO patina_log VALUES (?, ${actorNumber}, ?, ?, ${counter}, 1, ?, ?, ?, ?, NULL)`;
     this.#insertUnsigned = this.#statements.get(sql("?"));
     this.#insertZeroCounter = this.#statements.get(sql("0"));
-    this.#preparedAuthor = author;
+    this.#preparedActor = actorNumber;
   }
 
-  #appendChunks(id: number, author: number, chunks: ChunkList): void {
+  #appendChunks(id: number, actorNumber: number, chunks: ChunkList): void {
     const { thresholds } = this.#statements;
     const insert = this.#statements.get("INSERT INTO patina_chunk VALUES (?, ?, ?, ?)");
     for (const chunk of chunks) {
@@ -152,7 +152,7 @@ export class VersionLog {
       const { sum, bytes } = storePayload(
         payload,
         thresholds.compressFromBytes,
-        headOf(author, chunk),
+        headOf(actorNumber, chunk),
       );
       insert.run(id * chunkStride + index, sum, bytes, seal ?? null);
     }
@@ -275,7 +275,7 @@ export class VersionLog {
 
   /** Returns a chunk in its original form. @throws CorruptionError, InconsistencyError */
   chunk(
-    { n: author, actor }: Pick<ActorLog, "n" | "actor">,
+    { n: actorNumber, actor }: Pick<ActorLog, "n" | "actor">,
     logged: LoggedVersion,
     index: number,
   ): Chunk {
@@ -300,7 +300,7 @@ export class VersionLog {
       throw new InconsistencyError(`chunk ${index} of log row ${id} is missing`);
     }
     const [sum, bytes, seal] = row as [number, Uint8Array, Uint8Array | null];
-    const head = { author, version, index, count, ...hlc, seal };
+    const head = { actorNumber, version, index, count, ...hlc, seal };
     const payload = loadPayload(sum, bytes, head, `chunk ${index} of log row ${id}`);
     return withSeal({ actor, version, index, count, hlc, payload }, seal);
   }
@@ -406,7 +406,7 @@ export class VersionLog {
       if (version === 0) continue;
       if (seen.actor === actor && version >= seen.from && version <= seen.to) continue;
       const run = runOf.get(actor, version) as [number, number, number] | undefined;
-      // The run was already deleted for an earlier version in `gone`, with another author's in between.
+      // The run was already deleted for an earlier version in `gone`, with another actor's in between.
       if (run === undefined) continue;
       const [first, id, count] = run;
       const last = first + count - 1;
@@ -424,10 +424,10 @@ function loggedOf({ id, version, ms, counter }: PackedVersion): LoggedVersion {
 }
 
 export function headOf(
-  author: number,
+  actorNumber: number,
   { version, index, count, hlc: { ms, counter }, seal }: Omit<Chunk, "payload" | "actor">,
 ): ChunkHead {
-  return { author, version, index, count, ms, counter, seal: seal ?? null };
+  return { actorNumber, version, index, count, ms, counter, seal: seal ?? null };
 }
 
 /** @param seal the raw column value. */

@@ -11,7 +11,7 @@ import { Writer } from "../../../../core/wire/writer.ts";
 /** A version of one chunk, in a pack. */
 export interface PackedVersion {
   readonly id: number;
-  /** The author's number. */
+  /** The actor's number. */
   readonly actor: number;
   readonly version: number;
   readonly ms: number;

@@ -91,10 +91,10 @@ function changesOf(
   const changes: PreparedChange[] = [];
   // The old table, which was set aside, still exists under the same id.
   const rules = new Map([[plan.id, plan.rules]]);
-  const author = engine.actors.byNumber(actor);
+  const actorLog = engine.actors.byNumber(actor);
   for (let index = 0; index < count; index++) {
-    const { payload } = engine.log.chunk(author, { id, version, hlc, count }, index);
-    for (const sent of decodeChanges(payload, { actor: author.actor, version })) {
+    const { payload } = engine.log.chunk(actorLog, { id, version, hlc, count }, index);
+    for (const sent of decodeChanges(payload, { actor: actorLog.actor, version })) {
       if (sent.table !== plan.id) continue;
       const wanted = columns === null ? sent : onlyCells(sent, columns);
       if (columns !== null && wanted.cells.length === 0) continue;

@@ -28,17 +28,17 @@ export function writeParts(engine: Engine, log: ActorLog, chunks: readonly Chunk
 /** @throws CorruptionError */
 export function readPart(
   engine: Engine,
-  { n: author, actor }: ActorLog,
+  { n: actorNumber, actor }: ActorLog,
   { version, count, hlc }: PartialVersion,
   index: number,
 ): Chunk {
   const row = engine.statements
     .get("SELECT sum, payload, seal FROM patina_part WHERE actor = ? AND version = ? AND idx = ?")
     .raw()
-    .get(author, version, index);
+    .get(actorNumber, version, index);
   assert(row !== undefined, "a part that is held is in the file");
   const [sum, bytes, seal] = row as [number, Uint8Array, Uint8Array | null];
-  const head = { author, version, index, count, ...hlc, seal };
+  const head = { actorNumber, version, index, count, ...hlc, seal };
   const payload = loadPayload(sum, bytes, head, `part ${index} of version ${version} of ${actor}`);
   return withSeal({ actor, version, index, count, hlc, payload }, seal);
 }

@@ -1,5 +1,5 @@
 /**
- * Receives versions from other authors: buffers incomplete ones and merges complete ones, many in one transaction,
+ * Receives versions from other actors: buffers incomplete ones and merges complete ones, many in one transaction,
  * reading and writing each row once. The outcome of each version is decided from memory before any row is read, so
  * duplicates cost no reads.
  */

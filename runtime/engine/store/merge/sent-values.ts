@@ -1,5 +1,5 @@
 /**
- * Reads from the log the values that authors originally wrote. A column of another type may have stored a converted
+ * Reads from the log the values that actors originally wrote. A column of another type may have stored a converted
  * value, and every node must get the same result when the type changes again.
  */
 import { encodeKeyText, normaliseKey } from "../../../../core/crdt/key.ts";
@@ -54,11 +54,11 @@ export class SentValues {
   #read(origin: LogOrigin, index: number): Page {
     const { log, packs, actors } = this.#engine;
     const { id, version, hlc, actor } = origin;
-    const author = actors.find(actor);
+    const actorLog = actors.find(actor);
     const count = packs.find(id) === null ? log.countOf(id) : 1;
     let page = none;
-    if (author !== undefined && count > 0) {
-      const { payload } = log.chunk(author, { id, version, hlc, count }, index);
+    if (actorLog !== undefined && count > 0) {
+      const { payload } = log.chunk(actorLog, { id, version, hlc, count }, index);
       page = { index, count, rows: this.#rowsOf(decodeChanges(payload, origin)) };
     }
     if (this.#pages.size >= this.#engine.thresholds.cachedChunks) this.#pages.clear();

@@ -82,14 +82,14 @@ export class CopyWriter {
       (versions[at] ??= []).push(change);
     }
     for (const version of versions)
-      this.#add(this.#engine.authorOf({ schema: table }), copyStamp(this.tick(null)), version);
+      this.#add(this.#engine.actorOf({ schema: table }), copyStamp(this.tick(null)), version);
   }
 
   /** Adds one version with the current stamp. Unlike a copy it replaces what clients have written. */
   overwrite(table: TableSchema, plan: TablePlan, changes: readonly RowChange[]): void {
     if (changes.length === 0) return;
     const stamp = this.tick(this.#latestIn(plan, changes));
-    this.#add(this.#engine.authorOf({ schema: table }), stamp, changes);
+    this.#add(this.#engine.actorOf({ schema: table }), stamp, changes);
   }
 
   /** Adds one version that replaces values of this stamp, and no later ones. */
@@ -99,7 +99,7 @@ export class CopyWriter {
 
   /** Adds one version with this stamp. */
   writeAt(table: TableSchema, changes: readonly RowChange[], stamp: Hlc): void {
-    this.#add(this.#engine.authorOf({ schema: table }), stamp, changes);
+    this.#add(this.#engine.actorOf({ schema: table }), stamp, changes);
   }
 
   /**

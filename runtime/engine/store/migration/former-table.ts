@@ -201,7 +201,7 @@ export class FormerTable {
 
   /**
    * The changes that late rows make, computed without the saved rows.
-   * @param sender includes the authors under which the sender wrote the late rows
+   * @param sender includes the actors under which the sender wrote the late rows
    */
   strandedIn(
     states: readonly LateState[],
@@ -316,7 +316,7 @@ export class FormerTable {
 
   #merge(row: Row, state: RowState, admits?: (row: Row, slot: SlotState) => boolean): boolean {
     const rules = this.#rules;
-    // The row's author may have had extra columns from its own schema files.
+    // The row's actor may have had extra columns from its own schema files.
     const cells = decodeSlots(state).flatMap((slot) => slot.cells);
     rules.gone = new Set(
       cells.flatMap(({ column }) => (rules.position(column) === undefined ? [column] : [])),
@@ -326,7 +326,7 @@ export class FormerTable {
     return mergeRowState(rules, state, () => row, originOf, new StateSum(), admits);
   }
 
-  /** @param rivals concurrent changes whose authors also get the row; otherwise they could later copy an older state */
+  /** @param rivals concurrent changes whose actors also get the row; otherwise they could later copy an older state */
   #write(row: Row, rivals: readonly SchemaStep[]): void {
     const { key, causalLength, cells } = exportRow(this.#rules, row);
     this.#engine.db
@@ -336,12 +336,12 @@ export class FormerTable {
   }
 }
 
-/** The rows that the `authors` wrote and the step's author lacked. Null if the step recreates nothing of this table. */
+/** The rows that the `actors` wrote and the step's actor lacked. Null if the step recreates nothing of this table. */
 export function lateRowsFor(
   { anew, held }: SchemaStep,
   rules: TableRules,
   rows: readonly Row[],
-  authors: readonly string[],
+  actors: readonly string[],
 ): Row[] | null {
   const successor = anew.find(({ from }) => from === rules.id);
   if (successor === undefined) return null;
@@ -351,7 +351,7 @@ export function lateRowsFor(
   if (only !== null && ids.every((id) => rules.position(id) === undefined)) return null;
   return rows.filter((row) => {
     const versions = versionsOf(rules, row, only);
-    return authors.some((author) => (versions[author] ?? 0) > (held[author] ?? 0));
+    return actors.some((actor) => (versions[actor] ?? 0) > (held[actor] ?? 0));
   });
 }
 
@@ -441,7 +441,7 @@ function adoptedId(predecessor: string, column: string): string {
   return `${column}~${predecessor}`;
 }
 
-/** The latest version of each author that contributed to the row. @param columns only these; null: all */
+/** The latest version of each actor that contributed to the row. @param columns only these; null: all */
 function versionsOf(
   rules: TableRules,
   row: Row,

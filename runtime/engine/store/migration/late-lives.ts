@@ -1,10 +1,10 @@
-/** Tells which of a node's writes are late for a schema change, and which lives the change's author had. */
+/** Tells which of a node's writes are late for a schema change, and which lives the change's actor had. */
 import { originsOf, type Row } from "../../../../core/crdt/row.ts";
 import { includesInsert, type Versions } from "../../../../core/schema/schema-undo.ts";
 import type { Engine } from "../database/engine.ts";
 
-/** The authors under which this node has written versions that are not in `held`, also before a restore or rebuild. */
-export function lateAuthors(engine: Engine, held: Versions): string[] {
+/** The actors under which this node has written versions that are not in `held`, also before a restore or rebuild. */
+export function lateActors(engine: Engine, held: Versions): string[] {
   const late = [...engine.actors.logs].filter(
     (log) => engine.ownHeadOf(log) > (held[log.actor] ?? 0),
   );

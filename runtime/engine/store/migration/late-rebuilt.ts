@@ -13,7 +13,7 @@ import type { Engine } from "../database/engine.ts";
 import { allRows } from "../merge/key-range.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { FormerTable, lateRowsFor, lateTable, queueLate } from "./former-table.ts";
-import { hasHad, lateAuthors } from "./late-lives.ts";
+import { hasHad, lateActors } from "./late-lives.ts";
 import { lateRowsIn, savedLateRows } from "./late-undone.ts";
 import { undoKeptMs, UndoRecords } from "./schema-undo.ts";
 import { formerDefinition } from "./stranded-rows.ts";
@@ -102,13 +102,13 @@ class RebuiltLateRows {
     const target = FormerTable.standIn(engine, step.id, sql).targetIn(this.#steps);
     if (target === null) return entries;
     engine.db.exec(lateTable);
-    const authors = lateAuthors(this.#former, step.held);
+    const actors = lateActors(this.#former, step.held);
     // By then the maker has freed the former table, and a node that adopts a row does not count its increments.
     const isTooLate = this.#wallMs - step.atMs > undoKeptMs;
     /** For each queued row, whether its increments will count. */
     const queued = new Map<string, boolean>();
     for (const rows of allRows(this.#former, plan, true)) {
-      for (const row of lateRowsFor(step, plan.rules, rows, authors) ?? []) {
+      for (const row of lateRowsFor(step, plan.rules, rows, actors) ?? []) {
         if (!this.#maySend(row, step)) continue;
         queueLate(engine, step, plan.rules, row);
         queued.set(
@@ -140,8 +140,8 @@ class RebuiltLateRows {
     );
   }
 
-  /** The former database's table, if this node has written anything that the step's author lacked. */
+  /** The former database's table, if this node has written anything that the step's actor lacked. */
   #writtenSince({ held }: SchemaStep, table: string): TablePlan | undefined {
-    return lateAuthors(this.#former, held).length > 0 ? this.#former.byId.get(table) : undefined;
+    return lateActors(this.#former, held).length > 0 ? this.#former.byId.get(table) : undefined;
   }
 }

@@ -15,7 +15,7 @@ import { WireError } from "../../../../core/wire/wire-error.ts";
 import { typedSchemaTable } from "../schema/cluster-sources.ts";
 import type { Engine } from "../database/engine.ts";
 import { CopyWriter } from "./copy-writer.ts";
-import { lateAuthors } from "./late-lives.ts";
+import { lateActors } from "./late-lives.ts";
 import {
   FormerTable,
   lateRowsFor,
@@ -53,7 +53,7 @@ const packedForm = v.array(
 );
 type Packed = v.InferOutput<typeof packedForm>;
 
-/** For each author, the version up to which this node has applied everything. */
+/** For each actor, the version up to which this node has applied everything. */
 export function heldWhole(engine: Engine): Record<string, number> {
   const held: Record<string, number> = {};
   for (const { actor, complete } of engine.actors.logs) if (complete > 0) held[actor] = complete;
@@ -100,7 +100,7 @@ export class LateRows {
     const { db, identity } = this.#engine;
     for (const step of steps) {
       // The node that made the change has late rows too, if a full disk kept it from applying the change at once.
-      const late = lateRowsFor(step, plan.rules, rows, lateAuthors(this.#engine, step.held));
+      const late = lateRowsFor(step, plan.rules, rows, lateActors(this.#engine, step.held));
       if (late === null) continue;
       db.exec(lateTable);
       if (step.id.startsWith(identity.actor)) FormerTable.keep(this.#engine, step, plan, rows);
@@ -172,9 +172,9 @@ export class LateRows {
         toText(cells),
         life < 0,
       ]);
-      // A node that adopts the rows must know under which other authors this node has written them.
+      // A node that adopts the rows must know under which other actors this node has written them.
       const held = stepsIn(rows()).find(({ id }) => id === first.change)?.held ?? {};
-      const earlier = lateAuthors(this.#engine, held).filter((actor) => actor !== identity.actor);
+      const earlier = lateActors(this.#engine, held).filter((actor) => actor !== identity.actor);
       const id = [identity.actor, this.#engine.own.head + 1, ...earlier].join("/");
       const key = { kind: lateKind, owner: first.change, id };
       const told = { name: first.id, sql: JSON.stringify(packed), place: realValue(taken.length) };

@@ -23,16 +23,16 @@ import type { Engine } from "../database/engine.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { changeOf, insertInto, intoLives, newLife, readRows } from "./copy-writer.ts";
-import { hasHad, lateAuthors } from "./late-lives.ts";
+import { hasHad, lateActors } from "./late-lives.ts";
 
-/** In place of `LateRow.life`: the row's life has no name, and the change's author had it. */
+/** In place of `LateRow.life`: the row's life has no name, and the change's actor had it. */
 const hadUnnamed = -1;
 
 export interface LateRow {
   readonly author: string;
-  /** The author's version that inserted or deleted the row, 0, or `hadUnnamed`. */
+  /** The actor's version that inserted or deleted the row, 0, or `hadUnnamed`. */
   readonly life: number;
-  /** JSON: for each cell of the row, the author's version that wrote it, or 0. */
+  /** JSON: for each cell of the row, the actor's version that wrote it, or 0. */
   readonly cells: string;
   /** The whole row as an encoded `RowChange`. */
   readonly row: Uint8Array;
@@ -47,7 +47,7 @@ export function keepLateRows(engine: Engine, into: string, late: readonly LateRo
   if (!isTable(engine.db, into))
     engine.db.exec(`CREATE TABLE ${into} (n INTEGER PRIMARY KEY, author, life, cells, row)`);
   const insert = engine.statements.get(`INSERT INTO ${into} VALUES (NULL, ?, ?, ?, ?)`);
-  for (const { author, life, cells, row } of late) insert.run(author, life, cells, row);
+  for (const { author: actor, life, cells, row } of late) insert.run(actor, life, cells, row);
 }
 
 /** The rows that `keepLateRows` has saved, in batches. */
@@ -63,9 +63,9 @@ export function* savedLateRows(engine: Engine, from: string): Generator<LateRow[
 }
 
 /**
- * Those of the rows that this node wrote, and the change's author lacked.
+ * Those of the rows that this node wrote, and the change's actor lacked.
  * @param columns the ids of the dropped columns; null if the table is dropped
- * @param held what the change's author had
+ * @param held what the change's actor had
  */
 export function lateRowsIn(
   engine: Engine,
@@ -74,22 +74,22 @@ export function lateRowsIn(
   columns: readonly string[] | null,
   held: Versions,
 ): LateRow[] {
-  return lateAuthors(engine, held).flatMap((author) =>
-    rowsBy(engine, author, plan, rows, columns, held),
+  return lateActors(engine, held).flatMap((actor) =>
+    rowsBy(engine, actor, plan, rows, columns, held),
   );
 }
 
 function rowsBy(
   engine: Engine,
-  author: string,
+  actor: string,
   plan: TablePlan,
   rows: readonly Row[],
   columns: readonly string[] | null,
   held: Versions,
 ): LateRow[] {
-  const since = held[author] ?? 0;
+  const since = held[actor] ?? 0;
   const lateIn = (origin: Origin | null | undefined): number =>
-    origin?.actor === author && origin.version > since ? origin.version : 0;
+    origin?.actor === actor && origin.version > since ? origin.version : 0;
   const saved = [...plan.rules.dataColumns.map(idOf).entries()].filter(
     ([, id]) => columns?.includes(id) ?? true,
   );
@@ -117,7 +117,7 @@ function rowsBy(
     const [bytes] = encodeChunks([{ table: plan.id, key, ...name, cells }], targetChunkBytes);
     const isKnown = alive && unseen === undefined && name.inserter === undefined;
     return {
-      author,
+      author: actor,
       life: isKnown ? hadUnnamed : life,
       cells: JSON.stringify(versions),
       row: bytes as Uint8Array,

@@ -80,10 +80,10 @@ function forgetVersions(engine: Engine): void {
   engine.censuses.drop(({ actor }) => region.has(actor));
   live.fold();
   log.shrink();
-  for (const author of actors.logs) {
-    if (!region.has(author.actor)) continue;
-    db.prepare("DELETE FROM patina_part WHERE actor = ?").run(author.n);
-    author.forget();
+  for (const actor of actors.logs) {
+    if (!region.has(actor.actor)) continue;
+    db.prepare("DELETE FROM patina_part WHERE actor = ?").run(actor.n);
+    actor.forget();
   }
   engine.fold();
 }

@@ -13,14 +13,14 @@ import { LateWrites } from "./conversion/late-writes.ts";
 import type { ChangingStore } from "./changing-store.ts";
 import { OwnVersions } from "./own-versions.ts";
 import { SchemaFollower } from "./schema-follower.ts";
-import { SchemaAuthor } from "./schema-author.ts";
+import { SchemaWriter } from "./schema-writer.ts";
 import { Undoing } from "./undoing.ts";
 import { LateRestore } from "./late-restore.ts";
 
 export class SchemaChanges {
   readonly follower: SchemaFollower;
   readonly own: OwnVersions;
-  readonly author: SchemaAuthor;
+  readonly schemaWriter: SchemaWriter;
   readonly undoing: Undoing;
   readonly late: LateRows;
   readonly lateWrites: LateWrites;
@@ -50,8 +50,8 @@ export class SchemaChanges {
     };
     this.follower = new SchemaFollower({ ...parts, wake });
     this.own = new OwnVersions({ ...parts, follower: this.follower });
-    this.author = new SchemaAuthor({ ...parts, own: this.own });
-    this.undoing = new Undoing({ ...parts, own: this.own, author: this.author });
+    this.schemaWriter = new SchemaWriter({ ...parts, own: this.own });
+    this.undoing = new Undoing({ ...parts, own: this.own, schemaWriter: this.schemaWriter });
     this.lateRestore = new LateRestore({ ...parts, own: this.own });
   }
 

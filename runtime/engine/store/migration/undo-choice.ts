@@ -99,7 +99,7 @@ export class UndoChoice {
       if (back !== null || (asked !== null && asked !== name))
         return { why: "another", next: { name, atMs }, undone: back && this.#reachOf(back) };
       if (record === undefined || schema === undefined)
-        return { why: "elsewhere", ask: this.#sources.authorOf(step) };
+        return { why: "elsewhere", ask: this.#sources.actorOf(step) };
       const sources = schema.map(({ sql }, i) => ({ name: `schema ${i + 1}`, text: sql }));
       return checked({ record, schema: sources, change: id, lost: record.lost }, unsaved);
     }

@@ -29,7 +29,7 @@ export interface Saved {
   readonly keys: readonly string[];
   /** The table that has the rows now. */
   readonly plan: TablePlan;
-  /** The last version of each author that this node held when it saved them. */
+  /** The last version of each actor that this node held when it saved them. */
   readonly heads: Versions;
 }
 

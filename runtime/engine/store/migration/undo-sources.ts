@@ -7,7 +7,7 @@ import type { Dropped, SchemaStep } from "../../../../core/schema/schema-history
 import {
   type Had,
   hadAll,
-  missedAuthor,
+  missedActor,
   overlap,
   restoredBy,
   type Versions,
@@ -22,8 +22,8 @@ const marginMs = 60_000;
 
 /** A node to ask instead. */
 export interface OtherNode {
-  /** An author id of that node. */
-  readonly author: string;
+  /** An actor id of that node. */
+  readonly actor: string;
   /** The node's name; empty if unknown. */
   readonly name: string;
 }
@@ -37,7 +37,7 @@ export interface Lack {
 
 export class UndoSources {
   readonly #engine: Engine;
-  /** When markers last arrived in place of an author's versions. */
+  /** When markers last arrived in place of an actor's versions. */
   readonly #marked = new Map<string, number>();
   /** The wall-clock time at which the node started. */
   upSinceMs = Number.POSITIVE_INFINITY;
@@ -79,8 +79,8 @@ export class UndoSources {
     };
   }
 
-  /** The last version held of each author. */
-  heads(counts: (author: ActorId) => boolean = () => true): Versions {
+  /** The last version held of each actor. */
+  heads(counts: (actor: ActorId) => boolean = () => true): Versions {
     const logs = [...this.#engine.actors.logs].filter(
       ({ actor, head }) => head > 0 && counts(actor),
     );
@@ -93,7 +93,7 @@ export class UndoSources {
     const found = step.drops.find(
       (one) => !saved.some((other) => overlap(one, other)) && restoredBy(steps, one) === null,
     );
-    return found === undefined ? null : { table: found.table, ask: this.authorOf(step) };
+    return found === undefined ? null : { table: found.table, ask: this.actorOf(step) };
   }
 
   /** @param lost the parts of the record that would be restored */
@@ -112,21 +112,21 @@ export class UndoSources {
         ({ step }) => !regional || step.home === this.#engine.region.name,
       );
       const short = known.find(({ step, drop }) => !this.#hadAll(had, step, drop, regional));
-      if (short !== undefined) return { table, ask: this.authorOf(short.step) };
+      if (short !== undefined) return { table, ask: this.actorOf(short.step) };
       if (one.isEmptied === true) return { table, ask: null };
       if (known.length > 0) continue;
       const heads = this.#writersBesideThis(regional);
-      // An earlier release made the change and recorded nothing, so markers of any author count.
-      const isMarked = !regional && Object.keys(heads).some((author) => !(author in had.held));
-      const writer = missedAuthor({ ...had, wasAway: had.wasAway || isMarked }, heads);
-      if (writer !== null) return { table, ask: { author: writer, name: "" } };
+      // An earlier release made the change and recorded nothing, so markers of any actor count.
+      const isMarked = !regional && Object.keys(heads).some((actor) => !(actor in had.held));
+      const writer = missedActor({ ...had, wasAway: had.wasAway || isMarked }, heads);
+      if (writer !== null) return { table, ask: { actor: writer, name: "" } };
     }
     return null;
   }
 
   #hadAll(had: Had, step: SchemaStep, drop: Dropped, isRegional: boolean): boolean {
     const { region } = this.#engine;
-    return hadAll(had, step, drop, (author) => region.has(author as ActorId) === isRegional);
+    return hadAll(had, step, drop, (actor) => region.has(actor as ActorId) === isRegional);
   }
 
   #writersBesideThis(isRegional: boolean): Versions {
@@ -136,9 +136,9 @@ export class UndoSources {
     );
   }
 
-  /** Null if the author is this node. */
-  authorOf({ id, by }: SchemaStep): OtherNode | null {
-    const [author = ""] = id.split("/");
-    return author === this.#engine.identity.actor ? null : { author, name: by };
+  /** Null if the actor is this node. */
+  actorOf({ id, by }: SchemaStep): OtherNode | null {
+    const [actor = ""] = id.split("/");
+    return actor === this.#engine.identity.actor ? null : { actor, name: by };
   }
 }

@@ -12,7 +12,7 @@ import type { UndoSources } from "./undo-sources.ts";
 import { undoKeptMs, type UndoRecord, type UndoRecords } from "./schema-undo.ts";
 import type { ChangingStore } from "./changing-store.ts";
 import type { OwnVersions } from "./own-versions.ts";
-import type { SchemaAuthor } from "./schema-author.ts";
+import type { SchemaWriter } from "./schema-writer.ts";
 
 interface Parts {
   readonly store: ChangingStore;
@@ -22,7 +22,7 @@ interface Parts {
   readonly sources: UndoSources;
   readonly choice: UndoChoice;
   readonly own: OwnVersions;
-  readonly author: SchemaAuthor;
+  readonly schemaWriter: SchemaWriter;
   readonly late: Pick<LateRows, "forgetOld">;
 }
 
@@ -34,7 +34,7 @@ export class Undoing {
   readonly #sources: UndoSources;
   readonly #choice: UndoChoice;
   readonly #own: OwnVersions;
-  readonly #author: SchemaAuthor;
+  readonly #schemaWriter: SchemaWriter;
   readonly #late: Pick<LateRows, "forgetOld">;
 
   constructor(parts: Parts) {
@@ -45,7 +45,7 @@ export class Undoing {
     this.#sources = parts.sources;
     this.#choice = parts.choice;
     this.#own = parts.own;
-    this.#author = parts.author;
+    this.#schemaWriter = parts.schemaWriter;
     this.#late = parts.late;
   }
 
@@ -63,8 +63,8 @@ export class Undoing {
     const { record, schema, change } = found;
     const outcome =
       schema === null
-        ? this.#author.restoreRegion(wallMs, found)
-        : this.#author.change(wallMs, schema, { mayDrop: () => true, undoes: change });
+        ? this.#schemaWriter.restoreRegion(wallMs, found)
+        : this.#schemaWriter.change(wallMs, schema, { mayDrop: () => true, undoes: change });
     if (this.#isUsedUp(stepsIn(this.#cluster.rows()), record)) this.#forget(record.id);
     return outcome;
   }
@@ -87,7 +87,7 @@ export class Undoing {
       const tables = [...engine.plans.values()].map((plan) => plan.schema);
       return { copies, madeUp: this.#undo.copyBack(copies, record, lost, steps, tables) };
     }
-    const { step, objects } = this.#author.undoStep(record, schema, change);
+    const { step, objects } = this.#schemaWriter.undoStep(record, schema, change);
     const tables = replicatedIn(objects);
     return { copies, madeUp: this.#undo.copyBack(copies, record, lost, [...steps, step], tables) };
   }
@@ -95,7 +95,7 @@ export class Undoing {
   /** As `tryUndo`, for local tables. @throws SchemaRefusedError if their rows do not fit */
   tryLocalUndo({ record, schema, change }: Undoable): MadeUp[] {
     if (schema === null) return [];
-    const { step, sources, objects } = this.#author.undoStep(record, schema, change);
+    const { step, sources, objects } = this.#schemaWriter.undoStep(record, schema, change);
     const undo = this.#undo.localUndo([...stepsIn(this.#cluster.rows()), step]);
     return tryLocalTables(this.#engine, sources, objects, undo);
   }

@@ -33,8 +33,8 @@ export interface RevertNote extends RevertedRanges {
   readonly adds: boolean;
 }
 
-/** An increment that only its author may take back, or add again (UN06). */
-export interface AuthorsIncrement extends VersionName {
+/** An increment that only its actor may take back, or add again (UN06). */
+export interface ActorsIncrement extends VersionName {
   /** The ids. */
   readonly table: string;
   readonly column: string;
@@ -77,7 +77,7 @@ export interface RowsJob extends JobOptions {
 /** Takes back increments that this node has made. */
 export interface IncrementsJob extends JobOptions {
   readonly type: "increments";
-  readonly increments: readonly AuthorsIncrement[];
+  readonly increments: readonly ActorsIncrement[];
 }
 
 export type RevertJob = RowsJob | IncrementsJob;
@@ -86,11 +86,11 @@ export type RevertJob = RowsJob | IncrementsJob;
 export type Addition = RevertAnswer["increments"][number];
 
 export interface JobReport extends Pick<RevertAnswer, "tables" | "changes"> {
-  /** All of them. `tables` does not count them, since several authors may add to one counter. */
+  /** All of them. `tables` does not count them, since several actors may add to one counter. */
   readonly added: readonly Addition[];
   readonly kept: readonly (Omit<RevertKept, "by"> & { readonly by: VersionName | null })[];
   /** The increments of other actors. */
-  readonly others: readonly AuthorsIncrement[];
+  readonly others: readonly ActorsIncrement[];
   /** For each actor that has written: its versions with rows, and its last version. */
   readonly written: readonly (VersionRange & { readonly head: number })[];
 }

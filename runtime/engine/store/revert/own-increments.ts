@@ -15,7 +15,7 @@ import { count, sum } from "../../../../core/revert/former-values.ts";
 import { stampAfter } from "../../../../core/revert/row-writes.ts";
 import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { type AuthorsIncrement, RevertRefusedError } from "./jobs.ts";
+import { type ActorsIncrement, RevertRefusedError } from "./jobs.ts";
 import type { RevertVersions, RowPart } from "./revert-versions.ts";
 
 /** `cell` is a hash, since a key must not outlast a purge. */
@@ -31,7 +31,7 @@ export interface CountedRow {
   readonly row: Row;
   /** What to add, by data column. */
   readonly amounts: Map<number, bigint>;
-  readonly increments: AuthorsIncrement[];
+  readonly increments: ActorsIncrement[];
 }
 
 export class OwnIncrements {
@@ -50,7 +50,7 @@ export class OwnIncrements {
   }
 
   /** Does nothing if the increment is already as it should be. */
-  take(table: TablePlan, row: Row, column: number, increment: AuthorsIncrement): void {
+  take(table: TablePlan, row: Row, column: number, increment: ActorsIncrement): void {
     const sql = `SELECT 1 FROM patina_reverted WHERE ${isMark}`;
     const isTakenBack =
       this.#hasMarks && this.#engine.statements.get(sql).get(markOf(increment)) !== undefined;
@@ -76,7 +76,7 @@ export class OwnIncrements {
       const values = before.slice();
       const added = [...amounts].filter(([, amount]) => amount !== 0n).sort(([a], [b]) => a - b);
       const cells = added.map(([i, amount]) => {
-        const tally = main === undefined ? null : tallyOf(main, i, this.#engine.authorOf(table));
+        const tally = main === undefined ? null : tallyOf(main, i, this.#engine.actorOf(table));
         const total = count(tally?.total) + amount;
         if (!isInt64(amount) || !isInt64(total)) throw overflow(table, i);
         if (tally !== null) replaced.push(tally.origin.hlc);
@@ -109,7 +109,7 @@ export class OwnIncrements {
   }
 }
 
-function markOf({ actor, version, table, column, key }: AuthorsIncrement): unknown[] {
+function markOf({ actor, version, table, column, key }: ActorsIncrement): unknown[] {
   const { hi, lo } = hashText(JSON.stringify([table, column, encodeKeyText(key)]));
   return [actor, version, (BigInt(hi | 0) << 32n) | BigInt(lo >>> 0)];
 }

@@ -64,7 +64,7 @@ export class RevertVersions {
   restore(rows: readonly RowRevert[], isFollowed: boolean): void {
     const groups = new Map<string, { stamp: Hlc; parts: RowPart[] }>();
     const add = (stamp: Hlc, part: RowPart): void => {
-      const name = `${formatHlc(stamp)} ${this.#engine.authorOf(part.table)}`;
+      const name = `${formatHlc(stamp)} ${this.#engine.actorOf(part.table)}`;
       getOrAdd(groups, name, () => ({ stamp, parts: [] })).parts.push(part);
     };
     // A delete wins whatever its stamp, so all can share one.
@@ -95,7 +95,7 @@ export class RevertVersions {
 
   /** @param replaced the latest stamp of the running totals that they replace */
   add(parts: readonly RowPart[], replaced: Hlc): void {
-    for (const some of Map.groupBy(parts, ({ table }) => this.#engine.authorOf(table)).values())
+    for (const some of Map.groupBy(parts, ({ table }) => this.#engine.actorOf(table)).values())
       this.#write(this.#writer.tick(replaced), some, true);
   }
 

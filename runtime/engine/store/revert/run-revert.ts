@@ -14,7 +14,7 @@ import type { SchemaChanges } from "../migration/schema-changes.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { tryConstraints } from "./constraint-trial.ts";
 import {
-  type AuthorsIncrement,
+  type ActorsIncrement,
   type IncrementsJob,
   type JobReport,
   type RevertJob,
@@ -63,7 +63,7 @@ class Revert {
   readonly #report: RevertReport;
   readonly #own: OwnIncrements;
   readonly #versions: RevertVersions;
-  readonly #others: AuthorsIncrement[] = [];
+  readonly #others: ActorsIncrement[] = [];
   #rows: readonly RowRevert[] = [];
   #asked: Reversal = { undone: new VersionSet(), redone: new VersionSet() };
 
@@ -118,20 +118,20 @@ class Revert {
       const byRow = [...Map.groupBy(some, ({ key }) => encodeKeyText(key)).values()];
       const stored = this.#read(
         table,
-        byRow.map(([first]) => first as AuthorsIncrement),
+        byRow.map(([first]) => first as ActorsIncrement),
       );
       byRow.forEach((ofRow, i) => this.#planCounters(table, stored[i] as Row, ofRow));
     }
   }
 
-  #planCounters(table: TablePlan, row: Row, increments: readonly AuthorsIncrement[]): void {
+  #planCounters(table: TablePlan, row: Row, increments: readonly ActorsIncrement[]): void {
     // In a plan, the row may be one that the revert has yet to bring back.
     if (!row.alive && this.#job.applies)
       return this.#report.keep(table, row.key, null, "deleted since");
     // The marks of an earlier actor may have been lost with its database.
     const [own, former] = [true, false].map((is) =>
       increments.filter((one) => this.#engine.isOwn(one) === is),
-    ) as [AuthorsIncrement[], AuthorsIncrement[]];
+    ) as [ActorsIncrement[], ActorsIncrement[]];
     for (const column of new Set(former.map((one) => one.column))) {
       const why =
         "its node has been restored or rebuilt since, and cannot tell what it has taken back";

@@ -262,7 +262,7 @@ function objectsOf(files: readonly SchemaSource[]): readonly SchemaObject[] | nu
 }
 
 /**
- * Applies as much as SQLite accepts. Each author had a valid schema, but the merge of several may have, say, an index
+ * Applies as much as SQLite accepts. Each actor had a valid schema, but the merge of several may have, say, an index
  * on a dropped column. A refused object is left out, and a refused table stays as it was. SQLite decides from the
  * schema alone, so all nodes do the same.
  */

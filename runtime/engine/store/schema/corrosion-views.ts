@@ -1,5 +1,5 @@
 /**
- * Emulates two Corrosion tables that its clients read to check a node's progress: each author's last version, and the
+ * Emulates two Corrosion tables that its clients read to check a node's progress: each actor's last version, and the
  * gaps before it. They are TEMP views on reading connections, and are in the file only if a user's view or trigger reads
  * them. Held versions come from two places, since unfolded ones are only in the log (`database/layout.ts`).
  */

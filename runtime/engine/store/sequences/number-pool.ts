@@ -26,20 +26,20 @@ export class NumberPool {
   /** Set when the reserve may have become too small. The source clears it. */
   mayBeLow = false;
   readonly #db: Db;
-  readonly #author: () => ActorId;
+  readonly #actor: () => ActorId;
   #ranges: Ranges | undefined;
   /** How far the running transaction has advanced its sequences. */
   #advanced = 0;
 
-  constructor(db: Db, author: () => ActorId) {
+  constructor(db: Db, actor: () => ActorId) {
     this.#db = db;
-    this.#author = author;
+    this.#actor = actor;
   }
 
   get ranges(): Ranges {
-    const author = this.#author();
-    if (this.#ranges?.author !== author)
-      this.#ranges = new Ranges(author, this.#ranges?.toSave() ?? readRanges(this.#db));
+    const actor = this.#actor();
+    if (this.#ranges?.actor !== actor)
+      this.#ranges = new Ranges(actor, this.#ranges?.toSave() ?? readRanges(this.#db));
     return this.#ranges;
   }
 

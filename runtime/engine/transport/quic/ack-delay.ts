@@ -38,7 +38,7 @@ export class AckDelay {
 
   /**
    * Records that a message or datagram was read. After a pause no second one is likely to share its acknowledgement, and a delay
-   * would only wake this thread once more. That is the usual case where every author has a connection of its own.
+   * would only wake this thread once more. That is the usual case where every actor has a connection of its own.
    */
   readMessage(nowMs: number): void {
     if (nowMs - this.#messageMs > announcedDelayMs) this.wrote();

@@ -60,7 +60,7 @@ export interface WriterState {
   readonly workedMs: number | null;
   readonly job: "merge" | "schema change" | "other";
   /** The actor of the largest version in that merge. */
-  readonly author: string | null;
+  readonly actor: string | null;
 }
 
 export type Opened = Extract<StoreAnswer, { type: "opened" }>;
@@ -154,10 +154,10 @@ export class StoreClient {
     const state = { silentMs: this.silentMs, workedMs: this.#child?.workedMs() ?? null };
     if (command?.type === "protocol" && command.request.type === "receive") {
       const [largest] = command.request.chunks.toSorted((a, b) => b.count - a.count);
-      return { ...state, job: "merge", author: largest?.actor ?? null };
+      return { ...state, job: "merge", actor: largest?.actor ?? null };
     }
     const changesSchema = ["operate", "backfill", "tablesOf"].includes(command?.type ?? "");
-    return { ...state, job: changesSchema ? "schema change" : "other", author: null };
+    return { ...state, job: changesSchema ? "schema change" : "other", actor: null };
   }
 
   get waitingRequests(): number {
@@ -455,7 +455,7 @@ export class StoreClient {
     }, reopenAfterMs).unref();
   }
 
-  /** Admits client transactions. Call it once the author that they will be written as is settled. */
+  /** Admits client transactions. Call it once the actor that they will be written as is settled. */
   admitClients(): void {
     const { clientSocket } = this.#options;
     if (this.#isOpenToClients) return;
@@ -463,7 +463,7 @@ export class StoreClient {
     if (clientSocket !== null) void this.call({ type: "admit", clientSocket });
   }
 
-  /** Switches to a fresh author. @param done called before that author's first version is reported */
+  /** Switches to a fresh actor. @param done called before that actor's first version is reported */
   renew(sinceMs: number, done: (answer: StoreAnswer) => void): void {
     this.#add("remote", { type: "renew", sinceMs }, (answer) => {
       done(answer);

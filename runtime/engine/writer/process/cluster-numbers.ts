@@ -33,7 +33,7 @@ export class ClusterNumbers implements NumberSource {
     this.#pool = pool;
   }
 
-  /** Undefined before the first step of the present author. */
+  /** Undefined before the first step of the present actor. */
   get #current(): Allocator | undefined {
     const allocator = this.#allocator;
     return allocator && allocator.peers.ranges === this.#pool.ranges ? allocator : undefined;

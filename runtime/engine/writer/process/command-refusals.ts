@@ -78,8 +78,8 @@ function notUndoableMessage(found: NotUndoable, toAsk: string): string {
   }
 }
 
-function mentionOf({ author, name }: OtherNode): Mention {
-  const id = nodePrefixOf(author);
+function mentionOf({ actor, name }: OtherNode): Mention {
+  const id = nodePrefixOf(actor);
   return { id, text: `the node with id ${id}${name === "" ? "" : ` (${name})`}` };
 }
 

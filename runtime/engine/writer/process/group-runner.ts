@@ -335,7 +335,7 @@ export class GroupRunner {
     const { own, region, regionalActor, actors } = this.#store.engine;
     if (!region.isKept) return { own: own.head, regional: null };
     const version = actors.find(regionalActor)?.head ?? 0;
-    return { own: own.head, regional: { author: regionalActor, version } };
+    return { own: own.head, regional: { actor: regionalActor, version } };
   }
 
   #schemaVersion(): number {

@@ -119,7 +119,7 @@ export class NodeStore {
     const unfitFiles = ({ message }: Error): void => void (this.#unfitFiles = message);
     this.sqlite = new SqliteStore({ ...options, checksPolicies: true, unfitFiles });
     this.numbers = new ClusterNumbers(this.sqlite.engine.numbers, this.sqlite.engine.sequences);
-    this.sqlite.schemaChanges.author.recordsConversions = true;
+    this.sqlite.schemaChanges.schemaWriter.recordsConversions = true;
     this.sqlite.schemaChanges.start(Date.now());
     this.#outcomes = new OutcomeTable(this.sqlite.engine.db, keptMs);
     this.#leftOut = new LeftOutWrites(this.sqlite);
@@ -323,7 +323,7 @@ export class NodeStore {
 
   /** Writes the next slice of a backfill. */
   backfill(work: Backfill): Extract<StoreAnswer, { type: "backfilled" }> {
-    const [outcome, rest] = this.sqlite.schemaChanges.author.backfill(Date.now(), work);
+    const [outcome, rest] = this.sqlite.schemaChanges.schemaWriter.backfill(Date.now(), work);
     return { type: "backfilled", versions: versionsOf(outcome), rest };
   }
 

@@ -158,7 +158,7 @@ export class OpenMigration implements KeptRehearsal {
       throw error instanceof SchemaRefusedError ? refused(error.refusal.why) : error;
     }
     if (store.schemaChanges.own.isUnfinished) throw new OpError("SQLITE_FULL", "the disk is full");
-    this.#uses.changedSchema(before, store.schemaChanges.author.recreated);
+    this.#uses.changedSchema(before, store.schemaChanges.schemaWriter.recreated);
     const why = store.cluster.left.find((line) => !left.includes(line));
     if (why !== undefined) throw refused(why);
     if (hasLeftTable(aside, asideKeys(store.engine)))

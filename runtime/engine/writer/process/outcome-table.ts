@@ -4,14 +4,14 @@
  * was killed. Answers under idempotency keys are kept separately.
  *
  * A transaction cannot know whether it will get a version, since that is decided after its last statement. So it
- * records its author's head from before it ran, and a later reader compares heads.
+ * records its actor's head from before it ran, and a later reader compares heads.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { inheritLegacyAnswers, LegacyAnswers } from "./legacy-answers.ts";
 import { answerAt, inheritAnswers, KeptAnswers, type Keyed } from "./kept-answers.ts";
 import type { CommittedGroup } from "../messages.ts";
-import { packAuthored, packResult, unpackResult } from "./packed-result.ts";
+import { packWithActor, packResult, unpackResult } from "./packed-result.ts";
 import { failedResult, type PlainResult } from "../../service/result.ts";
 import type { WholeResult } from "../../service/node-service.ts";
 import type { Erasing } from "../../store/erase/free-space.ts";
@@ -48,8 +48,8 @@ type Committed = Extract<PlainResult, { type: "committed" }>;
 /** This node's latest versions. */
 export interface Heads {
   readonly own: number;
-  /** The head of the separate author that writes regional tables; null if there are no such tables. */
-  readonly regional: { readonly author: string; readonly version: number } | null;
+  /** The head of the separate actor that writes regional tables; null if there are no such tables. */
+  readonly regional: { readonly actor: string; readonly version: number } | null;
 }
 
 /** The stored form if there are regional tables: includes the regional head before the transaction. */
@@ -164,11 +164,11 @@ export class OutcomeTable {
         version,
         results: answers,
         seconds,
-        ...(isRegional && after !== null ? { author: after.author } : {}),
+        ...(isRegional && after !== null ? { author: after.actor } : {}),
       };
       results[row.member] = whole;
-      // After a switch to a fresh author the heads cannot be compared, so the stored answer is left unchanged.
-      const isRenewed = next < row.head || (before?.author ?? null) !== (after?.author ?? null);
+      // After a switch to a fresh actor the heads cannot be compared, so the stored answer is left unchanged.
+      const isRenewed = next < row.head || (before?.actor ?? null) !== (after?.actor ?? null);
       if (isShared || isRenewed || row.key === null) return;
       this.change(row.key, whole);
       if (version === null) this.#first?.hadNoVersion(row.key);
@@ -231,7 +231,7 @@ export function inheritOutcomes(
     db.exec("DROP TABLE IF EXISTS patina_outcome");
     inheritAnswers(db, former, (bytes) => {
       const answer = unpackResult(bytes);
-      return answer.type === "committed" ? packAuthored(convert(answer)) : bytes;
+      return answer.type === "committed" ? packWithActor(convert(answer)) : bytes;
     });
     inheritLegacyAnswers(db, former);
   })();

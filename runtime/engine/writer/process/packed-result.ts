@@ -6,9 +6,9 @@ import type { PlainResult } from "../../service/result.ts";
 
 /** Tags the compact form. V8's serialization begins with 0xff. */
 const plainForm = 1;
-/** Tags an author's id before another form. A rebuild gives an author to every answer. */
-const authoredForm = 2;
-const authorBytes = 16;
+/** Tags an actor's id before another form. A rebuild gives an actor to every answer. */
+const formWithActor = 2;
+const actorBytes = 16;
 const perSecond = 1_000_000;
 const writer = new Writer();
 
@@ -31,20 +31,20 @@ export function packResult(result: PlainResult): Uint8Array {
   return writer.view();
 }
 
-/** As `packResult`, but compact with an author too. */
-export function packAuthored({
-  author,
+/** As `packResult`, but compact with an actor too. */
+export function packWithActor({
+  author: actor,
   ...result
 }: Extract<PlainResult, { type: "committed" }>): Uint8Array {
   const packed = packResult(result);
-  if (author === undefined) return packed;
-  return Buffer.concat([Uint8Array.of(authoredForm), Buffer.from(author, "hex"), packed]);
+  if (actor === undefined) return packed;
+  return Buffer.concat([Uint8Array.of(formWithActor), Buffer.from(actor, "hex"), packed]);
 }
 
 export function unpackResult(bytes: Uint8Array): PlainResult {
-  if (bytes[0] === authoredForm) {
-    const author = Buffer.from(bytes.subarray(1, 1 + authorBytes)).toString("hex");
-    return Object.assign(unpackResult(bytes.subarray(1 + authorBytes)), { author });
+  if (bytes[0] === formWithActor) {
+    const actor = Buffer.from(bytes.subarray(1, 1 + actorBytes)).toString("hex");
+    return Object.assign(unpackResult(bytes.subarray(1 + actorBytes)), { author: actor });
   }
   if (bytes[0] !== plainForm) return deserialize(bytes) as PlainResult;
   const reader = new Reader(bytes, 1);

@@ -24,7 +24,7 @@ import { restrictFilesOf } from "../../store/copies/backup-access.ts";
 import { StoreOpenError } from "../../store/database/open-database.ts";
 import { isAboutRow, StoreError, storeError } from "../../../base/sqlite/store-error.ts";
 import { type ListenOrder, listenTo, type ReportChanges } from "../change-listeners.ts";
-import { type Binding, bindActor, rekey, takeFreshActor } from "./author-key.ts";
+import { type Binding, bindActor, rekey, takeFreshActor } from "./signing-key.ts";
 import { checkSigningKey, FreshActor, type SigningKey } from "../signing-key.ts";
 import type {
   CommittedGroup,
@@ -82,7 +82,7 @@ export class StoreServer {
   #progress: ProgressWriter | null = null;
   /** The database's path, for error messages. */
   #path = "";
-  /** Whether the author that this node writes as is settled. */
+  /** Whether the actor that this node writes as is settled. */
   #isAdmitted = false;
   #history: HistoryWatch | null = null;
   #claims: readonly Claim[] = [];
@@ -252,7 +252,7 @@ export class StoreServer {
         if (command.request.type === "receive") this.#history?.arrived(command.request.chunks);
         return { type: "protocol", response: protocol(store, command.request) };
       case "ranges":
-        // Until the author is settled, the file's numbers may be another node's.
+        // Until the actor is settled, the file's numbers may be another node's.
         if (!this.#isAdmitted) return { type: "done" };
         return { type: "ranges", ...node.numbers.step(command) };
       case "saveLineage":
@@ -325,7 +325,7 @@ export class StoreServer {
         // A previous process may have made the move and died before answering.
         const isThere = store.region === command.region;
         if (!isThere && !store.mayLeaveRegion(Date.now(), command.upTo)) return { type: "done" };
-        // Do the step that can fail first, so that a failure leaves the author unchanged.
+        // Do the step that can fail first, so that a failure leaves the actor unchanged.
         if (!isThere) store.enterRegion(command.region);
         const credential = takeFreshActor(store, this.#signing);
         return { type: "moved", actor: store.actor, credential, summary: store.summary() };

@@ -17,9 +17,9 @@ export function carryAnswers(from: SqliteStore, into: SqliteStore): void {
   const mark = markOf(from.region);
   inheritOutcomes(into.engine.db, from.engine.db, (answer) => {
     if (answer.version === null) return answer;
-    const author = (answer.author as ActorId | undefined) ?? from.actor;
-    if (answer.version <= (heldUpTo.get(author) ?? 0)) return { ...answer, author };
-    const heir = isOfRegion(author, mark) ? into.regionalActor : into.actor;
+    const actor = (answer.author as ActorId | undefined) ?? from.actor;
+    if (answer.version <= (heldUpTo.get(actor) ?? 0)) return { ...answer, author: actor };
+    const heir = isOfRegion(actor, mark) ? into.regionalActor : into.actor;
     return { ...answer, author: heir, version: heldUpTo.get(heir) ?? null };
   });
 }

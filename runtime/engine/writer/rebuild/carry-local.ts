@@ -1,5 +1,5 @@
 /**
- * Copies what a rebuilt node keeps from its former file besides versions: its local tables and authors' credentials.
+ * Copies what a rebuilt node keeps from its former file besides versions: its local tables and actors' credentials.
  */
 import type { Db } from "../../../base/sqlite/db.ts";
 import type { Declared } from "../../../../core/schema/schema-rows.ts";
@@ -24,7 +24,7 @@ export function carryLocal(formerPath: string, former: FormerTables, db: Db): vo
   db.unsafeMode(true);
   db.prepare("ATTACH ? AS former").run(formerPath);
   db.transaction(() => {
-    // This may be the only node that knows the author of a version that is carried over.
+    // This may be the only node that knows the actor of a version that is carried over.
     db.exec("INSERT OR IGNORE INTO main.patina_credential SELECT * FROM former.patina_credential");
     let hasTriggers = false;
     for (const one of objects.filter(({ local }) => local)) {

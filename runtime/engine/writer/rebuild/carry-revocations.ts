@@ -19,24 +19,24 @@ export function carryRevocations(
   const names = new Map(owners.map(({ actor, name }) => [nodePrefixOf(actor), name]));
   return new VoidVersions(
     revocations,
-    (author) => names.get(nodePrefixOf(author)),
+    (actor) => names.get(nodePrefixOf(actor)),
     () => from.region,
   );
 }
 
 /**
- * A clean member may hold markers of a void author without knowing whose they are. They change no row, but with that
- * author's credential this node would find itself tainted after every rebuild.
+ * A clean member may hold markers of a void actor without knowing whose they are. They change no row, but with that
+ * actor's credential this node would find itself tainted after every rebuild.
  */
-export function dropVoidAuthors(store: SqliteStore, voided: VoidVersions, clusterId: number): void {
+export function dropVoidActors(store: SqliteStore, voided: VoidVersions, clusterId: number): void {
   const drop = store.engine.db.prepare("DELETE FROM patina_credential WHERE credential = ?");
   const taint = voided.among(VersionSet.heldIn(store.holdings()).ranges()).ranges();
-  for (const author of new Set(taint.map(({ actor }) => nodePrefixOf(actor)))) {
-    const own = store.holdings().filter(({ actor }) => nodePrefixOf(actor) === author);
+  for (const prefix of new Set(taint.map(({ actor }) => nodePrefixOf(actor)))) {
+    const own = store.holdings().filter(({ actor }) => nodePrefixOf(actor) === prefix);
     const wants = own.map(({ actor, head }) => ({ actor, from: 1, to: head }));
     if (store.serve(wants, 1).chunks.length > 0) continue;
-    if (readStripped(store.engine).some(({ actor }) => nodePrefixOf(actor) === author)) continue;
+    if (readStripped(store.engine).some(({ actor }) => nodePrefixOf(actor) === prefix)) continue;
     for (const bytes of store.credentials())
-      if (ownerOf(clusterId, bytes)?.actor.startsWith(author)) drop.run(bytes);
+      if (ownerOf(clusterId, bytes)?.actor.startsWith(prefix)) drop.run(bytes);
   }
 }

@@ -22,7 +22,7 @@ import { readLineage, writeLineage } from "../../store/database/lineage-table.ts
 import { asLongMerge } from "../../store/merge/long-merge.ts";
 import { openStoreFile } from "../../store/open-file.ts";
 import type { SqliteStore } from "../../store/sqlite-store.ts";
-import { sealsOf, takeFreshActor } from "../process/author-key.ts";
+import { sealsOf, takeFreshActor } from "../process/signing-key.ts";
 import { overwriteDatabase } from "../../store/copies/overwrite.ts";
 import { carryAnswers } from "./carry-answers.ts";
 import { carryLocal } from "./carry-local.ts";
@@ -32,7 +32,7 @@ import { nextOf, removeDatabase, removeSnapshots } from "./database-files.ts";
 import { removeDownloadNote } from "./download-note.ts";
 import { hasRegionalTables, takeRegionBackup, waitingRegionOf } from "./region-backup.ts";
 import type { Proof } from "./build-store.ts";
-import { carryRevocations, dropVoidAuthors } from "./carry-revocations.ts";
+import { carryRevocations, dropVoidActors } from "./carry-revocations.ts";
 import { type ActorId, rebuiltNodeId } from "../../../../core/base/ids.ts";
 import { randomHexId } from "../../../base/process/random.ts";
 import { isBracket } from "../../../../core/order/brackets.ts";
@@ -100,7 +100,7 @@ export async function installSnapshot(
   const held = from.holdings().length > 0;
   into.engine.renew(randomHexId() as ActorId, rebuiltNodeId(from.nodeId, into.nodeId));
   if (signing !== null) takeFreshActor(into, signing);
-  // Peers will ask for the keys of the authors whose versions are carried over unchanged.
+  // Peers will ask for the keys of the actors whose versions are carried over unchanged.
   copyCredentials(from.engine, into.engine);
   const voided = signing === null ? undefined : carryRevocations(from, into, signing.clusterId);
   const carried = asLongMerge(into.engine, () =>
@@ -146,7 +146,7 @@ export async function installSnapshot(
   const prepare = (): void => {
     const store = openStoreFile(next);
     carryLocal(path, former, store.engine.db);
-    if (signing !== null && voided) dropVoidAuthors(store, voided, signing.clusterId);
+    if (signing !== null && voided) dropVoidActors(store, voided, signing.clusterId);
     store.close();
   };
   await overwriteDatabase(path, next, { aside, prepare });

@@ -51,7 +51,7 @@ export class PeerFile implements Disposable {
         const owner = ownerOf(clusterId, bytes);
         if (owner === null) continue;
         this.#names.set(owner.actor, owner.name);
-        this.#names.set(engine.region.authorOf(owner.actor), owner.name);
+        this.#names.set(engine.region.actorOf(owner.actor), owner.name);
       }
       this.unsigned = this.#findUnsigned();
     } catch (error) {
@@ -101,7 +101,7 @@ export class PeerFile implements Disposable {
     const check = new SealCheck({
       clusterId: this.#clusterId,
       find: (keyId) => keys.find(engine, keyId),
-      regionalOf: (author) => engine.region.authorOf(author),
+      regionalOf: (actor) => engine.region.actorOf(actor),
       giveWay: () => Promise.resolve(),
     });
     return async (chunks) => {

@@ -38,7 +38,7 @@ export function takeRegionBackup(
   if (region === undefined ? hasForgotten && isRelated : hasForgotten || isRelated)
     return "refused";
   if (region !== undefined && !hasColumnsOf(from, into)) return "unfit";
-  // Copy the credentials: peers need them to check the signatures, and the first node may not know these authors.
+  // Copy the credentials: peers need them to check the signatures, and the first node may not know these actors.
   copyCredentials(from.engine, into.engine);
   asLongMerge(into.engine, () =>
     copyRegion(from, into, Date.now(), region && { ...region, era: reseededEra }),

@@ -4,7 +4,7 @@
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { maxActors } from "../../../../core/sync/actor-limit.ts";
-import { type Author, Authors, type AuthorsOptions } from "../../security/authors.ts";
+import { type ActorKey, ActorKeys, type ActorKeysOptions } from "../../security/actor-keys.ts";
 import { nameRecordOf, ownerOf } from "../../security/credential-owner.ts";
 import {
   credentialRows,
@@ -15,30 +15,30 @@ import type { Engine } from "../../store/database/engine.ts";
 
 export class SnapshotKeys {
   readonly #clusterId: number;
-  readonly #authors: Authors;
+  readonly #actorKeys: ActorKeys;
   /** The actor of each key that was needed. */
   readonly #needed = new Map<string, ActorId>();
 
-  constructor(trust: Omit<AuthorsOptions, "stored">) {
+  constructor(trust: Omit<ActorKeysOptions, "stored">) {
     this.#clusterId = trust.clusterId;
-    this.#authors = new Authors(trust);
+    this.#actorKeys = new ActorKeys(trust);
   }
 
-  find(snapshot: Engine, keyId: string): Author | undefined {
-    if (this.#needed.has(keyId)) return this.#authors.find(keyId);
+  find(snapshot: Engine, keyId: string): ActorKey | undefined {
+    if (this.#needed.has(keyId)) return this.#actorKeys.find(keyId);
     const bytes = findCredential(snapshot, Buffer.from(keyId, "hex"));
     // The sender may vouch for keys of former authorities, as it may for a node that joins empty.
-    if (bytes !== undefined) this.#authors.learn(bytes, () => true);
-    const author = this.#authors.find(keyId);
-    if (author !== undefined) this.#needed.set(keyId, author.actor);
-    return author;
+    if (bytes !== undefined) this.#actorKeys.learn(bytes, () => true);
+    const actor = this.#actorKeys.find(keyId);
+    if (actor !== undefined) this.#needed.set(keyId, actor.actor);
+    return actor;
   }
 
   /** Call when all versions have been checked. */
   *toKeep(snapshot: Engine): Generator<StoredCredential> {
     const named = new Set(this.#needed.values());
     for (const keyId of this.#needed.keys())
-      yield [Buffer.from(keyId, "hex"), this.#authors.credential(keyId) as Uint8Array];
+      yield [Buffer.from(keyId, "hex"), this.#actorKeys.credential(keyId) as Uint8Array];
     for (const [, bytes] of credentialRows(snapshot)) {
       if (named.size >= maxActors) return;
       const owner = ownerOf(this.#clusterId, bytes);

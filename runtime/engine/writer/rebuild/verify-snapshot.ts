@@ -1,7 +1,7 @@
 /**
  * If versions are signed, a peer's snapshot is not trusted (CT10). A new database is built from its signed versions. Rows
  * whose versions are stripped are copied only if they are the sender's own, or a second member's snapshot has the same. So
- * the sender cannot add a row in another author's name.
+ * the sender cannot add a row in another actor's name.
  */
 import { renameSync } from "node:fs";
 import { lastRoundOf, reseededEra } from "../../../../core/node/collection.ts";
@@ -40,7 +40,7 @@ export interface Expected {
 
 export interface Trust extends Expected {
   readonly signing: SigningKey;
-  /** PEM of the authorities that certify authors' keys. */
+  /** PEM of the authorities that certify actors' keys. */
   readonly ca: string;
 }
 
@@ -169,8 +169,8 @@ class Verification {
     if (witness.regionalEra === first.regionalEra) return null;
     // The claim of `first` is not enough: the witness must know of that round, or have none of the rows of that backup.
     const known = lastRoundOf(witness.store.collection, markOf(this.#trust.region))?.era;
-    const authors = new Set(first.store.collection.region?.stable.map(({ actor }) => actor));
-    const isUnrelated = !witness.store.holdings().some(({ actor }) => authors.has(actor));
+    const actors = new Set(first.store.collection.region?.stable.map(({ actor }) => actor));
+    const isUnrelated = !witness.store.holdings().some(({ actor }) => actors.has(actor));
     const hasMissed =
       first.regionalEra === known || (first.regionalEra === reseededEra && isUnrelated);
     return hasMissed ? { type: "behind", scope: "regional" } : null;

@@ -63,7 +63,7 @@ function waitOf(wait: string | undefined, timeoutMs: number | null): WriteReques
 }
 
 function committedText(
-  { results, seconds, version, peers, author }: Committed,
+  { results, seconds, version, peers, author: actor }: Committed,
   actorId: string,
   textOf: typeof rowText,
 ): string {
@@ -75,7 +75,7 @@ function committedText(
     if (answer !== undefined) text += answerText(answer, textOf);
     text += `,"time":${realText(taken)}}`;
   }
-  text += `],"time":${realText(seconds)},"version":${version},"actor_id":"${author ?? actorId}"`;
+  text += `],"time":${realText(seconds)},"version":${version},"actor_id":"${actor ?? actorId}"`;
   if (peers !== null) text += `,"peers":{"wanted":${peers.wanted},"applied":${peers.applied}}`;
   return `${text}}`;
 }

@@ -61,12 +61,12 @@ async function bothWrite(cluster: PlannedCluster, nodes: readonly RunningNode[])
   await cluster.agree();
 }
 
-async function authorsOf(nodes: readonly RunningNode[]): Promise<Set<string>> {
+async function actorsOf(nodes: readonly RunningNode[]): Promise<Set<string>> {
   const all = nodes.map((node) => node.status());
   return new Set((await Promise.all(all)).map(({ actor_id }) => actor_id));
 }
 
-test("AU04: a machine image continues as a fresh author, and no acknowledged write is lost", () =>
+test("AU04: a machine image continues as a fresh actor, and no acknowledged write is lost", () =>
   simulated(async () => {
     const cluster = await started();
     await cluster.node(2).end("SIGTERM");
@@ -80,7 +80,7 @@ test("AU04: a machine image continues as a fresh author, and no acknowledged wri
     });
     const both = await Promise.all([cluster.start(2), cluster.start(3, certificate)]);
     await bothWrite(cluster, both);
-    expect((await authorsOf(cluster.nodes)).size).toBe(4);
+    expect((await actorsOf(cluster.nodes)).size).toBe(4);
     expect(cluster.log(2) + cluster.log(3)).toMatch(/continues under a new id.*(cop|original)/);
   }));
 
@@ -98,7 +98,7 @@ test("AU01: a copy that only its peers can recognize is detected at once", () =>
     db.close();
     const both = await Promise.all([cluster.start(2), cluster.start(3)]);
     await bothWrite(cluster, both);
-    expect((await authorsOf(cluster.nodes)).size).toBe(4);
+    expect((await actorsOf(cluster.nodes)).size).toBe(4);
     expect(cluster.log(2) + cluster.log(3)).toMatch(
       /continues under a new id.*a copy of this node was started at/,
     );

@@ -49,7 +49,7 @@ test("ST01, CA11: a node that merges more slowly than a peer writes drops a fail
     (await a.consul("PUT", "/v1/agent/service/register", service)).required();
     await poll(offered).toEqual([a.machine.ip]);
     const cure = slowDown(b);
-    // No two fit into one merge, and none is large enough to make its author send notes.
+    // No two fit into one merge, and none is large enough to make its actor send notes.
     for (let id = 0; id < 16; id++)
       (await a.write([`INSERT INTO files VALUES (${id}, randomblob(900000))`])).required();
     (await a.consul("PUT", "/v1/agent/check/fail/service:web")).required();

@@ -11,7 +11,7 @@ import {
   survivingVersion,
 } from "../../../../core/agreement/lost-writes.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
-import { markOf, regionalAuthor } from "../../../../core/node/region.ts";
+import { markOf, regionalActor } from "../../../../core/node/region.ts";
 import { Cluster, create, outcome } from "./cluster.ts";
 
 const actorOf = (n: number) => n.toString(16).padStart(20, "0").padEnd(32, "f") as ActorId;
@@ -179,7 +179,7 @@ test.each<[string, boolean, Peer[], number | null]>([
   ["was forgotten", false, [peer(1, { state: "down" })], null],
   ["may be an absent member that is not listed", true, [], 0],
   ["is not the member that is absent", false, [peer(2, { addr: "n1", state: "down" })], 0],
-])("AG31: an author that %s is awaited: %s", (_, isAwaited, members, awayMs) => {
+])("AG31: an actor that %s is awaited: %s", (_, isAwaited, members, awayMs) => {
   const absent = awayMs === null ? [] : [{ address: "n1", awayMs }];
   expect(mayReturn(actorOf(1), { region: "here", members, absent })).toBe(isAwaited);
 });
@@ -191,7 +191,7 @@ test("AG31: only versions that no asked member has are given up, and only member
   const members = [peer(1), peer(2), peer(3, { region: "far" }), peer(4, { state: "down" })];
   const asked = (actor: ActorId) =>
     membersToAsk(actor, { region: "here", members }).map(({ addr }) => addr);
-  const [near, far] = ["here", "far"].map((name) => regionalAuthor(actorOf(1), markOf(name))) as [
+  const [near, far] = ["here", "far"].map((name) => regionalActor(actorOf(1), markOf(name))) as [
     ActorId,
     ActorId,
   ];

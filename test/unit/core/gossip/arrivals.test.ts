@@ -10,7 +10,7 @@ interface Item {
 }
 
 const item = fc.record({
-  // Few authors with equal beginnings, so that places in the table are wanted twice.
+  // Few actors with equal beginnings, so that places in the table are wanted twice.
   actor: fc.constantFrom("0", "1", "f").map((last) => `${"ab".repeat(15)}a${last}` as ActorId),
   version: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.constant(2 ** 33 - 1)),
   index: fc.integer({ min: 0, max: 3 }),

@@ -75,7 +75,7 @@ describe("a quiet cluster", () => {
 });
 
 describe("under load", () => {
-  test("GO24: one author's versions are stored in batches, and wait only at the author", () => {
+  test("GO24: one actor's versions are stored in batches, and wait only at the actor", () => {
     const { cluster, load, seen, reset } = watched(8);
     load(500, 2000);
     reset();
@@ -88,7 +88,7 @@ describe("under load", () => {
     expect(Math.max(...seen.delays)).toBeLessThanOrEqual(batchMs + 7 * delayMs);
   });
 
-  test("GO24: versions of many authors, each of whom seldom writes, are batched on their way", () => {
+  test("GO24: versions of many actors, each of whom seldom writes, are batched on their way", () => {
     const [batched, single] = [batchMs, 0].map((ms) => {
       const { cluster, load, seen, reset } = watched(24, { batchMs: ms });
       load(400, 1000, 24);
@@ -176,7 +176,7 @@ describe("under load", () => {
   test.each([
     [1, false],
     [4, true],
-  ])("GO27: with %i authors, pushes are flagged to wait: %s", (writers, flagged) => {
+  ])("GO27: with %i actors, pushes are flagged to wait: %s", (writers, flagged) => {
     const { cluster, load } = watched(4);
     load(400, 1000, writers);
     const since = cluster.sent.length;

@@ -19,11 +19,11 @@ test("GO08, GO20: in any layout a message reaches each member once and enters ea
   const layouts = fc.record({
     nodes: fc.integer({ min: 1, max: 300 }),
     regions: fc.constantFrom(1, 2, 8, 60, 300),
-    author: fc.nat(),
+    actor: fc.nat(),
     kind: fc.constantFrom("small", "batched", "bulk"),
   });
   fc.assert(
-    fc.property(layouts, ({ nodes, regions, author, kind }) => {
+    fc.property(layouts, ({ nodes, regions, actor, kind }) => {
       const all = Array.from({ length: nodes }, (_, n) => address(`n${n}`)).sort();
       const regionOf = (member: Address): string => `r${Number(member.slice(1)) % regions}`;
       const peers = { aliveAddresses: () => all, regionOf };
@@ -44,7 +44,7 @@ test("GO08, GO20: in any layout a message reaches each member once and enters ea
         expect(near.length).toBeLessThanOrEqual(2 * fanouts[kind === "bulk" ? kind : "members"]);
         for (const to of [...far.map(([gateway]) => gateway), ...near]) receive(to, self);
       };
-      receive(all[author % nodes] as Address, null);
+      receive(all[actor % nodes] as Address, null);
       expect([unreached.size, entered]).toEqual([0, Math.min(nodes, regions)]);
     }),
     { numRuns: 40 },

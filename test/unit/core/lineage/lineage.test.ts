@@ -12,7 +12,7 @@ class Node {
   readonly nodeId = String(1e9 - ++ids).padStart(32, "0") as NodeId;
   readonly peers = new Set<Node>();
   self: Address;
-  authors = new Set<string>();
+  actors = new Set<string>();
   history: History = "none";
   saved: SavedLineage | null = null;
   claims: Claim[] = [];
@@ -34,7 +34,7 @@ class Node {
       former: [...this.peers],
       seeds: () => seeds.replace(this.self, "").split("").map(address),
       knows: (at: Address) => [...this.peers].some(({ self }) => self === at),
-      authors: () => [...this.authors].sort(),
+      actors: () => [...this.actors].sort(),
       history: () => this.history,
       claims: () => this.claims,
       save: (saved: SavedLineage) => (this.saved = saved),
@@ -53,7 +53,7 @@ class Node {
   write(history: History = "rows"): this {
     this.lineage.ready();
     this.history = history;
-    this.authors.add(`a${this.nodeId.slice(1)}`);
+    this.actors.add(`a${this.nodeId.slice(1)}`);
     return this;
   }
 
@@ -68,7 +68,7 @@ class Node {
 
   pull(from: Node): this {
     if (!this.dial(from)) return this;
-    this.authors = new Set([...this.authors, ...from.authors]);
+    this.actors = new Set([...this.actors, ...from.actors]);
     if (this.history === "none") this.history = from.history;
     return this;
   }
@@ -147,7 +147,7 @@ test("LN05: one node's setting merges two clusters for good", () => {
   expect(b.pull(x.restart("")).dial(y)).toBe(true);
 });
 
-test("LN06: members that are upgraded apart meet again, even without a common author", () => {
+test("LN06: members that are upgraded apart meet again, even without a common actor", () => {
   const [a, b] = [new Node("a"), new Node("b", "a")];
   b.dial(a);
   for (const node of [a, b]) Object.assign(node.write("exclusive"), { saved: null }).restart("");
@@ -156,7 +156,7 @@ test("LN06: members that are upgraded apart meet again, even without a common au
 
 test("LN06: a backup of an earlier release is admitted after a hundred replacements", () => {
   let last = new Node("a").write();
-  const old = Object.assign(new Node("r"), { authors: last.authors, history: "rows", saved: null });
+  const old = Object.assign(new Node("r"), { actors: last.actors, history: "rows", saved: null });
   for (let i = 0; i < 100; i++) last = new Node("b").pull(last).write();
   Object.assign(last, { saved: null }).restart("");
   expect(old.restart("b").dial(last)).toBe(true);
@@ -181,7 +181,7 @@ test("LN01, LN03: however two clusters start, each becomes whole and they never 
       }
       for (const node of nodes) node.write();
       for (const _ of nodes) for (const a of nodes) for (const b of nodes) if (a !== b) a.pull(b);
-      for (const node of nodes) expect(node.authors.size, `seed ${seed}`).toBe(nodes.length);
+      for (const node of nodes) expect(node.actors.size, `seed ${seed}`).toBe(nodes.length);
       return nodes.map((node) => node.restart("abvw"));
     }) as [Node[], Node[]];
     expect(

@@ -49,7 +49,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
     expect(other.summary()).toEqual(store.summary());
   });
 
-  test("AU05: leaves increments to the author whose total has them", () => {
+  test("AU05: leaves increments to the actor whose total has them", () => {
     const store = open(former);
     store.commit(1000, [["insert", "visits", { k: "a", n: 5, v: "x" }]]);
     store.commit(2000, [["update", "visits", { k: "a" }, { n: 7, v: "y" }]]);

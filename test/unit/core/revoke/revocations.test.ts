@@ -55,8 +55,8 @@ test.each(Array.from({ length: seeds }, (_, seed) => seed))(
       work(15, members);
       // A member may change sides with writes that the thief has not overwritten yet.
       if (mode !== "purges" && side.length > 2 && rng.below(2) === 0) side.pop();
-      // The thief may also take a new author.
-      if (rng.below(3) === 0) thief.takeFreshAuthor();
+      // The thief may also take a new actor.
+      if (rng.below(3) === 0) thief.takeFreshActor();
       wipe(thief, rng.below(3) === 0 ? "near" : "kv");
       if (mode !== "purges") continue;
       asked.write(put("gone"));

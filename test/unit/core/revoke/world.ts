@@ -138,7 +138,7 @@ export class Host {
     this.revocations = new Revocations(
       {
         replica: this.replica,
-        nameOf: (author) => world.names.get(nodePrefixOf(author)),
+        nameOf: (actor) => world.names.get(nodePrefixOf(actor)),
         isProven: (one) => one.proof[0] === proof[0] && !this.lies,
         send: (to, message) => this.tell(to, message),
         learnt: (one) => this.saved.set(one.name, one),
@@ -171,7 +171,7 @@ export class Host {
     this.handle(outcome);
   }
 
-  takeFreshAuthor(): void {
+  takeFreshActor(): void {
     const actor = randomHexId(this.#world.rng) as ActorId;
     this.#world.names.set(nodePrefixOf(actor), this.name);
     this.store.renew(actor);

@@ -5,7 +5,7 @@ import { Allocator } from "../../../../core/sequence/allocator.ts";
 import type { AllocatorView } from "../../../../core/sequence/peers.ts";
 import { Ranges } from "../../../../core/sequence/ranges.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
-import { author, Cluster, list, max } from "./cluster.ts";
+import { actor, Cluster, list, max } from "./cluster.ts";
 
 test("SQ02: one of two members that is down prevents claims until it is forgotten", () => {
   const cluster = new Cluster("ab");
@@ -141,7 +141,7 @@ test("SQ09: a majority that has resigned blocks nothing, and cannot claim if it 
     const { view, ranges, rng } = node.peers;
     const { sends } = node.step(0, { view: { ...view, isLeaving: true }, heard: [] }, []);
     a.step(0, { view: a.peers.view, heard: sends.map(([, message]) => [name, message]) }, []);
-    cluster.nodes.set(name, new Allocator(new Ranges(author, ranges.toSave()), rng, view));
+    cluster.nodes.set(name, new Allocator(new Ranges(actor, ranges.toSave()), rng, view));
   }
   expect(cluster.claims("bc")).toBe(false);
   expect(cluster.claims("ad")).toBe(true);
@@ -150,7 +150,7 @@ test("SQ09: a majority that has resigned blocks nothing, and cannot claim if it 
 test("SQ04: a repeated answer does not bring back numbers that were lent on", () => {
   const [lender, borrower] = list("ab") as [Address, Address];
   const view = (new Cluster("ab").nodes.get(borrower) as Allocator).peers.view;
-  const ranges = new Ranges(author);
+  const ranges = new Ranges(actor);
   const node = new Allocator(ranges, createRng("b"), view);
   const { sends } = node.step(0, { view, heard: [] }, [[1, max]]);
   const [id = 0] = sends.flatMap(([, sent]) => (sent.kind === "borrow" ? sent.id : []));
@@ -193,13 +193,13 @@ test("SQ05: 200 nodes that start together fill their reserves from one claim, an
 });
 
 test("SQ06: a value is the least owned number that fits the increment", () => {
-  const ranges = new Ranges(author);
+  const ranges = new Ranges(actor);
   ranges.gain([10, 40]);
   ranges.gain([90, 200]);
   expect([1, 151, 201].map((from) => ranges.take(from, max, 50))).toEqual([101, 151, null]);
   expect(ranges.take(41, 89, 1)).toBeNull();
   expect(ranges.countOwned(21, 20)).toBe(0);
-  expect(new Ranges(author, ranges.toSave()).take(1, max, 1)).toBe(10);
+  expect(new Ranges(actor, ranges.toSave()).take(1, max, 1)).toBe(10);
   expect(new Ranges(actorId("b".repeat(32)), ranges.toSave()).take(1, max, 1)).toBeNull();
 });
 
@@ -256,7 +256,7 @@ function membersAt(names: string, places: string): Pick<AllocatorView, "members"
 }
 
 /** The nodes a, b and c have claimed numbers, and restart at these addresses. */
-function movedTo(places: string, as = author): Cluster {
+function movedTo(places: string, as = actor): Cluster {
   const cluster = new Cluster();
   cluster.run("abc", membersAt("abc", "abc"));
   const before = [...cluster.nodes.values()];
@@ -269,7 +269,7 @@ function movedTo(places: string, as = author): Cluster {
 }
 
 test.each(["xyz", "bac", "bcx"])("SQ10: claims go on when all nodes restart at %s", (places) => {
-  for (const as of [author, actorId("b".repeat(32))])
+  for (const as of [actor, actorId("b".repeat(32))])
     expect(movedTo(places, as).claims(places, membersAt("abc", places))).toBe(true);
 });
 
@@ -285,7 +285,7 @@ test("SQ08: voters that restart before they hear of a won claim become witnesses
   cluster.run("vwxyz");
   for (const name of "xyz") {
     const { ranges, view } = (cluster.nodes.get(name) as Allocator).peers;
-    const stored = new Ranges(author, ranges.toSave());
+    const stored = new Ranges(actor, ranges.toSave());
     cluster.nodes.set(name, new Allocator(stored, createRng(`${name}/2`), view));
   }
   cluster.deaf = "";

@@ -8,7 +8,7 @@ import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 
 export const max = 2 ** 31 - 1;
-export const author = actorId("a".repeat(32));
+export const actor = actorId("a".repeat(32));
 export const list = (names: Iterable<string>) => Array.from(names, address);
 
 export class Cluster {
@@ -54,7 +54,7 @@ export class Cluster {
           ...more,
         };
         const node =
-          this.nodes.get(self) ?? new Allocator(new Ranges(author), createRng(self), view);
+          this.nodes.get(self) ?? new Allocator(new Ranges(actor), createRng(self), view);
         this.nodes.set(self, node);
         const windows = this.windowsOf.get(self) ?? this.windows;
         const out = node.step(this.nowMs, { view, heard: inbox.splice(0) }, windows);

@@ -30,16 +30,16 @@ class Fleet {
   stallChance = 0;
   readonly #backups: SavedRanges[] = [];
   readonly #running = new Map<number, Ranges>();
-  #authors = 0;
+  #actors = 0;
 
   start(node: FullProtocolNode): Protocol {
     const { disk, rng, n } = node;
-    const isFirst = this.#authors === 0;
-    if (disk.get("author") === undefined || rng.chance(0.5)) this.#renew(node);
-    const ranges = new Ranges(disk.get("author") as ActorId, disk.get("ranges"));
+    const isFirst = this.#actors === 0;
+    if (disk.get("actor") === undefined || rng.chance(0.5)) this.#renew(node);
+    const ranges = new Ranges(disk.get("actor") as ActorId, disk.get("ranges"));
     this.#running.set(n, ranges);
     const heardMs = new Map<number, number>();
-    let hasJoined = isFirst || (disk.get("joined") as unknown) === ranges.author;
+    let hasJoined = isFirst || (disk.get("joined") as unknown) === ranges.actor;
     let isLeaving = false;
     const stalledPeers = new Set<number>();
     let stalledUntilMs = 0;
@@ -63,7 +63,7 @@ class Fleet {
       const { sends, delayMs, hasLeft } = allocator.step(node.nowMs, { view: view(), heard }, [
         [from, max],
       ]);
-      if (hasJoined) disk.set("joined", ranges.author);
+      if (hasJoined) disk.set("joined", ranges.actor);
       if (ranges.isUnsaved) {
         disk.set("ranges", ranges.toSave());
         disk.sync();
@@ -125,16 +125,16 @@ class Fleet {
     };
   }
 
-  #check({ author, used, spare }: Ranges): void {
-    const own = this.owners.get(author) ?? new IntervalSet();
+  #check({ actor, used, spare }: Ranges): void {
+    const own = this.owners.get(actor) ?? new IntervalSet();
     own.addAll(used);
-    this.owners.set(author, own);
+    this.owners.set(actor, own);
     for (const [other, numbers] of this.owners)
-      if (other !== author && (numbers.meets(own) || numbers.meets(spare)))
-        this.problems.add(`author ${Number(author)} owns what ${Number(other)} has used`);
+      if (other !== actor && (numbers.meets(own) || numbers.meets(spare)))
+        this.problems.add(`actor ${Number(actor)} owns what ${Number(other)} has used`);
   }
 
-  /** Goes on as a fresh author. If the assumptions allow it, from an empty disk or any old copy of any node's. */
+  /** Goes on as a fresh actor. If the assumptions allow it, from an empty disk or any old copy of any node's. */
   #renew({ disk, rng, n }: FullProtocolNode): void {
     const lost = this.#running.get(n);
     const others = [...this.#running].filter(([other]) => other !== n);
@@ -147,7 +147,7 @@ class Fleet {
         others.every(([i, { roster }]) => i === keeper || roster.has(at(keeper))),
     );
     if (lost !== undefined && !isSafe) return;
-    disk.set("author", actorId(String(++this.#authors).padStart(32, "0")));
+    disk.set("actor", actorId(String(++this.#actors).padStart(32, "0")));
     if (isSafe) this.restores++;
     if (rng.chance(0.3) || this.#backups.length === 0) disk.delete("ranges");
     else disk.set("ranges", rng.pick(this.#backups));
@@ -155,7 +155,7 @@ class Fleet {
   }
 }
 
-test("SQ01, SQ13: no number has two authors under the nemesis", { timeout: seeds * 15_000 }, () => {
+test("SQ01, SQ13: no number has two actors under the nemesis", { timeout: seeds * 15_000 }, () => {
   let [restores, standIns] = [0, 0];
   for (let seed = 1; seed <= seeds; seed++) {
     const fleet = new Fleet();

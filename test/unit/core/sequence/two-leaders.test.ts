@@ -6,7 +6,7 @@ import { Allocator } from "../../../../core/sequence/allocator.ts";
 import { Ranges } from "../../../../core/sequence/ranges.ts";
 import type { RangeMessage } from "../../../../core/wire/range-messages.ts";
 import { createRng, pick } from "../../../../sim/kernel/rng.ts";
-import { author, Cluster, list, max } from "./cluster.ts";
+import { actor, Cluster, list, max } from "./cluster.ts";
 
 const seeds = Number(process.env["SEQUENCE_SEEDS"] ?? 20);
 /** Long enough for a few tries. */
@@ -22,7 +22,7 @@ function afterRivalClaims(names: string, rng: Rng, left: readonly Address[] = []
     const up = list(names).filter((one) => one !== self && !down.includes(one));
     const view = { self, seeds: 0, hasJoined: true, up, down, left, forgotten: [] };
     if (!isLeader && message.kind === "won" && rng.below(2) === 0) {
-      const stored = new Ranges(author, cluster.ranges(self).toSave());
+      const stored = new Ranges(actor, cluster.ranges(self).toSave());
       cluster.nodes.set(self, new Allocator(stored, rng, view));
     }
     const node = cluster.nodes.get(self) as Allocator;

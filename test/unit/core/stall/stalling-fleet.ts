@@ -42,7 +42,7 @@ export class StallingFleet {
         aliveByRegion: () => byRegion,
         regionOf: (member: Address) => identityOf(member).region,
       } as unknown as Members;
-      /** The highest version that it holds, of any author. */
+      /** The highest version that it holds, of any actor. */
       const store = { held: 0 };
       const machine = new Stalls(members, ({ version }) => version <= store.held, this.#rng);
       const shown = new Map<Address, Map<string, string>>();

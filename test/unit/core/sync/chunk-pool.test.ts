@@ -24,7 +24,7 @@ test("BK21: an equal chunk is the one that was met first", () => {
 });
 
 test.each<[string, Partial<Chunk>]>([
-  ["of another author", { actor: "0b".repeat(16) as ActorId }],
+  ["of another actor", { actor: "0b".repeat(16) as ActorId }],
   ["of another version", { version: 8 }],
   ["of another place", { index: 1, count: 2 }],
   ["of another count", { count: 2 }],

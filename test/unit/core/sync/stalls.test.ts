@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { peekPush } from "../../../../core/wire/gossip-messages.ts";
 import { MemoryStore } from "../../../../sim/store/memory-store.ts";
-import { commit } from "../../../contract/authors.ts";
+import { commit } from "../../../contract/actors.ts";
 import { actorOf, Cluster, identityOf, schema, startMs } from "../node/cluster.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 
@@ -11,7 +11,7 @@ const keys = (cluster: Cluster, n: number) =>
   Array.from(cluster.node(n).store.rows("kv"), ([key]) => key);
 const staged = (cluster: Cluster, n: number) => cluster.node(n).store.gate.staged();
 
-/** The versions of an author that is no member, each of which inserts one row. */
+/** The versions of an actor that is no member, each of which inserts one row. */
 function strangers(count: number) {
   const store = new MemoryStore({ actor: actorOf(30), schema });
   return Array.from({ length: count }, (_, i) =>
@@ -37,7 +37,7 @@ test("OR04: a node that has missed overwritten versions shows its last whole sta
   expect([...seen]).toEqual(['["i0"]', '["i700"]']);
 });
 
-test("OR04: an insert under an older schema waits only for its author's word", () => {
+test("OR04: an insert under an older schema waits only for its actor's word", () => {
   const wide = schema.map((sql) => sql.replace("n INTEGER", "n INTEGER, extra TEXT"));
   const cluster = new Cluster({ nodes: 3, fill: (store, n) => n > 0 && store.migrate(0, wide) });
   cluster.run(1000);
@@ -46,7 +46,7 @@ test("OR04: an insert under an older schema waits only for its author's word", (
   expect([keys(cluster, 1), keys(cluster, 2)]).toEqual([["a"], ["a"]]);
 });
 
-test("OR06: once a lost author is forgotten, all members give up the same versions, and purging goes on", () => {
+test("OR06: once a lost actor is forgotten, all members give up the same versions, and purging goes on", () => {
   const survivors = [0, 1, 2];
   const receivers = fc.array(fc.subarray(survivors), { minLength: 2, maxLength: 6 });
   const property = fc.property(receivers, fc.boolean(), (reached, restarts) => {
@@ -84,11 +84,11 @@ test("OR06: once a lost author is forgotten, all members give up the same versio
 });
 
 test.each([2, 3, 4, 5, 6, 7, 9, 10])(
-  "OR06: each of %d members gives up, however many authors are lost",
+  "OR06: each of %d members gives up, however many actors are lost",
   (survivors) => {
-    for (const authors of [1, 2, 3]) {
-      const cluster = new Cluster({ nodes: survivors + authors });
-      const lost = Array.from({ length: authors }, (_, i) => survivors + i);
+    for (const actors of [1, 2, 3]) {
+      const cluster = new Cluster({ nodes: survivors + actors });
+      const lost = Array.from({ length: actors }, (_, i) => survivors + i);
       cluster.run(1000);
       cluster.loses = ({ from, effect }) =>
         effect.kind === "push"
@@ -100,7 +100,7 @@ test.each([2, 3, 4, 5, 6, 7, 9, 10])(
       }
       for (const n of lost) cluster.node(n).down = true;
       cluster.run(30_000);
-      expect(staged(cluster, 0)).toHaveLength(authors);
+      expect(staged(cluster, 0)).toHaveLength(actors);
       // Without the digests of the others, a member depends on its own questions.
       cluster.loses = ({ to, effect }) => to === 0 && effect.kind === "syncDigest";
       for (const n of lost) cluster.handle(0, { type: "retire", address: identityOf(n).address });
@@ -110,7 +110,7 @@ test.each([2, 3, 4, 5, 6, 7, 9, 10])(
   },
 );
 
-test("OR06: a version that arrived in part stops counting as a gap when its author is forgotten", () => {
+test("OR06: a version that arrived in part stops counting as a gap when its actor is forgotten", () => {
   const cluster = new Cluster({ nodes: 3 });
   cluster.run(1000);
   cluster.loses = ({ from, effect }) =>
@@ -130,7 +130,7 @@ test("OR06: a version that arrived in part stops counting as a gap when its auth
   expect(gaps()).toBe(0);
 });
 
-test("OR06, RV03: staged versions of a revoked author are dropped", () => {
+test("OR06, RV03: staged versions of a revoked actor are dropped", () => {
   const cluster = new Cluster({ nodes: 2 });
   cluster.cut([0], [1]);
   cluster.put(0, "a");
@@ -158,7 +158,7 @@ test("OR07: a gap that an earlier release has left, and that nobody can fill, is
   expect(cluster.agrees).toBe(true);
 });
 
-test("OR07: a peer's gap is not taken over while its author is alive", () => {
+test("OR07: a peer's gap is not taken over while its actor is alive", () => {
   const cluster = new Cluster({ nodes: 3 });
   // Versions are applied as they come, which leaves a gap such as a file of release 0.4.0 can have.
   cluster.node(1).store.gate.receive = (store, wallMs, { chunks, overwritten }) =>

@@ -34,12 +34,12 @@ test("RD11: a difference has the versions that remain when the other set's are r
   );
 });
 
-test("SY24: counting what is missing looks at each author once, however many peers have listed it", () => {
+test("SY24: counting what is missing looks at each actor once, however many peers have listed it", () => {
   const ledger = new Ledger([]);
   const catchUp = new CatchUp(ledger);
-  const authors = Array.from({ length: 50 }, (_, i) => actorAt(i));
+  const actors = Array.from({ length: 50 }, (_, i) => actorAt(i));
   for (let head = 1; head <= 20; head++) {
-    const entries = authors.map((actor) => ({ actor, held: [[1, head]] as const, partial: [] }));
+    const entries = actors.map((actor) => ({ actor, held: [[1, head]] as const, partial: [] }));
     catchUp.page(entries, address(`n${head}`));
     catchUp.told(address(`n${head}`));
   }
@@ -50,8 +50,8 @@ test("SY24: counting what is missing looks at each author once, however many pee
   expect(catchUp.missing((peer) => peer !== "n20")).toBe(50 * 19 - 5);
 });
 
-test("RD11: a set behaves as a plain set of numbers, whether or not its authors' versions have gaps", () => {
-  // Most ranges begin low, so that they often continue an author's first versions.
+test("RD11: a set behaves as a plain set of numbers, whether or not its actors' versions have gaps", () => {
+  // Most ranges begin low, so that they often continue an actor's first versions.
   const low = fc.array(
     fc
       .tuple(fc.nat(2), fc.integer({ min: 1, max: 4 }), fc.nat(3))

@@ -217,12 +217,12 @@ describe("a wait for peers", () => {
       cluster.run(200);
       const since = cluster.sent.length;
       cluster.put(n, "k", `of ${n}`);
-      const author = new Process(cluster, n);
-      author.begin(1);
+      const actor = new Process(cluster, n);
+      actor.begin(1);
       const { membership } = cluster.node(n).replica;
-      const regions = author.asked.map((peer) => membership.regionOf(peer));
+      const regions = actor.asked.map((peer) => membership.regionOf(peer));
       expect(regions).toEqual(Array(3).fill(`r${n % 2}`));
-      expect(cluster.sentOf("push", since).map(({ to }) => at(to))).toContain(author.asked[0]);
+      expect(cluster.sentOf("push", since).map(({ to }) => at(to))).toContain(actor.asked[0]);
     }
   });
 

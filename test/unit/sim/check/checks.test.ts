@@ -119,7 +119,7 @@ test("SI18: a lost disk does not excuse what another node held then and lost lat
   expect(losses.end()).toEqual([3, 0, violation]);
 });
 
-test("SI18: a write that other nodes hold survives the loss of its author's disk", () => {
+test("SI18: a write that other nodes hold survives the loss of its actor's disk", () => {
   expect(new Losses([holds(actorA, 3)]).dies("lost", []).end()).toEqual([0, 0, ""]);
 });
 

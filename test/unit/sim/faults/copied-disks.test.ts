@@ -14,7 +14,7 @@ function scenarioOf(json: object) {
   return parsed.scenario;
 }
 
-test("SI34: a node that joins with an image has the data, and is known by another author soon", () => {
+test("SI34: a node that joins with an image has the data, and is known by another actor soon", () => {
   const scenario = scenarioOf({
     nodes: 3,
     durationMs: 9000,

@@ -163,7 +163,7 @@ test.each(["kept", "torn", "lost"] as const)(
     expect(new Set(epochs).size).toBe(2);
     expect([...epochs].sort((a, b) => a - b)).toEqual(epochs);
     const versions = lines
-      .filter(({ k, n, actor: author }) => k === "commit" && n === 1 && author === actor)
+      .filter(({ k, n, actor: by }) => k === "commit" && n === 1 && by === actor)
       .map(({ version }) => version as number);
     expect(versions).toEqual(versions.map((_, i) => i + 1));
   },

@@ -223,7 +223,7 @@ describe("rows", () => {
       ["n1:1", "n1:1", "older life"],
     ]);
     expect(told.sentences.at(-1)).toBe(
-      "A delete ends only the inserts that its author has seen, and none here has seen the insert n0:1. " +
+      "A delete ends only the inserts that its actor has seen, and none here has seen the insert n0:1. " +
         "The 2 writes of ended lives no longer count, although one has a later stamp.",
     );
   });

@@ -69,7 +69,7 @@ export function logOpened(
     warn(why, { tables: dead });
   }
   if (renewal !== null) {
-    const why = freshAuthorReason(renewal.why);
+    const why = freshActorReason(renewal.why);
     warn("the node continues under a new id", { ...renewal, why });
   }
 }
@@ -82,6 +82,6 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 /** @param why the reason given by the store or the protocol */
-export function freshAuthorReason(why: string): string {
+export function freshActorReason(why: string): string {
   return reasons[why] ?? why;
 }

@@ -79,7 +79,7 @@ export class Admission {
       bootstrap,
       mergeWith,
       ...peers,
-      authors: () => replica.ledger.actors().flatMap(({ actor, head }) => (head > 0 ? actor : [])),
+      actors: () => replica.ledger.actors().flatMap(({ actor, head }) => (head > 0 ? actor : [])),
       history: () => (this.#hasGroup ? "exclusive" : this.history),
       claims: () => this.claims,
       save: (lineage) => {

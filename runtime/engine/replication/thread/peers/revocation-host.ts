@@ -69,7 +69,7 @@ export class RevocationHost {
     this.#machine = new Revocations(
       {
         replica: host.replica,
-        nameOf: (author) => parts.sealing?.nameOf(author),
+        nameOf: (actor) => parts.sealing?.nameOf(actor),
         isProven: (one) => this.#whyUnproven(one) === null,
         send: (to, message) =>
           parts.transport?.send(to, "host", true, encodeRevocationMessage(message)),

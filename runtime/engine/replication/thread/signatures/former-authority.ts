@@ -5,20 +5,20 @@
  *
  * - if it fills a gap below the newest version held;
  * - by a node that started empty, for as long as such versions keep arriving;
- * - otherwise only from the author's own node, or when two members have it, or when one has offered it for a while and
- *   the author's node is not up.
+ * - otherwise only from the actor's own node, or when two members have it, or when one has offered it for a while and
+ *   the actor's node is not up.
  */
 import type { ActorId, Address } from "../../../../../core/base/ids.ts";
 import type { Peer } from "../../../transport/transport.ts";
 
 /** How many members must offer a version beyond those that this node holds. */
 const witnesses = 2;
-/** One member's claim is accepted after this long, if the author's own node is not up. */
+/** One member's claim is accepted after this long, if the actor's own node is not up. */
 const soleWitnessMs = 30_000;
 /** A node that started empty has finished fetching history once none has arrived for this long. */
 const fetchedMs = 600_000;
 /**
- * Limits on the members remembered per author, and on authors. Overflow policy: all claims are forgotten and must be made
+ * Limits on the members remembered per actor, and on actors. Overflow policy: all claims are forgotten and must be made
  * again.
  */
 const maxClaims = 64;
@@ -29,17 +29,17 @@ export interface PastsOptions {
   readonly isEmpty: boolean;
   /** A monotonic clock, in ms. */
   readonly nowMs: () => number;
-  /** The highest version held of an author, signed with any key; 0 if there is none. */
+  /** The highest version held of an actor, signed with any key; 0 if there is none. */
   readonly head: (actor: ActorId) => number;
   /** The number of other members that are believed to be up. */
   readonly others: () => number;
-  /** Whether the member that writes as this author is up. */
+  /** Whether the member that writes as this actor is up. */
   readonly isUp: (actor: ActorId) => boolean;
 }
 
-export interface PastAuthor {
+export interface PastActor {
   readonly actor: ActorId;
-  /** The name of the author's node. */
+  /** The name of the actor's node. */
   readonly name: string;
 }
 
@@ -49,7 +49,7 @@ interface Claim {
 }
 
 interface Past {
-  /** The confirmed end of the author's history. */
+  /** The confirmed end of the actor's history. */
   upTo: number;
   readonly claims: Map<Address, Claim>;
 }
@@ -66,7 +66,7 @@ export class Pasts {
   }
 
   /** Whether a version signed under a former authority may be accepted from this peer. */
-  mayTake(from: Peer, { actor, name }: PastAuthor, version: number): boolean {
+  mayTake(from: Peer, { actor, name }: PastActor, version: number): boolean {
     const nowMs = this.#options.nowMs();
     if (this.#fetchingMs !== null && nowMs - this.#fetchingMs < fetchedMs) {
       this.#fetchingMs = nowMs;

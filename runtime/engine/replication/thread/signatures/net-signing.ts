@@ -1,6 +1,6 @@
 /** Signed versions on the network thread: sets up the checks in front of the replica, and rotates the signing key. */
 import type { Address } from "../../../../../core/base/ids.ts";
-import { regionalAuthor } from "../../../../../core/node/region.ts";
+import { regionalActor } from "../../../../../core/node/region.ts";
 import { readCertificate } from "../../../security/certificate-info.ts";
 import { Signing } from "./signing.ts";
 import type { SigningKey } from "../../../writer/signing-key.ts";
@@ -53,16 +53,16 @@ export function makeSigning(
     },
     isEmpty: opened.holdings.length === 0,
     head: (actor) => parts.host?.replica.booksOf(actor)?.head ?? 0,
-    regionalOf: (author) => {
+    regionalOf: (actor) => {
       const region = parts.host?.replica.regional ?? null;
-      return region === null ? null : regionalAuthor(author, region.mark);
+      return region === null ? null : regionalActor(actor, region.mark);
     },
     isUp: (actor) => {
       const members = parts.host?.replica.membership.members() ?? [];
       return members.some((member) => member.actor === actor && isRunning(member));
     },
-    vouched: ({ address, name }, { name: author, certificate }) => {
-      const fields = { author, issuer: certificate.issuer, from: address, name };
+    vouched: ({ address, name }, { name: writer, certificate }) => {
+      const fields = { writer, issuer: certificate.issuer, from: address, name };
       const message = "versions signed under a former authority were accepted from a member";
       parts.reports.rareLog("info", message, fields);
     },

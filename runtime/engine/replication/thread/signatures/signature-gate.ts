@@ -4,7 +4,7 @@
  * without versions passes at once unless it is queued behind others of the same peer and channel. Membership datagrams
  * bypass the gate.
  *
- * Unsigned data is handled here too: row states (repair) are rejected, since nothing proves their author, and markers
+ * Unsigned data is handled here too: row states (repair) are rejected, since nothing proves their actor, and markers
  * need a witness (`marker-witness.ts`).
  */
 import { backoffMs } from "../../../../../core/base/backoff.ts";
@@ -15,7 +15,7 @@ import { gossipDecoders, maxGossipBytes } from "../../../../../core/wire/gossip-
 import { isRegional } from "../../../../../core/wire/regional.ts";
 import { encodeDone, maxSyncBytes, syncDecoders } from "../../../../../core/wire/sync-messages.ts";
 import type { Peer } from "../../../transport/transport.ts";
-import type { Author } from "../../../security/authors.ts";
+import type { ActorKey } from "../../../security/actor-keys.ts";
 import { MarkerWitnesses } from "../../../security/marker-witness.ts";
 import { chunkCost, type VerifyBudget } from "../../../security/verify-budget.ts";
 import { type SealCheck, unconfirmed, unknownKey } from "../../../security/seal-check.ts";
@@ -39,9 +39,9 @@ export interface GateOptions {
   /** For the log: more markers wait for a witness than the gate remembers. */
   readonly tooManyMarkers?: (() => void) | undefined;
   /** Whether a version signed under a former authority may be accepted from this peer. */
-  readonly mayTake: (from: Peer, author: Author, version: number) => boolean;
-  /** Whether this peer wrote the versions of this author. */
-  readonly isAuthor: (from: Peer, actor: ActorId) => boolean;
+  readonly mayTake: (from: Peer, actor: ActorKey, version: number) => boolean;
+  /** Whether this peer wrote the versions of this actor. */
+  readonly isActor: (from: Peer, actor: ActorId) => boolean;
   /** For logs, metrics and alarms: `count` chunks or messages from this peer were rejected. */
   readonly rejected: (from: Peer, why: string, count: number) => void;
   /** The number of other members believed to be up, in this node's region or in all. */
@@ -194,7 +194,7 @@ export class SignatureGate {
     const { check, credentials, mayTake } = this.#options;
     const unknown = check.unknownKeys(chunks);
     if (unknown.size > 0) await credentials.fetch(from.address, unknown);
-    return check.check(chunks, (author, version) => mayTake(from, author, version));
+    return check.check(chunks, (actor, version) => mayTake(from, actor, version));
   }
 
   /** The message in the form that the replica may see; null if it is rejected. */
@@ -225,10 +225,10 @@ export class SignatureGate {
     if (decoded.type !== "message" || decoded.message.type !== "done") return bytes;
     const { id, failed, overwritten, rest, drops } = decoded.message;
     if (overwritten.length === 0) return bytes;
-    const { nowMs, others, isAuthor } = this.#options;
-    // An author needs no witness: it could as well have kept the version to itself.
-    const own = overwritten.filter(({ actor }) => isAuthor(from, actor));
-    const said = overwritten.filter(({ actor }) => !isAuthor(from, actor));
+    const { nowMs, others, isActor } = this.#options;
+    // An actor needs no witness: it could as well have kept the version to itself.
+    const own = overwritten.filter(({ actor }) => isActor(from, actor));
+    const said = overwritten.filter(({ actor }) => !isActor(from, actor));
     const believed = this.#witnesses.hear(nowMs(), from.address, said, others(head !== null));
     return encodeDone(id, failed, [...own, ...believed], rest, drops);
   }

@@ -4,7 +4,7 @@
  */
 import type { ActorId, Address } from "../../../../../core/base/ids.ts";
 import type { Peer } from "../../../transport/transport.ts";
-import { Authors, type AuthorsOptions } from "../../../security/authors.ts";
+import { ActorKeys, type ActorKeysOptions } from "../../../security/actor-keys.ts";
 import {
   decodeCredentialMessage,
   encodeCredentials,
@@ -24,7 +24,7 @@ import { Pasts, type PastsOptions } from "./former-authority.ts";
 import { SealCheck, type SealCheckOptions, type SealCounts } from "../../../security/seal-check.ts";
 
 export interface SigningOptions
-  extends AuthorsOptions,
+  extends ActorKeysOptions,
     PastsOptions,
     Pick<GateOptions, "deliver" | "rejected" | "unproven" | "tooManyMarkers">,
     Pick<SealCheckOptions, "regionalOf"> {
@@ -45,7 +45,7 @@ export interface SigningStats extends GateStats, SealCounts {
 
 export class Signing {
   readonly #options: SigningOptions;
-  readonly #authors: Authors;
+  readonly #actorKeys: ActorKeys;
   readonly #check: SealCheck;
   readonly #waits: CredentialWaits;
   readonly #gate: SignatureGate;
@@ -57,17 +57,17 @@ export class Signing {
     const { clusterId, nowMs, deliver, rejected, others, send } = options;
     this.#options = options;
     const pasts = new Pasts(options);
-    this.#authors = new Authors({ ...options, stored });
+    this.#actorKeys = new ActorKeys({ ...options, stored });
     const pace = new VerifyBudget();
     this.#check = new SealCheck({
       clusterId,
       ...(options.regionalOf === undefined ? {} : { regionalOf: options.regionalOf }),
-      find: (keyId) => this.#authors.find(keyId),
+      find: (keyId) => this.#actorKeys.find(keyId),
       giveWay: () => pace.rest(),
     });
     this.#waits = new CredentialWaits({
       nowMs,
-      isKnown: (keyId) => this.#authors.find(keyId) !== undefined,
+      isKnown: (keyId) => this.#actorKeys.find(keyId) !== undefined,
       ask: (peer, keyIds) => {
         if (this.#asked.size >= maxAsked) this.#asked.clear();
         for (const keyId of keyIds) this.#asked.add(`${peer} ${keyId}`);
@@ -82,8 +82,8 @@ export class Signing {
       deliver,
       rejected,
       others,
-      mayTake: (from, author, version) => pasts.mayTake(from, author, version),
-      isAuthor: (from, actor) => this.nameOf(actor) === from.name,
+      mayTake: (from, actor, version) => pasts.mayTake(from, actor, version),
+      isActor: (from, actor) => this.nameOf(actor) === from.name,
       credentials: this.#waits,
       unproven: options.unproven,
       tooManyMarkers: options.tooManyMarkers,
@@ -91,15 +91,15 @@ export class Signing {
   }
 
   hasName(name: string): boolean {
-    return this.#authors.hasName(name);
+    return this.#actorKeys.hasName(name);
   }
 
-  nameOf(author: ActorId): string | undefined {
-    return this.#authors.nameOf(author);
+  nameOf(actor: ActorId): string | undefined {
+    return this.#actorKeys.nameOf(actor);
   }
 
   stats(): SigningStats {
-    return { ...this.#gate.stats(), ...this.#check.counts, keys: this.#authors.size };
+    return { ...this.#gate.stats(), ...this.#check.counts, keys: this.#actorKeys.size };
   }
 
   /** Whether more has arrived than one turn of the event loop can check. The rest waits for the next. */
@@ -120,15 +120,15 @@ export class Signing {
       this.#sendCredentials(from, message.keyIds);
       return true;
     }
-    const before = this.#authors.size;
+    const before = this.#actorKeys.size;
     for (const credential of message.credentials) this.#learn(from, credential);
-    if (this.#authors.size > before) this.#waits.learnt();
+    if (this.#actorKeys.size > before) this.#waits.learnt();
     return true;
   }
 
-  /** Adds the credential of this node's new author. */
+  /** Adds the credential of this node's new actor. */
   own(credential: Uint8Array): void {
-    this.#authors.load([credential]);
+    this.#actorKeys.load([credential]);
   }
 
   /**
@@ -136,19 +136,19 @@ export class Signing {
    * @throws CertificateError if the authority's certificate is invalid
    */
   adopt(ca: string, credential: Uint8Array): void {
-    this.#authors.trust(ca);
-    this.#authors.load([credential]);
+    this.#actorKeys.trust(ca);
+    this.#actorKeys.load([credential]);
     this.#waits.learnt();
   }
 
   #sendCredentials(from: Peer, keyIds: readonly string[]): void {
-    const known = keyIds.flatMap((keyId) => this.#authors.credential(keyId) ?? []);
+    const known = keyIds.flatMap((keyId) => this.#actorKeys.credential(keyId) ?? []);
     if (known.length > 0) this.#options.send(from.address, encodeCredentials(known));
   }
 
   #learn(from: Peer, bytes: Uint8Array): void {
     const wasAsked = (keyId: string): boolean => this.#asked.has(`${from.address} ${keyId}`);
-    const learnt = this.#authors.learn(bytes, wasAsked);
+    const learnt = this.#actorKeys.learn(bytes, wasAsked);
     if (learnt.type === "learnt") {
       this.#options.save(Buffer.from(learnt.credential.keyId, "hex"), learnt.credential.bytes);
       if (learnt.former) this.#options.vouched(from, learnt.credential);

@@ -53,7 +53,7 @@ const stepForm = v.variant("kind", [
 
 const recordForm = v.object({
   steps: v.array(stepForm),
-  /** By author, the version up to which the migration saw all writes. */
+  /** By actor, the version up to which the migration saw all writes. */
   held: v.record(v.string(), v.number()),
   /** See `RecentCells`. */
   recent: v.record(v.string(), v.number()),
@@ -89,7 +89,7 @@ export function isRepeatable(sql: string): boolean {
 export type ConversionStep = v.InferOutput<typeof stepForm>;
 
 export interface Conversion extends v.InferOutput<typeof recordForm> {
-  /** The author, and its next version at that time. */
+  /** The actor, and its next version at that time. */
   readonly id: string;
   /** Where the record stands in this node's log. What the node wrote later is meant for the converted table. */
   readonly logId: number;

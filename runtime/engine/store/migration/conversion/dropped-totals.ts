@@ -1,5 +1,5 @@
 /**
- * An increment travels as its author's running total, and the log keeps only the last. So an absent member cannot tell
+ * An increment travels as its actor's running total, and the log keeps only the last. So an absent member cannot tell
  * how much of its total the cluster had when a counter was dropped. The node that drops the counter records that (CT31).
  */
 import { hashText } from "../../../../../core/base/hash.ts";
@@ -61,7 +61,7 @@ export function droppedTotals(
 }
 
 function* totalsIn(engine: Engine, plan: TablePlan, at: number): Generator<[string, string]> {
-  const own = engine.authorOf(plan);
+  const own = engine.actorOf(plan);
   engine.foldNow();
   for (const rows of allRows(engine, plan, true)) {
     for (const life of rows.flatMap(livesOf)) {

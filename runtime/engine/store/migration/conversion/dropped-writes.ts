@@ -77,7 +77,7 @@ export function droppedWrites(
   const entries: LeftOut[] = [];
   const cells = [...assigned].filter(([id]) => isLost(id));
   if (cells.length > 0 || totals.size === 0 || (isInsert && dropped === null)) {
-    // A reset is logged less the totals of all authors (CR30), and those were dropped with the counter.
+    // A reset is logged less the totals of all actors (CR30), and those were dropped with the counter.
     const isReset = !isInsert && cells.some(([id]) => columnById(table, id)?.policy === "counter");
     entries.push({
       ...common,

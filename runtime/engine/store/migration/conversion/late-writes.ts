@@ -1,6 +1,6 @@
 /**
  * A node that wrote while another migrated without it converts those writes when the migration arrives, or lists them
- * in `patina_left_out` (TU06). Only the author can do that: nobody else knows for which schema a write was meant.
+ * in `patina_left_out` (TU06). Only the actor can do that: nobody else knows for which schema a write was meant.
  */
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { Chunk, CommitOutcome } from "../../../../../core/node/store.ts";

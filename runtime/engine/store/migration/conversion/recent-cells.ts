@@ -120,22 +120,22 @@ function* latestChanges(
   { actors, log, own }: Engine,
   upTo: number,
 ): Generator<[RowChange, number]> {
-  /** The next version of each author, in the order of the log. */
+  /** The next version of each actor, in the order of the log. */
   const queue: [ActorLog, LoggedVersion][] = [];
-  const enqueue = (author: ActorLog, version: number): void => {
-    const logged = log.highest(author.n, 1, version);
+  const enqueue = (actor: ActorLog, version: number): void => {
+    const logged = log.highest(actor.n, 1, version);
     if (logged === null) return;
-    queue.splice(queue.findLastIndex(([, { id }]) => id < logged.id) + 1, 0, [author, logged]);
+    queue.splice(queue.findLastIndex(([, { id }]) => id < logged.id) + 1, 0, [actor, logged]);
   };
-  for (const author of actors.logs) enqueue(author, author === own ? upTo : author.head);
+  for (const actor of actors.logs) enqueue(actor, actor === own ? upTo : actor.head);
   let bytes = 0;
   for (let next = queue.pop(); next !== undefined && bytes < maxReadBytes; next = queue.pop()) {
-    const [author, logged] = next;
+    const [actor, logged] = next;
     for (let index = 0; index < logged.count && bytes < maxReadBytes; index++) {
-      const chunk = log.chunk(author, logged, index);
+      const chunk = log.chunk(actor, logged, index);
       bytes += chunk.payload.length;
       for (const change of decodeChanges(chunk.payload, chunk)) yield [change, logged.hlc.ms];
     }
-    enqueue(author, logged.version - 1);
+    enqueue(actor, logged.version - 1);
   }
 }

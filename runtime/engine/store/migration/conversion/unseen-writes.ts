@@ -81,12 +81,12 @@ export function readWrites(
 ): UnseenWrite[] {
   const writes: UnseenWrite[] = [];
   for (const { actor, from, to } of versions) {
-    const author = engine.actors.find(actor);
-    if (author === undefined) continue;
-    const upTo = (version: number) => engine.log.highest(author.n, from, version);
+    const actorLog = engine.actors.find(actor);
+    if (actorLog === undefined) continue;
+    const upTo = (version: number) => engine.log.highest(actorLog.n, from, version);
     for (let logged = upTo(to); logged !== null; logged = upTo(logged.version - 1)) {
       for (let index = 0; index < logged.count; index++) {
-        const chunk = engine.log.chunk(author, logged, index);
+        const chunk = engine.log.chunk(actorLog, logged, index);
         for (const change of decodeChanges(chunk.payload, chunk))
           if (tables.has(change.table) && isWanted(change)) writes.push({ actor, logged, change });
       }

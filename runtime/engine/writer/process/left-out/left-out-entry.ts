@@ -149,7 +149,7 @@ export class LeftOutEntry {
     );
   }
 
-  /** The increments that the row has from their authors. */
+  /** The increments that the row has from their actors. */
   counted(): Counted {
     const row = this.listed.action === "add" ? this.ownRow() : undefined;
     return (column, actor) => {
@@ -180,7 +180,7 @@ export class LeftOutEntry {
     const names = [...this.#key.keys(), ...this.#values.keys()];
     const absent = names.find((name) => !present.has(foldCase(this.#columnFor(name))));
     if (absent !== undefined) throw refused(`no such column: ${table}.${absent}`);
-    // Earlier releases listed an increment of a dropped counter as an assignment of its author's running total.
+    // Earlier releases listed an increment of a dropped counter as an assignment of its actor's running total.
     const mayBeIncrement =
       reason === schemaChanged && action === "write" && this.#stored.source === null;
     const counter = mayBeIncrement ? names.find((name) => this.#isCounter(name)) : undefined;

@@ -48,7 +48,7 @@ export function addIncrements(
     if (remaining === null) continue;
     marks.push(...remaining.record.marks);
     const cells = [...remaining.amounts].map(([column, amount]) => {
-      const total = (totalOf(column, engine.authorOf(plan))?.total ?? 0n) + amount;
+      const total = (totalOf(column, engine.actorOf(plan))?.total ?? 0n) + amount;
       return { column, add: integerValue(amount), total: integerValue(total) };
     });
     changes.push({ table: plan.id, key: (row as Row).key, ...nameOfLife(life), cells });

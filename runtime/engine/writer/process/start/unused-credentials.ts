@@ -23,7 +23,7 @@ export function dropUnusedCredentials(store: SqliteStore, path: string, clusterI
   if ((engine.db.prepare(count).pluck().get() as number) <= minUnused) return;
   try {
     store.fold();
-    const idle = idleAuthors(engine);
+    const idle = idleActors(engine);
     if (idle.size < minUnused) return;
     const keys: Uint8Array[] = [];
     const records: StoredCredential[] = [];
@@ -42,7 +42,7 @@ export function dropUnusedCredentials(store: SqliteStore, path: string, clusterI
 }
 
 /** The other nodes, by `nodePrefixOf`, of whose versions only markers are left. Call after a fold. */
-function idleAuthors({ db, identity }: Engine): Set<string> {
+function idleActors({ db, identity }: Engine): Set<string> {
   const select = (sql: string): Set<string> =>
     new Set(db.prepare<[], string>(sql).pluck().all().map(nodePrefixOf));
   const needed = select(`SELECT actor FROM patina_actor

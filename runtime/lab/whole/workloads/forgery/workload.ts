@@ -42,8 +42,8 @@ function judgeForgery(stage: Stage): Judge {
 
   async function writeDeed(): Promise<void> {
     const { n } = forger as HostedNode;
-    const author = now.nodes[(n + 1) % now.bridge.world.scenario.nodes.length] as HostedNode;
-    await author.host.write([`INSERT INTO deeds (text) VALUES ('${genuine}')`]);
+    const actor = now.nodes[(n + 1) % now.bridge.world.scenario.nodes.length] as HostedNode;
+    await actor.host.write([`INSERT INTO deeds (text) VALUES ('${genuine}')`]);
   }
 
   async function alterMessages(node: HostedNode): Promise<void> {

@@ -24,7 +24,7 @@ const patienceMs = 20_000;
 class RevertsJudge implements Judge {
   readonly tasks: Record<string, Task> = { "spoil-and-revert": (node) => this.#spoil(node) };
   readonly #stage: Stage;
-  #bad: { readonly id: string; readonly author: HostedNode } | null = null;
+  #bad: { readonly id: string; readonly actor: HostedNode } | null = null;
   #isReverted = false;
   #refusal = "";
   /** The nodes that were sent a good write, and whether they have acknowledged it. */
@@ -34,12 +34,12 @@ class RevertsJudge implements Judge {
     this.#stage = stage;
   }
 
-  async #spoil(author: HostedNode): Promise<void> {
+  async #spoil(actor: HostedNode): Promise<void> {
     const { now, rng } = this.#stage;
-    if (this.#bad !== null || !now.runs(author)) return;
-    const version = await write(author, mistake);
+    if (this.#bad !== null || !now.runs(actor)) return;
+    const version = await write(actor, mistake);
     if (version === null) return;
-    this.#bad = { id: `${author.name}:${version}`, author };
+    this.#bad = { id: `${actor.name}:${version}`, actor };
     await sleep(pauseMs + rng.below(2000));
     await Promise.all(
       now.members.map(async (node) => {
@@ -48,7 +48,7 @@ class RevertsJudge implements Judge {
       }),
     );
     await sleep(rng.below(1000));
-    await Promise.all([author, pick(rng, now.members)].map((node) => this.#revert(node)));
+    await Promise.all([actor, pick(rng, now.members)].map((node) => this.#revert(node)));
   }
 
   async #revert(node: HostedNode): Promise<void> {
@@ -65,16 +65,16 @@ class RevertsJudge implements Judge {
 
   async finish(): Promise<void> {
     const { now } = this.#stage;
-    const author = this.#bad?.author;
-    const side = now.sides.find((nodes) => nodes.some((node) => node === author));
+    const actor = this.#bad?.actor;
+    const side = now.sides.find((nodes) => nodes.some((node) => node === actor));
     // A write that is revoked, or lost with its disk, may never reach the others.
     const isDurable = now.nodes.every((node) => !node.isRemoved && node.lostDiskAfter === null);
-    if (author === undefined || side === undefined || !isDurable) return;
+    if (actor === undefined || side === undefined || !isDurable) return;
     if (!this.#isReverted && !now.hasHadFaults)
-      return this.#stage.report("revert", "refused", author, this.#refusal);
+      return this.#stage.report("revert", "refused", actor, this.#refusal);
     if (this.#isReverted && !(await this.#check(side))) return;
     // Once more, as an operator would who is unsure.
-    await this.#revert(author);
+    await this.#revert(actor);
     if (this.#isReverted) await this.#check(side);
   }
 

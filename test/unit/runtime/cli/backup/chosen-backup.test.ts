@@ -244,7 +244,7 @@ describe.each([
   });
 });
 
-test("samples of authors detect an empty restart only when they are conclusive", () => {
+test("samples of actors detect an empty restart only when they are conclusive", () => {
   const head = (id: string, authors?: string[]) => ({
     ...about,
     node: { ...about.node, id },

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { Issuer, type Standing } from "../../../../../runtime/engine/joining/issuer.ts";
 import { Ledger, type TokenTerms } from "../../../../../runtime/engine/joining/ledger.ts";
 import { openAuthority } from "../../../../../runtime/engine/security/authority.ts";
-import { Authors } from "../../../../../runtime/engine/security/authors.ts";
+import { ActorKeys } from "../../../../../runtime/engine/security/actor-keys.ts";
 import {
   parseCertificate,
   readCertificate,
@@ -165,13 +165,13 @@ test("attempts from one address are limited", async () => {
 
 test("a name that has had 1,024 credentials gets more with its next certificate", async () => {
   const { token, enter, renew, clock } = setUp();
-  const authors = new Authors({ clusterId: 0, cluster: "c", ca: authority.cert });
+  const actors = new ActorKeys({ clusterId: 0, cluster: "c", ca: authority.cert });
   const credential = (cert: string, n: number) =>
     makeCredential(0, parseCertificate(cert), Buffer.from(`${n}`.padStart(16))).bytes;
   const first = await enter(token(), "a");
-  authors.load(Array.from({ length: 1024 }, (_, n) => credential(first, n)));
+  actors.load(Array.from({ length: 1024 }, (_, n) => credential(first, n)));
   clock.days = 11;
-  expect(authors.learn(credential(await renew(first), 1024)).type).toBe("learnt");
+  expect(actors.learn(credential(await renew(first), 1024)).type).toBe("learnt");
 });
 
 test("a name that is given to a new key ends each earlier one, even if the clock went back", async () => {

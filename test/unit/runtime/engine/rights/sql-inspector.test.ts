@@ -1,5 +1,5 @@
 /**
- * What a statement is said to read, against what its author knows that it reads and against what the
+ * What a statement is said to read, against what its actor knows that it reads and against what the
  * store's own SQLite opens for it: common tables, views and aliases that are called as other tables.
  */
 import Database from "better-sqlite3";

@@ -14,7 +14,7 @@ export interface HostOptions {
   readonly known?: readonly SigningNode[];
   /** Other members that are up. */
   readonly others?: number;
-  /** The highest version that it holds, by author. */
+  /** The highest version that it holds, by actor. */
   readonly heads?: ReadonlyMap<ActorId, number>;
 }
 

@@ -1,13 +1,13 @@
 import { createPrivateKey, sign, X509Certificate } from "node:crypto";
 import { beforeAll, describe, expect, test } from "vitest";
 import { actorId } from "../../../../../core/base/ids.ts";
-import { markOf, regionalAuthor } from "../../../../../core/node/region.ts";
+import { markOf, regionalActor } from "../../../../../core/node/region.ts";
 import type { Chunk } from "../../../../../core/node/store.ts";
 import { maxSealBytes } from "../../../../../core/wire/limits.ts";
 import {
-  Authors,
+  ActorKeys,
   maxActorsPerCertificate,
-} from "../../../../../runtime/engine/security/authors.ts";
+} from "../../../../../runtime/engine/security/actor-keys.ts";
 import {
   actorOf,
   makeCredential,
@@ -43,14 +43,14 @@ beforeAll(async () => {
   bob = await fleet.node("bob");
 });
 
-function authors(...known: SigningNode[]): Authors {
-  const all = new Authors({ clusterId, cluster: clusterName, ca: fleet.authority.cert });
+function actorKeys(...known: SigningNode[]): ActorKeys {
+  const all = new ActorKeys({ clusterId, cluster: clusterName, ca: fleet.authority.cert });
   all.load(known.map(({ credential }) => credential.bytes));
   return all;
 }
 
 function checker(...known: SigningNode[]): SealCheck {
-  const keys = authors(...known);
+  const keys = actorKeys(...known);
   return new SealCheck({
     clusterId,
     find: (keyId) => keys.find(keyId),
@@ -64,7 +64,7 @@ describe("seals", () => {
     expect(sealBytes).toBeLessThanOrEqual(maxSealBytes);
   });
 
-  test("the versions of several authors in any order are proven by one signature each", async () => {
+  test("the versions of several actors in any order are proven by one signature each", async () => {
     const check = checker(alice, bob);
     const chunks = [...alice.write(40), ...bob.write(30)].sort((a, b) => b.version - a.version);
     expect(await check.check(chunks)).toEqual(chunks.map(() => null));
@@ -72,7 +72,7 @@ describe("seals", () => {
   });
 
   test("RG01: what a node writes in its region is proven by its own key, and in no other region", async () => {
-    const known = authors(alice);
+    const known = actorKeys(alice);
     const keys = {
       privateKey: createPrivateKey(alice.tls.key),
       publicKey: alice.credential.publicKey,
@@ -80,12 +80,12 @@ describe("seals", () => {
     const signer = new Signer(clusterId, keys, alice.actor);
     const [own] = alice.write(1) as [Chunk];
     const [here, there] = ["here", "there"].map((region) =>
-      sealed(signer, { ...own, actor: regionalAuthor(alice.actor, markOf(region)) }),
+      sealed(signer, { ...own, actor: regionalActor(alice.actor, markOf(region)) }),
     ) as [Chunk, Chunk];
     const check = new SealCheck({
       clusterId,
       find: (keyId) => known.find(keyId),
-      regionalOf: (author) => regionalAuthor(author, markOf("here")),
+      regionalOf: (actor) => regionalActor(actor, markOf("here")),
       giveWay: () => Promise.resolve(),
     });
     expect(await check.check([sealed(signer, own), here, there])).toEqual([
@@ -165,7 +165,7 @@ describe("seals", () => {
     expect(whys.map((why) => why === null)).toEqual([false, true, true, false, true, true, false]);
   });
 
-  test("another author cannot vouch for a version by linking to it", async () => {
+  test("another actor cannot vouch for a version by linking to it", async () => {
     const check = checker(alice, bob);
     // Bob's signer believes that the forged version was its own last one: it signs a link to it.
     const [real] = alice.write(1) as [Chunk];
@@ -239,7 +239,7 @@ describe("credentials", () => {
   });
 
   test("strangers, other clusters, authorities and too many of one name prove nothing", async () => {
-    const known = authors();
+    const known = actorKeys();
     const stranger = await (await makeFleet()).node("alice");
     expect(known.learn(stranger.credential.bytes)).toMatchObject({
       type: "refused",

@@ -2,9 +2,9 @@
 import { X509Certificate } from "node:crypto";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import {
-  Authors,
+  ActorKeys,
   maxActorsPerCertificate,
-} from "../../../../../runtime/engine/security/authors.ts";
+} from "../../../../../runtime/engine/security/actor-keys.ts";
 import {
   nameIn,
   nameRecordOf,
@@ -32,9 +32,9 @@ type Row = readonly [key: string, bytes: Uint8Array];
 
 const rowOf = ({ keyId, bytes }: Credential): Row => [keyId, bytes];
 
-function opened(...rows: Row[]): Authors {
+function opened(...rows: Row[]): ActorKeys {
   const stored = packed(rows);
-  return new Authors({ clusterId, cluster: clusterName, ca: fleet.authority.cert, stored });
+  return new ActorKeys({ clusterId, cluster: clusterName, ca: fleet.authority.cert, stored });
 }
 
 function spyOnVerify() {
@@ -45,58 +45,58 @@ function spyOnVerify() {
 
 test("a stored credential is verified once, when its key is needed, and not for its name", () => {
   const verify = spyOnVerify();
-  const authors = opened(rowOf(alice), rowOf(bob));
-  expect([authors.size, authors.nameOf(bob.actor)]).toEqual([2, "Bob"]);
-  expect(["bob", "ALICE", "carol"].map((name) => authors.hasName(name))).toEqual([
+  const actorKeys = opened(rowOf(alice), rowOf(bob));
+  expect([actorKeys.size, actorKeys.nameOf(bob.actor)]).toEqual([2, "Bob"]);
+  expect(["bob", "ALICE", "carol"].map((name) => actorKeys.hasName(name))).toEqual([
     true,
     true,
     false,
   ]);
-  expect(authors.credential(bob.keyId)).toEqual(Buffer.from(bob.bytes));
+  expect(actorKeys.credential(bob.keyId)).toEqual(Buffer.from(bob.bytes));
   expect(verify).not.toHaveBeenCalled();
   for (let i = 0; i < 2; i++)
-    expect(authors.find(alice.keyId)).toMatchObject({ actor: alice.actor, former: false });
+    expect(actorKeys.find(alice.keyId)).toMatchObject({ actor: alice.actor, former: false });
   expect(verify).toHaveBeenCalledTimes(1);
 });
 
 test("a key that is no longer used is dropped from memory, and one in use is not", async () => {
   vi.useFakeTimers({ toFake: ["performance"] });
   onTestFinished(() => void vi.useRealTimers());
-  const authors = opened(rowOf(alice), rowOf(bob));
-  const before = [authors.find(alice.keyId), authors.find(bob.keyId)];
+  const actorKeys = opened(rowOf(alice), rowOf(bob));
+  const before = [actorKeys.find(alice.keyId), actorKeys.find(bob.keyId)];
   for (const name of ["carol", "dave"]) {
     vi.advanceTimersByTime(3_600_000);
-    expect(authors.learn((await fleet.node(name)).credential.bytes).type).toBe("learnt");
-    expect(authors.find(alice.keyId)).toBe(before[0]);
+    expect(actorKeys.learn((await fleet.node(name)).credential.bytes).type).toBe("learnt");
+    expect(actorKeys.find(alice.keyId)).toBe(before[0]);
   }
-  expect(authors.find(bob.keyId)).not.toBe(before[1]);
-  expect(authors.find(bob.keyId)?.actor).toBe(bob.actor);
+  expect(actorKeys.find(bob.keyId)).not.toBe(before[1]);
+  expect(actorKeys.find(bob.keyId)?.actor).toBe(bob.actor);
 });
 
 test("a stored key proves only history once its authority is no longer trusted", async () => {
   const other = await makeFleet();
   const stranger = (await other.node("stranger")).credential;
-  const authors = opened(rowOf(alice), rowOf(stranger));
-  const areFormer = () => [alice, stranger].map(({ keyId }) => authors.find(keyId)?.former);
+  const actorKeys = opened(rowOf(alice), rowOf(stranger));
+  const areFormer = () => [alice, stranger].map(({ keyId }) => actorKeys.find(keyId)?.former);
   expect(areFormer()).toEqual([false, true]);
-  authors.trust(other.authority.cert);
+  actorKeys.trust(other.authority.cert);
   expect(areFormer()).toEqual([true, false]);
 });
 
 test("a damaged row, or one under another key's id, proves nothing until a peer sends the credential", () => {
   for (const bytes of [bob.bytes, alice.bytes.subarray(0, 100), new Uint8Array()]) {
-    const authors = opened([alice.keyId, bytes]);
-    expect(authors.find(alice.keyId)).toBeUndefined();
-    expect(authors.learn(alice.bytes).type).toBe("learnt");
-    expect(authors.find(alice.keyId)?.actor).toBe(alice.actor);
+    const actorKeys = opened([alice.keyId, bytes]);
+    expect(actorKeys.find(alice.keyId)).toBeUndefined();
+    expect(actorKeys.learn(alice.bytes).type).toBe("learnt");
+    expect(actorKeys.find(alice.keyId)?.actor).toBe(alice.actor);
   }
 });
 
 test("a name record keeps the name taken and names the actor, but has no key", () => {
-  const authors = opened([bob.actor, nameRecordOf(bob.bytes, bob.name) as Uint8Array]);
-  expect([authors.hasName("bob"), authors.nameOf(bob.actor)]).toEqual([true, "Bob"]);
-  expect([authors.size, authors.find(bob.keyId)]).toEqual([0, undefined]);
-  expect(authors.learn(bob.bytes).type).toBe("learnt");
+  const actorKeys = opened([bob.actor, nameRecordOf(bob.bytes, bob.name) as Uint8Array]);
+  expect([actorKeys.hasName("bob"), actorKeys.nameOf(bob.actor)]).toEqual([true, "Bob"]);
+  expect([actorKeys.size, actorKeys.find(bob.keyId)]).toEqual([0, undefined]);
+  expect(actorKeys.learn(bob.bytes).type).toBe("learnt");
 });
 
 test("the limit on a certificate's actors counts the stored ones, and no other certificate's", async () => {
@@ -106,14 +106,14 @@ test("the limit on a certificate's actors counts the stored ones, and no other c
     return rowOf(makeCredential(clusterId, bob.certificate, salt));
   });
   const renewed = (await fleet.node("Bob")).credential;
-  const authors = opened(...many, rowOf(renewed));
-  expect(authors.learn(bob.bytes).type).toBe("learnt");
+  const actorKeys = opened(...many, rowOf(renewed));
+  expect(actorKeys.learn(bob.bytes).type).toBe("learnt");
   const further = (of: Credential) =>
     makeCredential(clusterId, of.certificate, Buffer.alloc(16, 9));
-  expect(authors.learn(further(bob).bytes)).toMatchObject({
+  expect(actorKeys.learn(further(bob).bytes)).toMatchObject({
     why: expect.stringContaining("too many"),
   });
-  expect(authors.learn(further(renewed).bytes).type).toBe("learnt");
+  expect(actorKeys.learn(further(renewed).bytes).type).toBe("learnt");
 });
 
 test("whichever byte of a credential changes, its owner is the one that OpenSSL reads", () => {

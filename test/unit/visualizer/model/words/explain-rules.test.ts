@@ -42,7 +42,7 @@ const drawn = fc.record({
   reaches: fc.tuple(fc.boolean(), fc.boolean(), fc.boolean()),
 });
 
-/** Stamps of one author rise, as those of real ones do; those of different authors may be equal. */
+/** Stamps of one actor rise, as those of real ones do; those of different actors may be equal. */
 function history(draws: readonly (typeof drawn extends fc.Arbitrary<infer T> ? T : never)[]): {
   readonly text: string;
   readonly writes: readonly Write[];
@@ -143,7 +143,7 @@ function expected(all: readonly Write[], seen: readonly Write[], column: Column)
     const own = rivals.filter((one) => isAdded(one) && one.node === node);
     const last = latest(own);
     for (const one of own) verdicts.set(idOf(one), one === last ? "counts" : "included");
-    // A later total of an author includes its earlier ones, also those that were not received.
+    // A later total of an actor includes its earlier ones, also those that were not received.
     for (const one of all) {
       if (one.node !== node || one.cl !== life || last === undefined || later(one, last)) continue;
       const cell = one.cells[column] ?? null;

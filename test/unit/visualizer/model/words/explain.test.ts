@@ -144,7 +144,7 @@ describe("explanations", () => {
     expect(told.sentences[0]).toBe("n2 has not received any write of this row.");
   });
 
-  test("a write that another node lacks is called an update where its author had the row", () => {
+  test("a write that another node lacks is called an update where its actor had the row", () => {
     const trace = traceOf(
       commit(1, 0, 1),
       apply(2, 1, 0, 1),

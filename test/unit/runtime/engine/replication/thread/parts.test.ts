@@ -48,7 +48,7 @@ describe("timers", () => {
 });
 
 describe("lag", () => {
-  test("quantiles are of the last minutes, by author and over all; a clock ahead of ours counts as none", () => {
+  test("quantiles are of the last minutes, by actor and over all; a clock ahead of ours counts as none", () => {
     const lags = new LagWindow();
     const other = "cd".repeat(16) as ActorId;
     expect(lags.p99(0)).toBe(0);
@@ -60,13 +60,13 @@ describe("lag", () => {
     expect(quantile([], 0.5)).toBe(0);
   });
 
-  test("hundreds of authors share a fixed number of samples, and a busy one displaces no other", () => {
+  test("hundreds of actors share a fixed number of samples, and a busy one displaces no other", () => {
     const lags = new LagWindow();
-    const authors = Array.from({ length: 800 }, (_, i) => String(i) as ActorId);
+    const actors = Array.from({ length: 800 }, (_, i) => String(i) as ActorId);
     lags.add(0, actor, 7000);
     for (const lagMs of [5000, 10])
-      for (let round = 0; round < samplesShared / authors.length; round++)
-        for (const author of authors) lags.add(0, author, lagMs);
+      for (let round = 0; round < samplesShared / actors.length; round++)
+        for (const actor of actors) lags.add(0, actor, lagMs);
     expect(lags.p99(0)).toBe(0.01);
     expect(lags.quantiles(0, actor).p99).toBe(7);
   });

@@ -20,7 +20,7 @@ const failed = (store: SqliteStore) =>
 afterEach(() => void vi.restoreAllMocks());
 
 /** Five versions of several chunks; version n writes the keys n and n + 10. */
-function author(): SqliteStore {
+function actor(): SqliteStore {
   const store = make("b", schema, { chunkBytes: 64 });
   for (let k = 1; k <= 5; k++)
     sql(store, `INSERT INTO kv VALUES (${k}, zeroblob(99)), (${k + 10}, zeroblob(99))`);
@@ -36,7 +36,7 @@ function failOn(key: number, error = new Error("injected")): void {
 }
 
 test("BK40: a failed version leaves no row, is served to peers, and is retried at the next start", () => {
-  const [from, store, third] = [author(), files.open("a", after(null)), make("c", schema)];
+  const [from, store, third] = [actor(), files.open("a", after(null)), make("c", schema)];
   failOn(13);
   sync(from, store);
   expect([failed(store), rows(store, "kv").length, store.check()]).toEqual([[3], 8, []]);
@@ -49,21 +49,21 @@ test("BK40: a failed version leaves no row, is served to peers, and is retried a
   );
 });
 
-test("BK40, OR05: a version that fails when its table arrives stops only its author's later ones", () => {
+test("BK40, OR05: a version that fails when its table arrives stops only its actor's later ones", () => {
   const other = "CREATE TABLE other (k INTEGER PRIMARY KEY)";
   const store = make("a", [other], after(null));
   const second = make("c", schema);
   sql(second, "INSERT INTO kv VALUES (20, 0)");
-  sync(author(), store);
+  sync(actor(), store);
   sync(second, store);
   failOn(2);
   store.migrate(t0, [other, ...schema]);
-  // The two rows of version 1, and that of the second author.
+  // The two rows of version 1, and that of the second actor.
   expect([failed(store), rows(store, "kv").length, store.check()]).toEqual([[2], 3, []]);
 });
 
 test("BK40: a full disk and two exits quarantine nothing", () => {
-  const from = author();
+  const from = actor();
   const store = make("a", schema, after({ versions: [`${from.actor}/2`], exits: 1 }));
   failOn(2, Object.assign(new Error("full"), { code: "SQLITE_FULL" }));
   expect(() => sync(from, store)).toThrow(/disk is full/);
@@ -73,7 +73,7 @@ test("BK40: a full disk and two exits quarantine nothing", () => {
 });
 
 test("BK40: a version that ended the writer is retried by another release, not by a restart", () => {
-  const from = author();
+  const from = actor();
   let store = files.open("a", after({ versions: [`${from.actor}/2`], exits: 2 }));
   sync(from, store);
   store.close();
@@ -87,7 +87,7 @@ test("BK40: a version that ended the writer is retried by another release, not b
 });
 
 test("BK40: a node can be built from a snapshot that holds a failed version", async () => {
-  const [from, store, into] = [author(), make("a", schema, after(null)), make("c", schema)];
+  const [from, store, into] = [actor(), make("a", schema, after(null)), make("c", schema)];
   failOn(4);
   sync(from, store);
   store.fold();

@@ -26,7 +26,7 @@ describe("odd values of an earlier version", () => {
     return files.open(letter, { path });
   }
 
-  test("CR14, BK29: become equal on their author and on its peers, which merge what they had quarantined", () => {
+  test("CR14, BK29: become equal on their actor and on its peers, which merge what they had quarantined", () => {
     const [writer, peer] = [openOld("writer", "a"), openOld("peer", "b")];
     const counts = [1, 0, 12, 2, -2, 2n ** 63n - 1n, 7, 6];
     const least = -(2n ** 63n);

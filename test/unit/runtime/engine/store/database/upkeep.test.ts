@@ -27,7 +27,7 @@ const headOf = (store: SqliteStore, letter: string) =>
 describe("a backup", () => {
   const files = storeFiles(schema);
 
-  test("BK31: is a point-in-time copy, and continues as another node under a fresh author", () => {
+  test("BK31: is a point-in-time copy, and continues as another node under a fresh actor", () => {
     const store = files.open("a");
     fill(store, 1, 30);
     const [state, holdings] = [fullState(store), store.holdings()];
@@ -49,7 +49,7 @@ describe("a backup", () => {
     expect(copy.check()).toEqual([]);
   });
 
-  test("BK32: is the same node under a fresh author when it is put back in place", () => {
+  test("BK32: is the same node under a fresh actor when it is put back in place", () => {
     const store = files.open("a");
     store.saveEpoch(7);
     fill(store, 1, 5);
@@ -138,7 +138,7 @@ describe("a plain copy of the file", () => {
     return files.path(to);
   };
 
-  test("BK35: continues under a fresh author, and the original is unaffected", () => {
+  test("BK35: continues under a fresh actor, and the original is unaffected", () => {
     const store = files.open("a");
     fill(store, 1, 3);
     store.close();
@@ -187,7 +187,7 @@ describe("a power loss", () => {
   const boots = (bootId: string, letter: string, synchronous?: "normal") =>
     files.open(letter, { bootId, ...(synchronous === undefined ? {} : { synchronous }) });
 
-  test("BK32: takes a fresh author when commits may have been lost with it", () => {
+  test("BK32: takes a fresh actor when commits may have been lost with it", () => {
     const store = boots("monday", "a", "normal");
     fill(store, 1, 3);
     store.abandon();

@@ -56,10 +56,10 @@ function held(store: SqliteStore): unknown {
   return { versions, gaps };
 }
 
-test("BK22: Corrosion clients read each author's last version and gaps, after any deliveries", () => {
-  const authors = ["b", "c"].map((letter) => written(others(letter, schema), 12));
-  expect(authors.some((chunks) => chunks.some(({ count }) => count > 1))).toBe(true);
-  const chunks = authors.flat();
+test("BK22: Corrosion clients read each actor's last version and gaps, after any deliveries", () => {
+  const actors = ["b", "c"].map((letter) => written(others(letter, schema), 12));
+  expect(actors.some((chunks) => chunks.some(({ count }) => count > 1))).toBe(true);
+  const chunks = actors.flat();
   const step = fc.oneof(
     { weight: 6, arbitrary: fc.nat(chunks.length - 1) },
     fc.constantFrom("write" as const, "fold" as const, "restart" as const),

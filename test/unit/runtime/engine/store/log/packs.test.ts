@@ -112,7 +112,7 @@ describe("small versions of the log", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("CR12: of several authors lie together, and rows that stem from them are merged and repaired", () => {
+  test("CR12: of several actors lie together, and rows that stem from them are merged and repaired", () => {
     const [a, b, c] = ["a", "b", "c"].map((letter) => open(letter, schema, { versionsPerPack: 3 }));
     if (a === undefined || b === undefined || c === undefined) throw new Error("three stores");
     for (let round = 0; round < 5; round++) {

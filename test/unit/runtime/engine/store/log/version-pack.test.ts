@@ -10,7 +10,7 @@ import {
 /** How a version differs from the one before. */
 const step = fc.record({
   ids: fc.integer({ min: 1, max: 3 }),
-  author: fc.constantFrom(null, null, null, 7, 9),
+  actorNumber: fc.constantFrom(null, null, null, 7, 9),
   versions: fc.integer({ min: -2, max: 400 }),
   inStep: fc.boolean(),
   ms: fc.integer({ min: -3, max: 1000 }),
@@ -28,7 +28,7 @@ describe("a pack of versions", () => {
         let [id, actor, version, ms, end] = [5, 3, 1000, 1_780_000_000_000, 0];
         for (const {
           ids,
-          author,
+          actorNumber,
           versions: later,
           inStep,
           counter,
@@ -38,7 +38,7 @@ describe("a pack of versions", () => {
           ...by
         } of steps) {
           id += ids;
-          actor = author ?? actor;
+          actor = actorNumber ?? actor;
           version += inStep ? ids : later;
           ms += by.ms;
           versions.push({ id, actor, version, ms, counter, at: end + gap, size, sealSize });

@@ -29,7 +29,7 @@ describe("canary tables", () => {
     return outcome.chunks;
   };
 
-  test("CN01, OR05: canary nodes apply a version, and all others hold it back with its author's later ones of the same tables", () => {
+  test("CN01, OR05: canary nodes apply a version, and all others hold it back with its actor's later ones of the same tables", () => {
     const [a, b, c] = [open("a"), open("b"), open("c")];
     const old = sql(c, "INSERT INTO kv VALUES ('old', '1')");
     a.receive(t0, old, []);
@@ -128,8 +128,8 @@ describe("canary tables", () => {
       ["soon", t0 + 20_000],
       ["next year", t0 + 3e10],
     ] as const) {
-      const author = k === "soon" ? a : open("c");
-      const outcome = author.commit(ms, [["insert", "kv", { k }]]);
+      const actor = k === "soon" ? a : open("c");
+      const outcome = actor.commit(ms, [["insert", "kv", { k }]]);
       if (outcome.type === "committed") b.receive(t0, outcome.chunks, []);
     }
     expect(rows(b, "kv")).toEqual([["next year", null]]);

@@ -116,7 +116,7 @@ test("CR31: concurrent writes are served until one write includes them", () => {
   expect(served()).toBe(before - 1);
 });
 
-test("CR31: a rebuilt node carries over the siblings of several authors", () => {
+test("CR31: a rebuilt node carries over the siblings of several actors", () => {
   const [a, b, c] = [...pair(), open("c", [table])];
   sql(a, put("a"));
   agree(a, b, c);

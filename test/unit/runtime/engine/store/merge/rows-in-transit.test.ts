@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { rebuild } from "../../../../../../runtime/engine/writer/rebuild/build-store.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import type { Chunk } from "../../../../../../core/node/store.ts";
-import { deliver } from "../../../../../contract/authors.ts";
+import { deliver } from "../../../../../contract/actors.ts";
 import { fullState, rows, sql, storeMaker, t0 } from "../stores.ts";
 
 const columns = "k INTEGER PRIMARY KEY, n INTEGER NOT NULL DEFAULT 0, c INTEGER, d INTEGER";
@@ -19,18 +19,18 @@ const thresholds = { mergeChanges: 3, stageBatchBytes: 1, snapshotVerifyBytes: 1
 const rowsPerVersion = 5;
 
 /** @returns the versions of the updates, which overwrite all of the inserts */
-function overwriteInserts(author: SqliteStore, count: number): Chunk[] {
+function overwriteInserts(actor: SqliteStore, count: number): Chunk[] {
   const values = Array.from({ length: count }, (_, k) => `(${k}, ${k + 1}, 0, 0)`);
-  sql(author, `INSERT INTO t VALUES ${values.join(", ")}`);
+  sql(actor, `INSERT INTO t VALUES ${values.join(", ")}`);
   const updateAll = (change: string): Chunk[] =>
     Array.from({ length: count / rowsPerVersion }, (_, i) =>
-      sql(author, `UPDATE t SET ${change} WHERE k / ${rowsPerVersion} = ${i}`),
+      sql(actor, `UPDATE t SET ${change} WHERE k / ${rowsPerVersion} = ${i}`),
     ).flat();
   // The unique column is written in the middle, since a snapshot's versions are read from the newest down.
   return ["c = 1", "n = -n", "d = 1"].flatMap(updateAll);
 }
 
-type Way = (author: SqliteStore, store: SqliteStore, updates: Chunk[]) => unknown;
+type Way = (actor: SqliteStore, store: SqliteStore, updates: Chunk[]) => unknown;
 
 const ways: Record<string, Way> = {
   "in one call": ({ actor }, store, updates) =>
@@ -40,9 +40,9 @@ const ways: Record<string, Way> = {
     deliver(store, updates);
     deliver(store, [], { overwritten: [{ actor, from: 1, to: 1 }], vouched });
   },
-  "from a snapshot": (author, store) => {
-    author.fold();
-    return rebuild(author, store, () => Promise.resolve(null));
+  "from a snapshot": (actor, store) => {
+    actor.fold();
+    return rebuild(actor, store, () => Promise.resolve(null));
   },
 };
 
@@ -55,10 +55,10 @@ describe.each(Object.entries(ways))("versions that are merged %s", (_, merge) =>
       ...terms.map((term, i) => `CREATE UNIQUE INDEX u${i} ON t (${term})`),
     ];
     const workFor = async (count: number): Promise<number> => {
-      const [author, store] = [open("a", schema), open("b", schema, { thresholds })];
-      await merge(author, store, overwriteInserts(author, count));
-      expect(rows(store, "t")).toEqual(rows(author, "t"));
-      expect([fullState(store), store.check()]).toEqual([fullState(author), []]);
+      const [actor, store] = [open("a", schema), open("b", schema, { thresholds })];
+      await merge(actor, store, overwriteInserts(actor, count));
+      expect(rows(store, "t")).toEqual(rows(actor, "t"));
+      expect([fullState(store), store.check()]).toEqual([fullState(actor), []]);
       return store.engine.db.prepare("SELECT total_changes()").pluck().get() as number;
     };
     expect((await workFor(400)) / (await workFor(100))).toBeLessThan(6);

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { carryOver } from "../../../../../../core/rejoin/carry-over.ts";
 import { VoidVersions } from "../../../../../../core/revoke/void-versions.ts";
 import { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
-import { alice, bob, carol, deliver, dora, rows, t0 } from "../../../../../contract/authors.ts";
+import { alice, bob, carol, deliver, dora, rows, t0 } from "../../../../../contract/actors.ts";
 import { testFolder } from "../../../../../support/folders.ts";
 import { ask, sql } from "../stores.ts";
 
@@ -21,20 +21,20 @@ function open(actor: typeof alice, path = ":memory:") {
 
 /** A store that has all of Bob's versions staged, except the first, which is overwritten. */
 function behindMarker(path: string) {
-  const author = open(bob);
-  sql(author, "INSERT INTO kv VALUES ('gone', '', 0)");
+  const actor = open(bob);
+  sql(actor, "INSERT INTO kv VALUES ('gone', '', 0)");
   const later = Array.from({ length: 30 }, (_, i) =>
-    sql(author, `INSERT INTO kv VALUES (${i}, hex(randomblob(2000)), 0)`),
+    sql(actor, `INSERT INTO kv VALUES (${i}, hex(randomblob(2000)), 0)`),
   );
   const store = open(alice, path);
-  deliver(store, [...later.flat(), ...sql(author, "DELETE FROM kv WHERE k = 'gone'")]);
+  deliver(store, [...later.flat(), ...sql(actor, "DELETE FROM kv WHERE k = 'gone'")]);
   const all = [{ actor: bob, from: 1, to: 32 }];
-  return { author, store, release: { overwritten: all, vouched: all } };
+  return { actor, store, release: { overwritten: all, vouched: all } };
 }
 
 test("OR04: staged versions survive a crash, and a program that reads the file sees them appear at once", () => {
   const path = join(testFolder(), "a.db");
-  const { author, store: before, release } = behindMarker(path);
+  const { actor, store: before, release } = behindMarker(path);
   before.abandon();
   const store = open(alice, path);
   const reader = new Database(path, { readonly: true });
@@ -43,12 +43,12 @@ test("OR04: staged versions survive a crash, and a program that reads the file s
   store.onChanges(() => void seen.push(reader.prepare("SELECT count(*) FROM kv").pluck().get()));
   deliver(store, [], release);
   expect(seen).toEqual([30]);
-  expect(store.summary()).toEqual(author.summary());
+  expect(store.summary()).toEqual(actor.summary());
   expect([store.check(), ask(store, "SELECT * FROM patina_stage")]).toEqual([[], []]);
 });
 
 test("OR04: if the disk fills at any point of their transaction, no staged version shows and none is lost", () => {
-  const { author, store, release } = behindMarker(join(testFolder(), "a.db"));
+  const { actor, store, release } = behindMarker(join(testFolder(), "a.db"));
   const { db } = store.engine;
   let failures = 0;
   for (let pages = db.pragma("page_count", { simple: true }) as number; ; pages += 5) {
@@ -63,14 +63,14 @@ test("OR04: if the disk fills at any point of their transaction, no staged versi
     }
   }
   expect(failures).toBeGreaterThan(3);
-  expect([store.summary(), store.check()]).toEqual([author.summary(), []]);
+  expect([store.summary(), store.check()]).toEqual([actor.summary(), []]);
 });
 
-test("the versions of several authors leave the stage in one transaction", () => {
+test("the versions of several actors leave the stage in one transaction", () => {
   const store = open(alice);
-  const authors = [bob, carol, dora].map((actor) => open(actor));
-  const firsts = authors.flatMap((one, i) => sql(one, `INSERT INTO kv VALUES (${i}, '', 0)`));
-  const seconds = authors.flatMap((one) => sql(one, "UPDATE kv SET v = 'changed'"));
+  const actors = [bob, carol, dora].map((actor) => open(actor));
+  const firsts = actors.flatMap((one, i) => sql(one, `INSERT INTO kv VALUES (${i}, '', 0)`));
+  const seconds = actors.flatMap((one) => sql(one, "UPDATE kv SET v = 'changed'"));
   deliver(store, seconds);
   const transactions = vi.spyOn(store.engine, "inTransaction");
   deliver(store, firsts);
@@ -79,14 +79,14 @@ test("the versions of several authors leave the stage in one transaction", () =>
 });
 
 test("OR06: abandoned writes are listed once with their values, until they are applied after all", () => {
-  const author = open(bob);
+  const actor = open(bob);
   const store = open(alice);
-  const lost = sql(author, "INSERT INTO kv VALUES ('a', 'draft', 1)");
+  const lost = sql(actor, "INSERT INTO kv VALUES ('a', 'draft', 1)");
   const later = [
     "UPDATE kv SET v = 'final', n = n + 2",
     "INSERT INTO kv VALUES ('b', 'new', 5)",
     "DELETE FROM kv WHERE k = 'a'",
-  ].flatMap((statement) => sql(author, statement));
+  ].flatMap((statement) => sql(actor, statement));
   deliver(store, later, { abandoned: [bob] });
   deliver(store, later, { abandoned: [bob] });
   store.unlistApplied();
@@ -109,7 +109,7 @@ test("RV05, OR02: a rebuild lists an update of a row whose insert is void, and k
   sql(tainted, "INSERT INTO kv VALUES ('before', '', 0)");
   sql(tainted, "UPDATE kv SET v = 'seen' WHERE k = 'stolen'");
   sql(tainted, "INSERT INTO kv VALUES ('after', '', 0)");
-  const cut = { name: "c", generation: 1, atMs: t0, region: "", authors: [carol], kept: [] };
+  const cut = { name: "c", generation: 1, atMs: t0, region: "", actors: [carol], kept: [] };
   const voided = new VoidVersions(
     [cut],
     () => undefined,
@@ -122,11 +122,11 @@ test("RV05, OR02: a rebuild lists an update of a row whose insert is void, and k
 });
 
 test("OR06: a rebuild applies the snapshot's staged versions that waited for one that it carries over", () => {
-  const author = open(carol);
+  const actor = open(carol);
   const former = open(bob);
   const snapshot = open(alice);
-  deliver(former, sql(author, "INSERT INTO kv VALUES ('first', '', 0)"));
-  deliver(snapshot, sql(author, "INSERT INTO kv VALUES ('second', '', 0)"));
+  deliver(former, sql(actor, "INSERT INTO kv VALUES ('first', '', 0)"));
+  deliver(snapshot, sql(actor, "INSERT INTO kv VALUES ('second', '', 0)"));
   carryOver(former, snapshot, t0);
   expect(rows(snapshot).map(([key]) => key)).toEqual(["first", "second"]);
   expect(snapshot.gate.staged()).toEqual([]);

@@ -9,7 +9,7 @@ import { writeUnseen } from "../../../../../../core/rejoin/write-unseen.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
 import { testFolder } from "../../../../../support/folders.ts";
 import { ask, fullState, sql, sync } from "../stores.ts";
-import { deliver } from "../../../../../contract/authors.ts";
+import { deliver } from "../../../../../contract/actors.ts";
 import { undoNext } from "../../../../../support/undo-next.ts";
 
 const destructive = { destructive: true };

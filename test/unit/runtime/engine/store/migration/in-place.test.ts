@@ -6,7 +6,7 @@ import type { Backfill } from "../../../../../../runtime/engine/store/migration/
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
 import { ask, fullState, sql, storeMaker, sync, trySql } from "../stores.ts";
-import { deliver } from "../../../../../contract/authors.ts";
+import { deliver } from "../../../../../contract/actors.ts";
 
 const open = storeMaker();
 /** A table that is rewritten gets another number. */

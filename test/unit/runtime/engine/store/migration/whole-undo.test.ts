@@ -68,8 +68,8 @@ describe.each([
     },
   );
 
-  test.each(["its author", "a node that has more"])(
-    "SC18: by %s restores writes that had not reached the author",
+  test.each(["its actor", "a node that has more"])(
+    "SC18: by %s restores writes that had not reached the actor",
     (who) => {
       const [a, b, c] = cluster(t);
       sql(a.sqlite, "INSERT INTO t VALUES (1, 'a', ''), (2, 'b', ''), (3, 'c', '')");
@@ -82,7 +82,7 @@ describe.each([
       );
       apply(a, next);
       meet(a, b, c);
-      const node = who === "its author" ? a : b;
+      const node = who === "its actor" ? a : b;
       undoNext(node, destructive);
       sql(node.sqlite, "UPDATE t SET w = 'since' WHERE id = 3");
       expect(rowsOn(a, b, c)).toEqual([

@@ -32,14 +32,14 @@ function write(
 }
 
 /** Runs each statement for three rows. @returns the costs of the last run, when all is compiled */
-async function costsOf(...statements: string[]): Promise<{ author?: Cost; receiver?: Cost }> {
-  const author = await opened("a");
+async function costsOf(...statements: string[]): Promise<{ actor?: Cost; receiver?: Cost }> {
+  const actor = await opened("a");
   const receiver = await opened("b");
-  const costs: { author?: Cost; receiver?: Cost } = {};
+  const costs: { actor?: Cost; receiver?: Cost } = {};
   for (const sql of statements) {
     for (const id of [1, 2, 3]) {
-      costs.author = await write(author, sql, id);
-      const chunks = author.sent.find((one) => one.type === "committed")?.versions[0]?.chunks ?? [];
+      costs.actor = await write(actor, sql, id);
+      const chunks = actor.sent.find((one) => one.type === "committed")?.versions[0]?.chunks ?? [];
       const request = { type: "receive", via: "gossip", chunks, overwritten: [] } as const;
       costs.receiver = await receiver.fromNode({ type: "protocol", request });
     }
@@ -50,9 +50,9 @@ async function costsOf(...statements: string[]): Promise<{ author?: Cost; receiv
 const upkeep = (writer: CountedWriter, dirty: boolean): Promise<Cost> =>
   writer.fromNode({ type: "upkeep", dirty, isCutOff: false });
 
-test("a lone insert takes six statements at its author, and five at a receiver", async () => {
+test("a lone insert takes six statements at its actor, and five at a receiver", async () => {
   expect(await costsOf(insert)).toEqual({
-    author: {
+    actor: {
       statements: [
         "BEGIN IMMEDIATE",
         "PRAGMA schema_version",
@@ -83,9 +83,9 @@ test("a lone insert takes six statements at its author, and five at a receiver",
 test.each(["UPDATE t SET v = 'new' WHERE id = ?", "DELETE FROM t WHERE id = ?"])(
   "a change of a recent row costs no more: %s",
   async (sql) => {
-    const { author, receiver } = await costsOf(insert, sql);
-    expect(author?.statements).toHaveLength(6);
-    expect(author).toMatchObject({ compiled: 0, pages: 3, messages: ["group", "committed"] });
+    const { actor, receiver } = await costsOf(insert, sql);
+    expect(actor?.statements).toHaveLength(6);
+    expect(actor).toMatchObject({ compiled: 0, pages: 3, messages: ["group", "committed"] });
     expect(receiver?.statements).toHaveLength(5);
     expect(receiver).toMatchObject({ compiled: 0, pages: 2, messages: ["protocol"] });
   },

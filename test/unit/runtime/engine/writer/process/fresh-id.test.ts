@@ -1,4 +1,4 @@
-/** A node whose file has another author than its certificate allows goes on as a fresh one, and says why. */
+/** A node whose file has another actor than its certificate allows goes on as a fresh one, and says why. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -32,13 +32,13 @@ test("a key reused with another request is refused, and with the same request ge
   expect(table.answerOf({ key: "k", print: print("A") })).toEqual(result);
 });
 
-test("AU01: stored answers survive a change of author and a restart", () => {
+test("AU01: stored answers survive a change of actor and a restart", () => {
   const table = new OutcomeTable(new Database(":memory:"), dayMs);
-  const [a, b] = ["a", "b"].map((author) => ({ author, version: 0 }));
+  const [a, b] = ["a", "b"].map((actor) => ({ actor, version: 0 }));
   const key = (of: string) => ({ key: of, print: print("A") });
   table.write(0, 0, { own: 6, regional: a ?? null }, key("shared"), result);
   table.write(1, 0, { own: 7, regional: a ?? null }, key("regional"), result);
-  const regional = { ...result, version: 1, author: "a" };
+  const regional = { ...result, version: 1, actor: "a" };
   table.change("regional", regional);
   table.committed({ own: 0, regional: b ?? null });
   expect(table.answerOf(key("shared"))).toEqual({ ...result, version: 7 });

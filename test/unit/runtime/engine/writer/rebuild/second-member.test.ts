@@ -16,7 +16,7 @@ import { openStoreFile } from "../../../../../../runtime/engine/store/open-file.
 import { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import type { ReceivedSnapshot } from "../../../../../../runtime/engine/writer/rebuild/peer-file.ts";
 import { verifySnapshot } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
-import { fullState, sync, t0 } from "../../../../../contract/authors.ts";
+import { fullState, sync, t0 } from "../../../../../contract/actors.ts";
 import { testFolder } from "../../../../../support/folders.ts";
 import { clusterId, type Fleet, makeFleet, type SigningNode } from "../../security/fleet.ts";
 
@@ -120,7 +120,7 @@ class World {
   }
 }
 
-test("CT10: unsigned rows are taken from their author, and from the sole other member", async () => {
+test("CT10: unsigned rows are taken from their actor, and from the sole other member", async () => {
   const world = new World();
   expect(await world.verify(world.snapshot("a"))).toEqual({
     type: "unconfirmed",

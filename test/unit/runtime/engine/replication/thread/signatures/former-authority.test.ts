@@ -1,4 +1,4 @@
-/** What was signed under an authority that has been replaced stays, and nothing is added to it behind its author's back. */
+/** What was signed under an authority that has been replaced stays, and nothing is added to it behind its actor's back. */
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import type { Chunk } from "../../../../../../../core/node/store.ts";
 import { encodePush } from "../../../../../../../core/wire/gossip-messages.ts";
@@ -21,9 +21,9 @@ beforeEach(async () => {
 });
 
 const push = (chunk: Chunk) => encodePush(chunk, 1);
-const holding = (author: SigningNode, head: number) => ({
-  known: [author],
-  heads: new Map([[author.actor, head]]),
+const holding = (actor: SigningNode, head: number) => ({
+  known: [actor],
+  heads: new Map([[actor.actor, head]]),
 });
 
 describe("after the authority was replaced", () => {
@@ -62,7 +62,7 @@ describe("after the authority was replaced", () => {
     ]);
   });
 
-  test("one member alone cannot extend an author's history; the author or a second member can", async () => {
+  test("one member alone cannot extend an actor's history; the actor or a second member can", async () => {
     const host = hostOf(now, holding(mallory, 2));
     const [past, , further, last] = mallory.write(4) as [Chunk, Chunk, Chunk, Chunk];
     const { sealing, delivered, rejected, settled } = host;
@@ -85,7 +85,7 @@ describe("after the authority was replaced", () => {
     expect(delivered).toEqual([past, further, further, last].map(push));
   });
 
-  test("one member cannot start the history of an unknown author once the node has caught up", async () => {
+  test("one member cannot start the history of an unknown actor once the node has caught up", async () => {
     const host = hostOf(now);
     const [first, second] = mallory.write(2) as [Chunk, Chunk];
     host.sealing.message(peer, "gossip", push(first));
@@ -98,7 +98,7 @@ describe("after the authority was replaced", () => {
     expect(host.delivered).toEqual([push(first)]);
   });
 
-  test("its own node vouches for what an author wrote", async () => {
+  test("its own node vouches for what an actor wrote", async () => {
     const host = hostOf(now, holding(alice, 1));
     host.up.add(alice.actor);
     const further = alice.write(2)[1] as Chunk;
@@ -107,7 +107,7 @@ describe("after the authority was replaced", () => {
     expect(host.delivered).toEqual([push(further)]);
   });
 
-  test("if the author is gone, a single member's version is accepted after a while", async () => {
+  test("if the actor is gone, a single member's version is accepted after a while", async () => {
     const host = hostOf(now, holding(mallory, 1));
     const further = mallory.write(2)[1] as Chunk;
     const offer = async (): Promise<number> => {

@@ -124,7 +124,7 @@ describe("the gate", () => {
     expect(sealing.stats().signatures).toBeLessThan(20);
   });
 
-  test("one signature proves the versions of an author that arrive together, but no forged one after them", async () => {
+  test("one signature proves the versions of an actor that arrive together, but no forged one after them", async () => {
     const { sealing, delivered, settled } = host([alice, bob]);
     const written = alice.write(3).map(push);
     for (const bytes of written) sealing.message(peer, "gossip", bytes);
@@ -264,14 +264,14 @@ describe("keys", () => {
 
   test("more unknown keys than one question holds are all asked for at once", async () => {
     const names = Array.from({ length: maxKeysAsked + 1 }, (_, i) => `n${i}`);
-    const authors = await Promise.all(names.map((name) => fleet.node(name)));
-    const [here, there] = [host([]), host(authors)];
+    const actorKeys = await Promise.all(names.map((name) => fleet.node(name)));
+    const [here, there] = [host([]), host(actorKeys)];
     here.sealing.message(
       peer,
       "sync",
       encodeChunks(
         1,
-        authors.flatMap((node) => node.write(1)),
+        actorKeys.flatMap((node) => node.write(1)),
       ),
     );
     await expect.poll(() => here.sent.length, { interval: 20 }).toBeGreaterThan(0);
@@ -341,7 +341,7 @@ describe("markers", () => {
     expect(delivered.map(believed)).toEqual([[], [[5, 9]]]);
   });
 
-  test("an author is believed at once about its own versions, and another known member is not", async () => {
+  test("an actor is believed at once about its own versions, and another known member is not", async () => {
     const { sealing, delivered, settled } = host([alice, bob]);
     sealing.message({ ...peer, name: "alice" }, "sync", done(1, 4));
     await settled();

@@ -1,18 +1,18 @@
-/** Finds the member behind an author id, for the machines that decide how long to wait for its versions. */
+/** Finds the member behind an actor id, for the machines that decide how long to wait for its versions. */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Collector } from "../collect/collector.ts";
 import type { Membership } from "../swim/membership.ts";
-import type { Authors } from "../sync/stalls.ts";
+import type { Actors } from "../sync/stalls.ts";
 import type { Now } from "./event.ts";
 import { nodePrefixOf } from "./region.ts";
 import type { ActorLedger } from "../sync/actor-ledger.ts";
 
-export class KnownAuthors implements Authors {
+export class KnownActors implements Actors {
   /** Null while the replica is being put together. */
   collector: Collector | null = null;
   readonly #membership: Membership;
-  /** The answers since the members last changed. Few authors are asked about, but often. */
-  readonly #found = new Map<ActorId, ReturnType<Authors["memberOf"]>>();
+  /** The answers since the members last changed. Few actors are asked about, but often. */
+  readonly #found = new Map<ActorId, ReturnType<Actors["memberOf"]>>();
 
   constructor(membership: Membership) {
     this.#membership = membership;
@@ -22,7 +22,7 @@ export class KnownAuthors implements Authors {
     if (this.#found.size > 0) this.#found.clear();
   }
 
-  memberOf(actor: ActorId): ReturnType<Authors["memberOf"]> {
+  memberOf(actor: ActorId): ReturnType<Actors["memberOf"]> {
     if (!this.#found.has(actor)) {
       const self = this.#membership.identity.address;
       const prefix = nodePrefixOf(actor);
@@ -39,9 +39,9 @@ export class KnownAuthors implements Authors {
     return this.#membership.identityOf(member)?.epoch;
   }
 
-  /** How many of an author's versions are known to be missing. The rest of one that was lost with it will never come. */
-  behind(now: Now, author: ActorLedger): number {
-    const { actor, behind, held, partialCount, staged } = author;
+  /** How many of an actor's versions are known to be missing. The rest of one that was lost with it will never come. */
+  behind(now: Now, versions: ActorLedger): number {
+    const { actor, behind, held, partialCount, staged } = versions;
     if (partialCount === 0 || staged?.isEmpty === false) return behind;
     const isGone = (this.memberOf(actor)?.state ?? "left") === "left" && !this.awaitsMember(now);
     return isGone ? (held.max ?? 0) - held.count : behind;

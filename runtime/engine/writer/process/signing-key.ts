@@ -93,7 +93,7 @@ export function takeFreshActor(store: SqliteStore, signing: SigningKey | null): 
 }
 
 /**
- * With equal stamps the larger actor wins. A larger actor makes rewritten changes replace the former author's, so all
+ * With equal stamps the larger actor wins. A larger actor makes rewritten changes replace the former actor's, so all
  * nodes end with the same rows. If a few draws find none, row repair fixes the difference.
  */
 function largerThan<T>(former: ActorId, draw: () => T, actorOfIt: (drawn: T) => string): T {
@@ -134,11 +134,11 @@ export function sealsOf(store: SqliteStore, signing: SigningKey): SealOf {
     (bytes) => ownerOf(signing.clusterId, bytes) ?? [],
   );
   const signers = new Map<ActorId, Signer>();
-  return (author) => {
-    if (store.engine.isOwn({ actor: author })) return (chunk) => store.sealed(chunk);
-    const isAuthor = ({ actor }: Owner): boolean =>
-      actor === author || store.engine.region.authorOf(actor) === author;
-    const actor = owners.find((one) => one.name === name && isAuthor(one))?.actor;
+  return (signer) => {
+    if (store.engine.isOwn({ actor: signer })) return (chunk) => store.sealed(chunk);
+    const isActor = ({ actor }: Owner): boolean =>
+      actor === signer || store.engine.region.actorOf(actor) === signer;
+    const actor = owners.find((one) => one.name === name && isActor(one))?.actor;
     if (actor === undefined) return null;
     if (!signers.has(actor)) {
       const own = ownership(store, actor, signing, certificate);

@@ -49,7 +49,7 @@ interface Parts {
   readonly own: OwnVersions;
 }
 
-export class SchemaAuthor {
+export class SchemaWriter {
   readonly #store: ChangingStore;
   readonly #engine: Engine;
   readonly #tables: TableChanges;

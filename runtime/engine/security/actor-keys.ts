@@ -1,5 +1,5 @@
 /**
- * The known authors' keys: credentials verified against the cluster's authority, and those that an asked peer vouched
+ * The known actors' keys: credentials verified against the cluster's authority, and those that an asked peer vouched
  * for. A stored credential is parsed and verified when a version needs its key, and not before.
  */
 import type { KeyObject, X509Certificate } from "node:crypto";
@@ -21,7 +21,7 @@ const maxFormerCredentials = 32_768;
 /** A verified key is kept for at least this long after its last use. */
 const keyKeptMs = 600_000;
 
-export interface Author {
+export interface ActorKey {
   readonly actor: ActorId;
   readonly name: string;
   readonly publicKey: KeyObject;
@@ -39,7 +39,7 @@ export type Learnt =
   | { readonly type: "known"; readonly credential: Credential }
   | { readonly type: "refused"; readonly why: string };
 
-export interface AuthorsOptions {
+export interface ActorKeysOptions {
   readonly clusterId: number;
   /** The cluster's name, as written in its certificates. */
   readonly cluster: string;
@@ -49,20 +49,20 @@ export interface AuthorsOptions {
   readonly stored?: Uint8Array | undefined;
 }
 
-export class Authors {
+export class ActorKeys {
   readonly #clusterId: number;
   readonly #cluster: string;
   #ca: string;
   #authorities: readonly X509Certificate[];
   readonly #index: CredentialIndex;
   /** The verified keys, in two generations: the younger becomes the older when it has reached `keyKeptMs`. */
-  #young = new Map<string, Author>();
-  #old = new Map<string, Author>();
+  #young = new Map<string, ActorKey>();
+  #old = new Map<string, ActorKey>();
   #youngSinceMs = performance.now();
   /** The ids of the keys that count against each limit, by `limitOf`. Only limits that may be reached are here. */
   readonly #counted = new Map<string, Set<string>>();
 
-  constructor({ clusterId, cluster, ca, stored = new Uint8Array() }: AuthorsOptions) {
+  constructor({ clusterId, cluster, ca, stored = new Uint8Array() }: ActorKeysOptions) {
     this.#clusterId = clusterId;
     this.#cluster = cluster;
     this.#ca = ca;
@@ -82,10 +82,10 @@ export class Authors {
     return this.#index.size;
   }
 
-  /** The authors that have a known key from a former authority. Verifies all credentials. */
+  /** The actors that have a known key from a former authority. Verifies all credentials. */
   get withPast(): ReadonlySet<ActorId> {
-    const authors = Array.from(this.#index.keyIds(), (keyId) => this.find(keyId));
-    return new Set(authors.flatMap((author) => (author?.former === true ? author.actor : [])));
+    const actorKeys = Array.from(this.#index.keyIds(), (keyId) => this.find(keyId));
+    return new Set(actorKeys.flatMap((actor) => (actor?.former === true ? actor.actor : [])));
   }
 
   /** Ignores case, as DNS does. */
@@ -93,16 +93,16 @@ export class Authors {
     return this.#index.keysOf(name) !== undefined;
   }
 
-  find(keyId: string): Author | undefined {
+  find(keyId: string): ActorKey | undefined {
     const young = this.#young.get(keyId);
     if (young !== undefined) return young;
     const old = this.#old.get(keyId);
     if (old !== undefined) return this.#keep(keyId, old);
     const stored = this.#verifyStored(keyId);
-    return stored === null ? undefined : this.#keep(keyId, authorOf(stored));
+    return stored === null ? undefined : this.#keep(keyId, actorOf(stored));
   }
 
-  /** The name of the node that writes as this author, regional or not. */
+  /** The name of the node that writes as this actor, regional or not. */
   nameOf(actor: ActorId): string | undefined {
     return this.#index.nameOf(actor);
   }
@@ -187,20 +187,20 @@ export class Authors {
     const { keyId, bytes } = verified.credential;
     this.#index.set(keyId, bytes);
     this.#counted.get(limitOf(verified))?.add(keyId);
-    this.#keep(keyId, authorOf(verified));
+    this.#keep(keyId, actorOf(verified));
   }
 
-  #keep(keyId: string, author: Author): Author {
+  #keep(keyId: string, actor: ActorKey): ActorKey {
     const nowMs = performance.now();
     if (nowMs - this.#youngSinceMs >= keyKeptMs)
       [this.#old, this.#young, this.#youngSinceMs] = [this.#young, new Map(), nowMs];
-    this.#young.set(keyId, author);
-    return author;
+    this.#young.set(keyId, actor);
+    return actor;
   }
 }
 
 /** Without the parsed certificate, which takes many times the memory of the key. */
-function authorOf({ credential: { actor, name, publicKey }, former }: Verified): Author {
+function actorOf({ credential: { actor, name, publicKey }, former }: Verified): ActorKey {
   return { actor, name, publicKey, former };
 }
 

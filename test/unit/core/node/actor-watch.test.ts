@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import {
   askForMs,
-  type AuthorDoubt,
-  AuthorWatch,
+  type ActorDoubt,
+  ActorWatch,
   knownForMs,
   type Others,
-} from "../../../../core/node/author-watch.ts";
+} from "../../../../core/node/actor-watch.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Effect, Now } from "../../../../core/node/event.ts";
 import type { Identity } from "../../../../core/swim/identity.ts";
@@ -18,7 +18,7 @@ const peer = identity("peer").address;
 const fresh = identity("fresh").actor;
 
 /** A watch whose members and peers the test plays. */
-function watching(doubt: AuthorDoubt, alone = false) {
+function watching(doubt: ActorDoubt, alone = false) {
   const members: Member[] = [];
   const renamed: ActorId[] = [];
   const others = {
@@ -27,10 +27,10 @@ function watching(doubt: AuthorDoubt, alone = false) {
     rename: (_: Now, actor: ActorId) => void renamed.push(actor),
   };
   const books = new Ledger([{ actor: self.actor, head: 4, gaps: [], partial: [] }]);
-  const watch = new AuthorWatch(doubt, self.actor, others satisfies Others, books);
+  const watch = new ActorWatch(doubt, self.actor, others satisfies Others, books);
   const out: Effect[] = [];
   let nowMs = 0;
-  /** What the host is told: it may write, or why as another author. */
+  /** What the host is told: it may write, or why as another actor. */
   const told = (): (string | null)[] => {
     watch.settle({ monoMs: nowMs, wallMs: nowMs }, out);
     const found = out.flatMap((effect) =>
@@ -65,7 +65,7 @@ function watching(doubt: AuthorDoubt, alone = false) {
 }
 
 describe("a node that runs", () => {
-  test("AU01: yields to a node with the same author that started later", () => {
+  test("AU01: yields to a node with the same actor that started later", () => {
     const { meets, replaced, renamed, elsewhere, told } = watching("none");
     meets(elsewhere(99));
     expect(told()).toEqual([]);
@@ -80,7 +80,7 @@ describe("a node that runs", () => {
     expect(told()).toEqual([]);
   });
 
-  test("AU01: also yields when an earlier node with the same author has just done so", () => {
+  test("AU01: also yields when an earlier node with the same actor has just done so", () => {
     const { meets, elsewhere, told } = watching("none");
     const other = identity("other").actor;
     meets({ ...elsewhere(99), actor: other });
@@ -97,7 +97,7 @@ describe("a node that runs", () => {
     expect([one.told().length, other.told().length]).toEqual([0, 1]);
   });
 
-  test("AU01: keeps announcing its former author for a while if the other node may not have seen it", () => {
+  test("AU01: keeps announcing its former actor for a while if the other node may not have seen it", () => {
     const alone = watching("none");
     alone.holds(5);
     alone.told();
@@ -113,7 +113,7 @@ describe("a node that runs", () => {
     expect(heard.renamed).toEqual([fresh]);
   });
 
-  test("AU02: takes a fresh author when a peer holds what it has not written", () => {
+  test("AU02: takes a fresh actor when a peer holds what it has not written", () => {
     const { holds, told } = watching("none");
     holds(4);
     expect(told()).toEqual([]);
@@ -123,7 +123,7 @@ describe("a node that runs", () => {
 });
 
 describe("a node on a machine that was rebooted", () => {
-  test("AU03: writes when a peer has no later versions of its author, or no peer answers", () => {
+  test("AU03: writes when a peer has no later versions of its actor, or no peer answers", () => {
     const { holds, passes } = watching("restarted");
     expect(passes(500)).toEqual([]);
     holds(4);
@@ -134,7 +134,7 @@ describe("a node on a machine that was rebooted", () => {
     expect(watching("restarted", true).told()).toEqual([null]);
   });
 
-  test("AU03: writes nothing under its author if that author continued elsewhere", () => {
+  test("AU03: writes nothing under its actor if that actor continued elsewhere", () => {
     const { holds, passes, told } = watching("restarted");
     holds(9);
     expect(told()).toEqual([expect.stringContaining("older copy")]);
@@ -143,7 +143,7 @@ describe("a node on a machine that was rebooted", () => {
 });
 
 describe("a node that has another address, too", () => {
-  test("AU04: keeps its author when others know that the original has left", () => {
+  test("AU04: keeps its actor when others know that the original has left", () => {
     const { members, elsewhere, holds, passes, renamed } = watching("moved");
     members.push(elsewhere(99, "left"));
     holds(4);
@@ -152,7 +152,7 @@ describe("a node that has another address, too", () => {
     expect(renamed).toEqual([self.actor]);
   });
 
-  test("AU04: takes a fresh author when no member can confirm that the original has left", () => {
+  test("AU04: takes a fresh actor when no member can confirm that the original has left", () => {
     const why = [expect.stringContaining("no other node has seen")];
     expect(watching("moved").passes(askForMs)).toEqual(why);
     expect(watching("moved", true).told()).toEqual(why);

@@ -1,12 +1,12 @@
 /**
- * Makes sure that no two nodes write as the same author. The image of a machine includes its author. If a node is
+ * Makes sure that no two nodes write as the same actor. The image of a machine includes its actor. If a node is
  * started from such an image while the original runs, both give the same version number to different transactions.
  *
  * Usually the host can tell that its database may be an image. The node then acknowledges nothing until it has asked
- * the others. If a second node with its author turns up later, the node takes a fresh author at once.
+ * the others. If a second node with its actor turns up later, the node takes a fresh actor at once.
  *
- * Each start has a higher epoch than all earlier starts from the same disk. So of two nodes with one author, exactly
- * one sees an epoch above its own, and takes a fresh author first. The other sees that, and does the same. Both then
+ * Each start has a higher epoch than all earlier starts from the same disk. So of two nodes with one actor, exactly
+ * one sees an epoch above its own, and takes a fresh actor first. The other sees that, and does the same. Both then
  * write their versions again (`write-again.ts`), so that no number that both have used hides a write.
  */
 import type { ActorId, Address } from "../base/ids.ts";
@@ -25,50 +25,50 @@ import { TimerSlot } from "./timer-slot.ts";
  * started since the database was last open, or the database is on another device, as after any reboot or with an image.
  * `moved`: the node's address has changed, too.
  */
-export type AuthorDoubt = "none" | "restarted" | "moved";
+export type ActorDoubt = "none" | "restarted" | "moved";
 
-/** If no peer answers within this time whether the author is in use, the node decides without an answer. */
+/** If no peer answers within this time whether the actor is in use, the node decides without an answer. */
 export const askForMs = 2000;
 const lookEveryMs = 100;
 /** How long a copy may have been partitioned from the others before they saw it. */
 const cutBeforeMs = 600_000;
-/** How long this node keeps announcing its old author, so that another node with that author can notice the clash. */
+/** How long this node keeps announcing its old actor, so that another node with that actor can notice the clash. */
 export const knownForMs = 5000;
 
 /** What the watch needs from membership. */
 export interface Others {
   readonly identity: Identity;
   members(): readonly Member[];
-  /** Continues under a new identity with this author. */
+  /** Continues under a new identity with this actor. */
   rename(now: Now, actor: ActorId, out: Effect[]): void;
 }
 
-export class AuthorWatch {
-  readonly #doubt: AuthorDoubt;
+export class ActorWatch {
+  readonly #doubt: ActorDoubt;
   readonly #others: Others;
   readonly #ledger: Ledger;
   readonly #timer: TimerSlot;
   readonly #renaming: TimerSlot;
   #actor: ActorId;
-  /** Addresses at which nodes with this author and a lower epoch were seen: earlier starts of this node, or of a copy. */
+  /** Addresses at which nodes with this actor and a lower epoch were seen: earlier starts of this node, or of a copy. */
   readonly #sharers = new Set<Address>();
   /** No version since the start has an earlier stamp. */
   #beganWallMs = 0;
   #askedMs = 0;
   #asking = false;
-  /** Whether a peer has listed all its holdings, so that this node knows of any later versions of its author. */
+  /** Whether a peer has listed all its holdings, so that this node knows of any later versions of its actor. */
   #compared = false;
-  /** Why the node needs a fresh author; null if it does not. */
+  /** Why the node needs a fresh actor; null if it does not. */
   #fresh: FreshAuthor | null = null;
-  /** Whether another node may have written as this author without knowing of this node. */
+  /** Whether another node may have written as this actor without knowing of this node. */
   #isUnheard = false;
-  /** The author that membership still announces. */
+  /** The actor that membership still announces. */
   #shown: ActorId;
-  /** Whether the host was asked to take a fresh author and has not done so yet. */
+  /** Whether the host was asked to take a fresh actor and has not done so yet. */
   #replacing = false;
 
   constructor(
-    doubt: AuthorDoubt,
+    doubt: ActorDoubt,
     actor: ActorId,
     others: Others,
     ledger: Ledger,
@@ -110,10 +110,10 @@ export class AuthorWatch {
     // While another node claims its address, this one is listed at a placeholder.
     if (lastAddressOf(address) === identity.address) return;
     if (this.#renaming.armed) {
-      // The node that started later learns from the new author that this node has given up the shared one.
+      // The node that started later learns from the new actor that this node has given up the shared one.
       if (actor === this.#shown && epoch > identity.epoch) this.#show(now, out);
     } else if (actor !== this.#actor) {
-      // The other node has just taken a fresh author, so until now both have written as this one.
+      // The other node has just taken a fresh actor, so until now both have written as this one.
       if (this.#sharers.delete(address)) {
         this.#need(
           `the node at ${address} has been writing under the same actor id`,
@@ -133,7 +133,7 @@ export class AuthorWatch {
     this.compare(peer, entries, this.#actor, this.#ledger);
   }
 
-  /** Checks for later versions of this node's author. @param own this node's author in that ledger */
+  /** Checks for later versions of this node's actor. @param own this node's actor in that ledger */
   compare(peer: Address, entries: readonly HoldingsEntry[], own: ActorId, ledger: Ledger): void {
     const head = ledger.get(own)?.head ?? 0;
     for (const { actor, held } of entries) {
@@ -156,7 +156,7 @@ export class AuthorWatch {
     if (this.#fresh !== null && !this.#replacing) this.#answer(this.#fresh, out);
   }
 
-  /** Call when the host has switched to the fresh author `actor`. */
+  /** Call when the host has switched to the fresh actor `actor`. */
   replaced(now: Now, actor: ActorId, out: Effect[]): void {
     this.#actor = actor;
     this.#sharers.clear();
@@ -184,7 +184,7 @@ export class AuthorWatch {
     if (this.#fresh === null && this.#doubt === "moved") this.#show(now, out);
   }
 
-  /** If machine and address are new, the author may be kept only if some member knows that the original has left. */
+  /** If machine and address are new, the actor may be kept only if some member knows that the original has left. */
   #whyMoved(): string | null {
     if (this.#doubt !== "moved") return null;
     const { identity } = this.#others;
@@ -199,7 +199,7 @@ export class AuthorWatch {
 
   /**
    * Tells the host whether it may write.
-   * @param fresh why it needs a fresh author; null if no other node uses this one
+   * @param fresh why it needs a fresh actor; null if no other node uses this one
    */
   #answer(fresh: FreshAuthor | null, out: Effect[]): void {
     // The node wrote nothing while it was asking, so there is nothing to write again.

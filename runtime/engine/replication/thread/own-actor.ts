@@ -1,30 +1,30 @@
-/** Changes the author of this node's versions: at the start if the database may be a copy, and with its region. */
+/** Changes the actor of this node's versions: at the start if the database may be a copy, and with its region. */
 import type { Address } from "../../../../core/base/ids.ts";
-import type { AuthorDoubt } from "../../../../core/node/author-watch.ts";
+import type { ActorDoubt } from "../../../../core/node/actor-watch.ts";
 import type { FreshAuthor } from "../../../../core/node/event.ts";
 import type { Opened } from "../../writer/client/store-client.ts";
 import type { NodeParts } from "./net-requests.ts";
 import { assert } from "../../../../core/base/assert.ts";
 
-/** How likely it is that another node also writes as the database's author. */
-export function doubtOf({ mayBeImage, addressBefore }: Opened, address: Address): AuthorDoubt {
+/** How likely it is that another node also writes as the database's actor. */
+export function doubtOf({ mayBeImage, addressBefore }: Opened, address: Address): ActorDoubt {
   if (!mayBeImage) return "none";
   return addressBefore === "" || addressBefore === address ? "restarted" : "moved";
 }
 
-export class Authorship {
+export class OwnActor {
   readonly #parts: NodeParts;
   readonly #failed: (why: string) => void;
   /** Whether a request to change region is pending in the store. */
   #moving = false;
 
-  /** @param failed called if the node cannot write as any author */
+  /** @param failed called if the node cannot write as any actor */
   constructor(parts: NodeParts, failed: (why: string) => void) {
     this.#parts = parts;
     this.#failed = failed;
   }
 
-  /** Admits client writes. First switches to a fresh author, unless the database's author is this node's alone. */
+  /** Admits client writes. First switches to a fresh actor, unless the database's actor is this node's alone. */
   admitWrites(fresh: FreshAuthor | null): void {
     const { store, host, sealing, reports } = this.#parts;
     if (store === null || host === null) return;
@@ -45,7 +45,7 @@ export class Authorship {
         return;
       }
       const { actor, credential } = answer;
-      assert(actor !== host.replica.actor, "a renewal changes the author");
+      assert(actor !== host.replica.actor, "a renewal changes the actor");
       if (credential !== null) sealing?.own(credential);
       host.handle({ type: "author", actor });
       reports.log("warn", "the node continues under a new id", {
