@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { NodeProcess } from "../../runtime/lab/cluster/node-process.ts";
-import { fill, OwnCluster, untilCollected, untilStatus } from "../common/cluster-own.ts";
+import { fill, OwnCluster, untilPurged, untilStatus } from "../common/cluster-own.ts";
 import { cpuOfTreeAndEnded, useOf } from "../common/process-use.ts";
 import { addFormerHosts } from "./former-hosts.ts";
 
@@ -113,7 +113,7 @@ async function measure(hosts: number, { rows, runs, idle }: Options): Promise<Fi
   // After any purge a node joins from a snapshot, which costs more even if no host has ever gone.
   await fill(cluster.node(0), rows, 2 * rows);
   await cluster.node(0).transact([["DELETE FROM bench WHERE id > ?", [rows]]]);
-  await untilCollected(cluster.node(0));
+  await untilPurged(cluster.node(0));
   await medianOf("CPU of a join when both have purged, ms", join);
   return figures;
 }

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
-import { OwnCluster, untilCollected } from "../common/cluster-own.ts";
+import { OwnCluster, untilPurged } from "../common/cluster-own.ts";
 import { cpuOf, cpuOfEnded, descendants } from "../common/process-use.ts";
 
 const usage = `npm run bench large -- [--mb N] [--row-bytes N] [--part a,b] [--dir FOLDER]
@@ -117,7 +117,7 @@ class Tasks {
     });
   }
 
-  /** Once deleted rows were collected, a new node needs a snapshot. */
+  /** Once deleted rows were purged, a new node needs a snapshot. */
   async joinBySnapshot(): Promise<void> {
     await this.#write(
       0,
@@ -126,7 +126,7 @@ class Tasks {
       1000 + Math.ceil(this.#rows / 10),
     );
     await this.#write(0, "DELETE FROM beat WHERE id >= 10");
-    await untilCollected(this.#cluster.node(0));
+    await untilPurged(this.#cluster.node(0));
     await this.#cluster.wipe(1);
     await this.join("join by a snapshot");
   }

@@ -96,8 +96,8 @@ export async function untilStatus(
   await until(node.name, isReached, { timeoutMs: patienceMs });
 }
 
-/** Waits until rows that were just deleted have been collected. */
-export async function untilCollected(node: NodeProcess): Promise<void> {
+/** Waits until rows that were just deleted have been purged. */
+export async function untilPurged(node: NodeProcess): Promise<void> {
   await untilStatus(node, ({ counters }) => (counters["db_tombstones"] ?? 0) > 0);
   await untilStatus(node, ({ counters }) => counters["db_tombstones"] === 0);
 }

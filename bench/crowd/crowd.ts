@@ -11,7 +11,7 @@ import { defaultConfig } from "../../core/node/config.ts";
 import type { Effect, Event, Now } from "../../core/node/event.ts";
 import { Replica } from "../../core/node/replica.ts";
 import { Directory } from "../../core/swim/directory.ts";
-import { isCollect } from "../../core/wire/collect-messages.ts";
+import { isPurge } from "../../core/wire/purge-messages.ts";
 import {
   encodePrune,
   encodePush,
@@ -239,7 +239,7 @@ export class Crowd {
 }
 
 function isForReplica(channel: Channel, bytes: Uint8Array): boolean {
-  return channel === "swim" || (channel === "sync" && isCollect(bytes));
+  return channel === "swim" || (channel === "sync" && isPurge(bytes));
 }
 
 function now(): Now {

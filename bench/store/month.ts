@@ -57,7 +57,7 @@ export async function run(args: readonly string[]): Promise<void> {
     const [, second = 0] = sizes;
     const last = sizes.at(-1) ?? 0;
     process.stdout.write(
-      `the last day to the second: ${(last / second).toFixed(2)}; the largest: ${(Math.max(...sizes) / second).toFixed(2)}; ${month.rounds} rounds of collection; ${month.check()}\n`,
+      `the last day to the second: ${(last / second).toFixed(2)}; the largest: ${(Math.max(...sizes) / second).toFixed(2)}; ${month.rounds} purge rounds; ${month.check()}\n`,
     );
     fresh.live(1, Number(values.living));
     process.stdout.write(
@@ -132,7 +132,7 @@ class Month {
     return outcome.chunks;
   }
 
-  /** Simulates a collection round in which every member has all versions (`core/collect`). */
+  /** Simulates a purge round in which every member has all versions (`core/purge`). */
   #collect(): void {
     this.rounds++;
     for (const { sqlite } of this.#nodes) {

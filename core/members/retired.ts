@@ -5,7 +5,7 @@
 import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
-import { sendCollect } from "../collect/context.ts";
+import { sendPurge } from "../purge/context.ts";
 import type { Effect, MemberNotice, Now } from "../node/event.ts";
 import type { IdSource } from "../node/ids.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
@@ -113,7 +113,7 @@ export class RetiredMembers {
       digests: ends.digests(groups),
       hasAbsent: !wantsAbsent,
     } as const;
-    sendCollect(from, { type: "retired", members: [], ...question }, out);
+    sendPurge(from, { type: "retired", members: [], ...question }, out);
   }
 
   memberChanged(now: Now, { about, state, incarnation }: MemberNotice, out: Effect[]): void {
@@ -162,7 +162,7 @@ export class RetiredMembers {
     const { ends } = this.#records;
     const members = news.slice(0, maxRecordsPerMessage);
     const summary = { digests: ends.digests(1), hasAbsent: this.#hasAbsent(now) };
-    sendCollect(to, { type: "retired", members, step: "round", ...summary }, out);
+    sendPurge(to, { type: "retired", members, step: "round", ...summary }, out);
   }
 
   #answer(now: Now, to: Address, { digests = [], hasAbsent }: RecordMessage, out: Effect[]): void {
@@ -171,7 +171,7 @@ export class RetiredMembers {
     const absent = hasAbsent === true ? [] : records.toHandOn(now.monoMs);
     for (let i = 0; i < Math.max(ends.length, absent.length); i += maxRecordsPerMessage) {
       const page = { members: pageOf(ends, i), absent: pageOf(absent, i) };
-      sendCollect(to, { type: "retired", step: "answer", ...page }, out);
+      sendPurge(to, { type: "retired", step: "answer", ...page }, out);
     }
   }
 }

@@ -1,6 +1,6 @@
 /** What waits for each absent member, and for how long, as `patina members` shows it. */
 import type { Address } from "../base/ids.ts";
-import { awaitedAbsences, overdueMs } from "../collect/awaited.ts";
+import { awaitedAbsences, overdueMs } from "../purge/awaited.ts";
 import type { Replica } from "../node/replica.ts";
 import type { Waiter } from "./patience.ts";
 

@@ -3,10 +3,10 @@ import { type GossipConfig, gossipProfiles } from "../gossip/config.ts";
 import { type SwimConfig, swimProfiles } from "../swim/config.ts";
 import { type SyncConfig, syncProfiles } from "../sync/config.ts";
 
-export interface CollectConfig {
+export interface PurgeConfig {
   /**
-   * A member that is down for longer than this no longer blocks tombstone collection, and is rebuilt when it comes
-   * back. 0: this node takes no part in collection.
+   * A member that is down for longer than this no longer blocks purging, and is rebuilt when it comes
+   * back. 0: this node takes no part in purges.
    */
   readonly forgetAfterMs: number;
   /** Like `forgetAfterMs`, for a member that was shut down; the shorter of the two applies. Default: 15 minutes. */
@@ -21,12 +21,12 @@ export interface CollectConfig {
 /** The name of a set of protocol timings; see `profileConfig`. */
 export type Profile = "lan" | "wan" | "fast";
 
-/** All settings of membership, broadcast, anti-entropy and the collection of tombstones. Start from `profileConfig`. */
+/** All settings of membership, broadcast, anti-entropy and the purging of tombstones. Start from `profileConfig`. */
 export interface ReplicaConfig {
   readonly swim: SwimConfig;
   readonly gossip: GossipConfig;
   readonly sync: SyncConfig;
-  readonly collect: CollectConfig;
+  readonly collect: PurgeConfig;
 }
 
 const weekMs = 7 * 24 * 3_600_000;

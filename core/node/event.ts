@@ -4,7 +4,7 @@
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { MessageKind } from "../wire/kinds.ts";
-import type { Collection } from "./collection.ts";
+import type { PurgeState } from "./purge-state.ts";
 import type {
   Chunk,
   Delivery,
@@ -79,7 +79,7 @@ export type Event =
       readonly summary?: StoreSummary;
     }
   /**
-   * There are enough tombstones for a round of collection. This member starts one if it is the leader. `regional`: they
+   * There are enough tombstones for a purge round. This member starts one if it is the leader. `regional`: they
    * are in regional tables, so the member tells the leader.
    */
   | { readonly type: "collect"; readonly regional?: boolean }
@@ -182,7 +182,7 @@ type StoreOrder =
       readonly maxBytes: number;
     }
   | { readonly type: "mergeRows"; readonly rows: readonly RowState[] }
-  | { readonly type: "keepCollection"; readonly collection: Collection };
+  | { readonly type: "keepCollection"; readonly collection: PurgeState };
 
 /** The answer to a `StoreRequest`, which the host hands back in a `stored` event. */
 export type StoreResponse =
@@ -211,7 +211,7 @@ export type StoreResponse =
 /** A member's state in SWIM. `left` means that it announced its departure. */
 export type MemberState = "alive" | "suspect" | "down" | "left";
 
-/** A member that rounds of collection wait for, or that still counts for their majority. */
+/** A member that purge rounds wait for, or that still counts for their majority. */
 export interface AbsentMember {
   readonly address: Address;
   /** The member's node id; null if this node has not seen the member since starting. */
@@ -293,7 +293,7 @@ export type Notice =
       readonly table: string;
       readonly rows: number;
     }
-  /** A round of tombstone collection succeeded (`why` is null), or failed and why. */
+  /** A purge round succeeded (`why` is null), or failed and why. */
   | { readonly type: "collected"; readonly members: number; readonly why: string | null }
   | { readonly type: "synced"; readonly peer: Address; readonly versions: number }
   | { readonly type: "left" };

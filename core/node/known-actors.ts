@@ -1,6 +1,6 @@
 /** Finds the member behind an actor id, for the machines that decide how long to wait for its versions. */
 import type { ActorId, Address } from "../base/ids.ts";
-import type { Collector } from "../collect/collector.ts";
+import type { Purger } from "../purge/purger.ts";
 import type { Membership } from "../swim/membership.ts";
 import type { Actors } from "../sync/stalls.ts";
 import type { Now } from "./event.ts";
@@ -9,7 +9,7 @@ import type { ActorLedger } from "../sync/actor-ledger.ts";
 
 export class KnownActors implements Actors {
   /** Null while the replica is being put together. */
-  collector: Collector | null = null;
+  purger: Purger | null = null;
   readonly #membership: Membership;
   /** The answers since the members last changed. Few actors are asked about, but often. */
   readonly #found = new Map<ActorId, ReturnType<Actors["memberOf"]>>();
@@ -48,6 +48,6 @@ export class KnownActors implements Actors {
   }
 
   awaitsMember(now: Now): boolean {
-    return this.collector?.awaitsMember(now) ?? true;
+    return this.purger?.awaitsMember(now) ?? true;
   }
 }

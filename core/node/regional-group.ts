@@ -5,8 +5,8 @@
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
-import type { Collector } from "../collect/collector.ts";
-import { RegionAdmission } from "../collect/region-admission.ts";
+import type { Purger } from "../purge/purger.ts";
+import { RegionAdmission } from "../purge/region-admission.ts";
 import { emptySummary } from "../crdt/state-summary.ts";
 import type { Peers } from "../gossip/overlay.ts";
 import type { QueueSize } from "../swim/membership.ts";
@@ -14,7 +14,7 @@ import type { ChunkPool } from "../sync/chunk-pool.ts";
 import type { Members } from "../sync/contacts.ts";
 import { Ledger } from "../sync/ledger.ts";
 import { StateView } from "../sync/state-view.ts";
-import { isCollect } from "../wire/collect-messages.ts";
+import { isPurge } from "../wire/purge-messages.ts";
 import { messageKinds } from "../wire/kinds.ts";
 import { wireVersion } from "../wire/envelope.ts";
 import { decodeRegional, encodeRegional } from "../wire/regional.ts";
@@ -46,7 +46,7 @@ export interface RegionOptions {
   readonly rng: Rng;
   readonly chunks: ChunkPool | undefined;
   readonly actorWatch: ActorWatch;
-  readonly collector: Collector;
+  readonly purger: Purger;
   /** Whether the node is moving to another region. */
   readonly moves: boolean;
   /** How many regional groups the replica had before this one. */
@@ -66,7 +66,7 @@ export class RegionalGroup {
   readonly #group: ReplicationGroup;
   readonly #members: RegionMembers;
   readonly #actorWatch: ActorWatch;
-  readonly #collector: Collector;
+  readonly #purger: Purger;
   readonly #admission: RegionAdmission;
   readonly #handover: Handover | null;
   /** Members of the region that the state machines were notified of. */
@@ -82,8 +82,8 @@ export class RegionalGroup {
     this.ledger = new Ledger(holdings, this.mark);
     this.#members = new RegionMembers(name, members);
     this.#actorWatch = options.actorWatch;
-    this.#collector = options.collector;
-    this.#admission = new RegionAdmission(this.mark, options.collector);
+    this.#purger = options.purger;
+    this.#admission = new RegionAdmission(this.mark, options.purger);
     this.#firstId = options.generation * idsOfEach;
     const ids = new IdSource(machines.replica);
     this.#group = new ReplicationGroup({
@@ -136,13 +136,13 @@ export class RegionalGroup {
     const admission = this.#admission;
     admission.heard(now, from, told);
     if (admission.ahead.size > 0) {
-      this.#collector.behindInRegion(now, admission.ahead, out);
+      this.#purger.behindInRegion(now, admission.ahead, out);
       return;
     }
     const { message } = told;
-    if (isCollect(message)) return;
+    if (isPurge(message)) return;
     const isAdmitted = admission.admits(told);
-    if (!isAdmitted) this.#collector.askAboutRound(now, from, out);
+    if (!isAdmitted) this.#purger.askAboutRound(now, from, out);
     const before = out.length;
     if (isAdmitted) {
       const isHandover =

@@ -1,12 +1,12 @@
 /**
- * One node of a cluster: membership, broadcast, anti-entropy and the collection of tombstones as one state machine. It
+ * One node of a cluster: membership, broadcast, anti-entropy and the purging of tombstones as one state machine. It
  * hands each event to the part that it belongs to, and passes membership changes on to the other parts.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import { emptySummary } from "../crdt/state-summary.ts";
-import { Collector } from "../collect/collector.ts";
+import { Purger } from "../purge/purger.ts";
 import { MemberRecords } from "../members/member-records.ts";
 import { MemberView } from "../members/member-view.ts";
 import { Patience } from "../members/patience.ts";
@@ -24,7 +24,7 @@ import { Ledger } from "../sync/ledger.ts";
 import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
 import { StateView } from "../sync/state-view.ts";
 import type { SyncStats } from "../sync/sync.ts";
-import { isCollect } from "../wire/collect-messages.ts";
+import { isPurge } from "../wire/purge-messages.ts";
 import { isRegional } from "../wire/regional.ts";
 import { hashOfHex } from "../wire/wire-hash.ts";
 import { type ActorDoubt, ActorWatch } from "./actor-watch.ts";
@@ -34,7 +34,7 @@ import type { AbsentMember, Effect, Event, Now, Silence, StoreResponse } from ".
 import { IdSource, machineOf, machines } from "./ids.ts";
 import { isOfRegion, markOf } from "./region.ts";
 import { RegionalGroup } from "./regional-group.ts";
-import { type Collection, nothingCollected } from "./collection.ts";
+import { type PurgeState, nothingPurged } from "./purge-state.ts";
 import type { ActorHoldings, StoreSummary, VersionRange } from "./store.ts";
 import { KnownActors } from "./known-actors.ts";
 import { hasWatch, Watch } from "../watch/watch.ts";
@@ -65,8 +65,8 @@ export interface ReplicaOptions {
   readonly schema?: string;
   /** Whether the database may be a copy of another node's. Default: it is not. */
   readonly doubt?: ActorDoubt;
-  /** The stored collection state. If omitted, no tombstone was ever collected. */
-  readonly collection?: Collection;
+  /** The stored purge state. If omitted, no tombstone was ever purged. */
+  readonly collection?: PurgeState;
   /** When the database, or the one that it is a copy of, was last empty, by the wall clock. Default: 0, long ago. */
   readonly beganMs?: number;
   /** Whether the node is moving away from the region in its identity; see `handedOver`. */
@@ -128,7 +128,7 @@ export class Replica {
   };
   readonly #actorWatch: ActorWatch;
   readonly #actors: KnownActors;
-  readonly #collector: Collector;
+  readonly #purger: Purger;
   readonly #options: Pick<ReplicaOptions, "rng" | "chunks" | "moves"> & {
     readonly config: ReplicaConfig;
   };
@@ -172,7 +172,7 @@ export class Replica {
       rng,
       chunks,
       actorWatch: this.#actorWatch,
-      serves: (now, from, wants, out) => this.#collector.serves(now, from, wants, out),
+      serves: (now, from, wants, out) => this.#purger.serves(now, from, wants, out),
     });
     this.#watch = this.#makeWatch(ids);
     const { membership } = this;
@@ -182,7 +182,7 @@ export class Replica {
     const silenceOf = (member: Address): Silence | null => this.silenceOf(member);
     this.members = new MemberView({ membership, records, silenceOf, stallOf });
     this.retired = new RetiredMembers({ membership, records, rng: rng.fork("retired"), ids });
-    this.#collector = new Collector({
+    this.#purger = new Purger({
       records,
       heardRecords: (now, from, message, out) => this.retired.message(now, from, message, out),
       stallOf,
@@ -194,14 +194,14 @@ export class Replica {
       region: () => this.#region,
       ids,
       rng: rng.fork("collect"),
-      collection: options.collection ?? nothingCollected,
+      collection: options.collection ?? nothingPurged,
       ...config.collect,
       beganEmpty: holdings.length === 0,
       mayBeImage: doubt !== "none",
       beganMs: options.beganMs ?? 0,
       admitted: (now, peer, out) => this.#all.sync.admitted(now, peer, out),
     });
-    this.#actors.collector = this.#collector;
+    this.#actors.purger = this.#purger;
     if (summary.regional !== undefined) this.#enterRegion(self.region, summary, regional, moves);
     // Each ledger takes those of its own actors.
     for (const range of options.staged ?? []) {
@@ -238,7 +238,7 @@ export class Replica {
 
   /** Call before the start if the database comes from a backup or a copy. */
   markRestored(): void {
-    this.#collector.isRestored = true;
+    this.#purger.isRestored = true;
   }
 
   /** From now on the node takes only the messages and versions that pass this guard. */
@@ -304,16 +304,16 @@ export class Replica {
 
   /** Whether the others have forgotten tombstones without this node. If so, it takes no part until it is rebuilt. */
   get outdated(): boolean {
-    return this.#collector.outdated;
+    return this.#purger.outdated;
   }
 
   /** The last round after which this node has forgotten tombstones; 0 if there was none. */
   get era(): number {
-    return this.#collector.era;
+    return this.#purger.era;
   }
 
-  get collection(): Collection {
-    return this.#collector.collection;
+  get collection(): PurgeState {
+    return this.#purger.collection;
   }
 
   /**
@@ -339,7 +339,7 @@ export class Replica {
    * itself
    */
   giveSnapshot(): boolean {
-    return this.#collector.giveSnapshot();
+    return this.#purger.giveSnapshot();
   }
 
   /**
@@ -368,7 +368,7 @@ export class Replica {
         this.#region?.start(now, out);
         this.records.start(now, event);
         this.retired.start(now, event.retired ?? [], out);
-        this.#collector.start(now, event);
+        this.#purger.start(now, event);
         this.#actorWatch.start(now, event.seeds.length + (event.known?.length ?? 0) === 0, out);
         this.#passOnMembers(now, before, out);
         break;
@@ -416,8 +416,8 @@ export class Replica {
         // Its round could leave behind the nodes that have the data (RD06).
         if (this.peerHoldings.condition?.(this.membership.identity.address).isIncomplete === true)
           break;
-        if (event.regional === true) this.#collector.collectRegion(now, out);
-        else this.#collector.collect(now, out);
+        if (event.regional === true) this.#purger.purgeRegion(now, out);
+        else this.#purger.collect(now, out);
         break;
       case "askHoldings":
         this.peerHoldings.ask(event.peer, out);
@@ -431,7 +431,7 @@ export class Replica {
         this.#hurry(now, out);
         break;
       case "stall":
-        this.#collector.stallChanged(now, out);
+        this.#purger.stallChanged(now, out);
         break;
       case "leave":
         this.#hurry(now, out);
@@ -447,7 +447,7 @@ export class Replica {
       this.#passOnMembers(now, from, out);
     }
     this.#actorWatch.settle(now, out);
-    if (this.#collector.waits) this.#collector.settle(now, out);
+    if (this.#purger.waits) this.#purger.settle(now, out);
   }
 
   stats(): ReplicaStats {
@@ -492,11 +492,11 @@ export class Replica {
     }
     if (plane !== "swim") {
       if (!isAdmitted) return;
-      if (plane === "sync" && isCollect(bytes)) {
-        this.#collector.message(now, from, bytes, out);
+      if (plane === "sync" && isPurge(bytes)) {
+        this.#purger.message(now, from, bytes, out);
         return;
       }
-      if (!this.#collector.admits(now, from, out)) return;
+      if (!this.#purger.admits(now, from, out)) return;
       if (isRegional(bytes)) this.#region?.message(now, from, plane, bytes, out);
       else this.#all.message(now, from, plane, bytes, out);
       return;
@@ -528,7 +528,7 @@ export class Replica {
       this.#all.timer(now, token, out);
     } else {
       this.#watch?.timer(now, token, out);
-      this.#collector.timer(now, token, out);
+      this.#purger.timer(now, token, out);
       this.retired.timer(now, token, out);
       this.#actorWatch.timer(now, token, out);
     }
@@ -558,7 +558,7 @@ export class Replica {
       this.#all.sync.stored(now, id, response, out);
       return;
     }
-    if (this.#collector.stored(now, id, response, out)) return;
+    if (this.#purger.stored(now, id, response, out)) return;
     this.#all.stored(now, id, response, out);
   }
 
@@ -600,7 +600,7 @@ export class Replica {
       rng,
       chunks,
       actorWatch: this.#actorWatch,
-      collector: this.#collector,
+      purger: this.#purger,
       moves,
       generation: this.#regions++,
     });
@@ -615,7 +615,7 @@ export class Replica {
   #move(now: Now, region: string, summary: StoreSummary | undefined, out: Effect[]): void {
     const before = out.length;
     this.membership.move(region);
-    this.#collector.leftRegion();
+    this.#purger.leftRegion();
     this.#actorWatch.replaced(now, this.#actor, out);
     this.#passOnMembers(now, before, out);
     if (summary === undefined) return;
@@ -653,7 +653,7 @@ export class Replica {
         this.#watch?.memberChanged(now, notice, out);
         this.records.memberChanged(now, notice);
         this.retired.memberChanged(now, notice, out);
-        this.#collector.memberChanged(now, notice, out);
+        this.#purger.memberChanged(now, notice, out);
         this.#all.memberChanged(now, notice.about, notice.state, out);
         this.#region?.memberChanged(now, notice.about, notice.state, out);
         // A node started from a copy of this disk has the same node id.
@@ -662,7 +662,7 @@ export class Replica {
         this.#watch?.forgotten(notice.about);
         this.#all.sync.forgotten(notice.about);
         this.#region?.forgotten(notice.about);
-        this.#collector.forgotten(notice.about);
+        this.#purger.forgotten(notice.about);
       }
     }
   }

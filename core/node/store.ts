@@ -8,7 +8,7 @@ import type { ActorId } from "../base/ids.ts";
 import type { Hlc } from "../clock/hlc.ts";
 import type { TableSchema } from "../crdt/schema.ts";
 import type { Value } from "../crdt/value.ts";
-import type { Collection } from "./collection.ts";
+import type { PurgeState } from "./purge-state.ts";
 
 /**
  * One piece of a version. Its actor splits the version once, so a chunk's bytes are the same on every node for ever. A
@@ -307,9 +307,9 @@ export interface Store {
   /** Call after versions were copied from another store: in a copy, an update may come before its insert, and pass for one. */
   setBaseline(versions: readonly VersionRange[]): void;
 
-  readonly collection: Collection;
+  readonly collection: PurgeState;
   /** Stores `collection`, and makes it and all held versions safe against power loss. */
-  keepCollection(collection: Collection): void;
+  keepCollection(collection: PurgeState): void;
   /** The stable versions whose content was dropped although rows still refer to them. An unknown number is 0. */
   strippedVersions(): Iterable<Pick<Chunk, "actor" | "version" | "hlc">>;
   /**

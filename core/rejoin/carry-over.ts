@@ -4,13 +4,13 @@
  */
 import { VersionSet } from "../sync/version-set.ts";
 import {
-  type Collection,
+  type PurgeState,
   lastRoundOf,
   ownAgreed,
   ownEra,
   type RegionEra,
   reseededEra,
-} from "../node/collection.ts";
+} from "../node/purge-state.ts";
 import { copyRegion, copyVersions, regionalVersions } from "./copy-region.ts";
 import { knownTo } from "../sync/receipts.ts";
 import { markOf, type RegionMark } from "../node/region.ts";
@@ -127,7 +127,7 @@ function copyInOrder(
 }
 
 /** Whether neither store has forgotten, or is about to forget, a tombstone that the other may need. */
-function isSameEra(a: Collection, b: Collection): boolean {
+function isSameEra(a: PurgeState, b: PurgeState): boolean {
   return a.era === b.era && a.agreed === null && b.agreed === null;
 }
 
@@ -141,7 +141,7 @@ interface OwnRegion {
  * The era of this node's regional rows, given what the snapshot shows about the outcome of the last round that the node
  * agreed to.
  */
-function settled(own: Collection, snapshot: Collection, mark: RegionMark): OwnRegion {
+function settled(own: PurgeState, snapshot: PurgeState, mark: RegionMark): OwnRegion {
   let region = ownEra(own, mark) === 0 ? undefined : own.region;
   const latest = Math.max(lastRoundOf(snapshot, mark)?.era ?? 0, snapshot.agreed?.round ?? 0);
   // Both sides of a long partition have had rounds. Those of this node's side no longer count.
@@ -153,7 +153,7 @@ function settled(own: Collection, snapshot: Collection, mark: RegionMark): OwnRe
 }
 
 /** Whether the snapshot's regional rows were in a round that this node's were not. */
-function isAhead(snapshot: Collection, { region, next }: OwnRegion, mark: RegionMark): boolean {
+function isAhead(snapshot: PurgeState, { region, next }: OwnRegion, mark: RegionMark): boolean {
   const [theirs, ours] = [ownEra(snapshot, mark), region?.era ?? 0];
   return theirs === ours ? ownAgreed(snapshot, mark) > (next?.era ?? 0) : theirs > ours;
 }

@@ -1,6 +1,6 @@
 /** Copies the regional rows of one store into another of the same region, with the versions that they come from. */
 import { VersionSet } from "../sync/version-set.ts";
-import { type RegionEra, withRegion } from "../node/collection.ts";
+import { type RegionEra, withRegion } from "../node/purge-state.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
 import type { Store, VersionRange, Want } from "../node/store.ts";
 

@@ -7,7 +7,7 @@ import { birthOf, endOf, lifeText, nameOfLife } from "../crdt/life.ts";
 import { idOf } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { decodeChanges, type RowChange } from "../wire/changes.ts";
-import { allStable } from "../node/collection.ts";
+import { allStable } from "../node/purge-state.ts";
 import { KnownVersions } from "../sync/receipts.ts";
 import type { Store } from "../node/store.ts";
 import { allRows, readSlot, servedBy } from "./unseen-versions.ts";

@@ -11,7 +11,7 @@ import { schemaTable } from "../schema/schema-rows.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { encodeChunks, payloadFormats, type RowChange } from "../wire/changes.ts";
 import { targetChunkBytes } from "../wire/limits.ts";
-import { allStable } from "../node/collection.ts";
+import { allStable } from "../node/purge-state.ts";
 import { copyVersions } from "./copy-region.ts";
 import { LeftOutList } from "../node/left-out.ts";
 import { findPurgedLives } from "./purged-lives.ts";

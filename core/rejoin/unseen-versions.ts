@@ -10,7 +10,7 @@ import { decodeChanges, type RowChange } from "../wire/changes.ts";
 import { decodeSlots, type SlotState, type Stamp, stampsOf } from "../wire/row-state.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { changesIn } from "./slot-changes.ts";
-import { allStable } from "../node/collection.ts";
+import { allStable } from "../node/purge-state.ts";
 import type { Served, Store, VersionRange } from "../node/store.ts";
 
 /** How many versions are read at a time. The next constant limits the bytes of rows. */
@@ -45,7 +45,7 @@ export function readUnseen(
       for (const row of decodeChanges(payload, { actor, version })) rows.push(row);
     }
   }
-  // A store that has collected drops the content of stable versions, even if rows still refer to them.
+  // A store that has purged drops the content of stable versions, even if rows still refer to them.
   const stripped = markers.common(VersionSet.of(allStable(from.collection)));
   if (stripped.ranges().length > 0) addFromRows(versions, from, into, stripped);
   return [...versions.values()].sort(

@@ -1,7 +1,7 @@
 /** What a store that was left behind has, and a snapshot lacks: the common ground of `rejoin.ts` and `write-unseen.ts`. */
 import type { ActorId } from "../base/ids.ts";
 import { VersionSet } from "../sync/version-set.ts";
-import { allStable } from "../node/collection.ts";
+import { allStable } from "../node/purge-state.ts";
 import { type FreshVersion, FreshVersions } from "./fresh-versions.ts";
 import type { LeftOut } from "../node/left-out.ts";
 import { isOfRegion, markOf } from "../node/region.ts";

@@ -1,6 +1,6 @@
 /** Writes the census with which a node that has purged apart ends the lives that it no longer knows by key (CT25). */
 import { birthOf } from "../crdt/life.ts";
-import { allStable } from "../node/collection.ts";
+import { allStable } from "../node/purge-state.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { encodeCensus } from "../wire/census.ts";
 import { isAbridged } from "../wire/changes.ts";

@@ -38,7 +38,7 @@ export type SenderEffect =
 export type Copy = Pick<SnapshotPart, "id" | "total" | "digest">;
 
 export interface SenderOptions {
-  /** Whether this node can send a snapshot. It then takes no part in a round of collection that is in progress. */
+  /** Whether this node can send a snapshot. It then takes no part in a purge round that is in progress. */
   readonly mayGive: () => boolean;
   readonly partBytes: number;
   /** The bytes sent per request. */
@@ -96,7 +96,7 @@ export class TransferSender {
       for (const to of waiting) out.push({ type: "send", to, message: noSnapshot });
       return;
     }
-    // Ask `mayGive` again: a node rebuilt from this snapshot has no part in a round of collection that began meanwhile.
+    // Ask `mayGive` again: a node rebuilt from this snapshot has no part in a purge round that began meanwhile.
     const refused = this.#options.mayGive() ? [] : waiting.filter((one) => !comparing.has(one));
     const receivers = waiting.filter((one) => !refused.includes(one));
     if (receivers.length === 0) out.push({ type: "remove", id: copy.id });

@@ -12,7 +12,7 @@ import type { Ledger } from "./ledger.ts";
 import type { Ranges } from "./marker-pool.ts";
 import { isBeingPushed } from "./wants.ts";
 
-/** What membership and collection know about who may still bring a version. */
+/** What membership and purging know about who may still bring a version. */
 export interface Actors {
   /** The other member that writes as this actor; undefined if none does any more. */
   memberOf(actor: ActorId): { readonly address: Address; readonly state: MemberState } | undefined;

@@ -2,7 +2,7 @@
  * Decides when a host writes `collect` and `outdated` lines: the replica repeats these effects, but a trace shows each
  * once.
  */
-import type { Collection } from "../node/collection.ts";
+import type { PurgeState } from "../node/purge-state.ts";
 import type { OutdatedReason } from "./trace-event.ts";
 
 /** Create one instance each time a node starts. */
@@ -11,12 +11,12 @@ export class RareEvents {
   #isOutdated = false;
 
   /** @param collection what the store has at the start */
-  constructor({ era, free }: Collection) {
+  constructor({ era, free }: PurgeState) {
     this.#freeEra = free ? era : 0;
   }
 
-  /** Call when the store has saved a collection state. @returns the event, if more tombstones may now be collected */
-  kept({ era, free }: Collection): { readonly k: "collect"; readonly era: number } | null {
+  /** Call when the store has saved a purge state. @returns the event, if more tombstones may now be purged */
+  kept({ era, free }: PurgeState): { readonly k: "collect"; readonly era: number } | null {
     if (!free || era === this.#freeEra) return null;
     this.#freeEra = era;
     return { k: "collect", era };

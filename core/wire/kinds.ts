@@ -29,7 +29,7 @@ export const messageKinds = {
   rangeDigest: 69,
   rowStates: 70,
   sealedChunks: 71,
-  // collection of tombstones
+  // purging of tombstones
   standing: 72,
   collectOrder: 73,
   collectAnswer: 74,

@@ -1,5 +1,5 @@
 /** Puts what the protocol says about a purge into the operator's terms: it knows members by their addresses. */
-import type { MemberErasure } from "../../core/collect/inquiry.ts";
+import type { MemberErasure } from "../../core/purge/inquiry.ts";
 import type { PurgeReport } from "../client/wire/node-status.ts";
 import type { MemberInfo } from "../engine/service/node-service.ts";
 

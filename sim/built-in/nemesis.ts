@@ -1,4 +1,4 @@
-/** Scenarios with random faults of every kind, alone or combined with schema changes and tombstone collection. */
+/** Scenarios with random faults of every kind, alone or combined with schema changes and purging. */
 import { defaultSchema, nemesisKinds, regionalTable } from "../scenario/scenario.ts";
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, writes } from "./parts.ts";
@@ -80,7 +80,7 @@ export const nemesisScenarios: readonly BuiltIn[] = [
           kinds: ["crash", "link", "join"],
         },
       ],
-      // After seven times `forgetAfterMs`, the cut-off nodes would collect tombstones too.
+      // After seven times `forgetAfterMs`, the cut-off nodes would purge tombstones too.
       collect: { everyMs: 1000, forgetAfterMs: 5000 },
     }),
   },

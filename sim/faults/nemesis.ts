@@ -114,7 +114,7 @@ export class Nemesis {
       case "partition":
         return this.#inventPartition(atMs);
       case "branch": {
-        // Cut off the largest possible minority, so that the other nodes can still collect tombstones.
+        // Cut off the largest possible minority, so that the other nodes can still purge tombstones.
         const numbers = this.#targets.map((node) => node.n);
         shuffle(numbers, rng);
         this.#branch = numbers.slice(0, Math.max(1, Math.floor((numbers.length - 1) / 2)));

@@ -52,7 +52,7 @@ export interface Slot {
 }
 
 export class History {
-  /** The last tombstone collection round that started an era. */
+  /** The last purge round that started an era. */
   era = 0;
   /** All versions, in commit order. */
   readonly all: VersionRecord[] = [];

@@ -13,7 +13,7 @@ import type { ActorDoubt } from "../../core/node/actor-watch.ts";
 import type { Effect, Event, FreshAuthor } from "../../core/node/event.ts";
 import type { Replica } from "../../core/node/replica.ts";
 import { runStore } from "../../core/node/run-store.ts";
-import { nothingCollected } from "../../core/node/collection.ts";
+import { nothingPurged } from "../../core/node/purge-state.ts";
 import type { CommitOutcome, Op, Store, StoreSummary } from "../../core/node/store.ts";
 import { writeAgain } from "../../core/node/write-again.ts";
 import { sampleMembers } from "../../core/swim/remembered-members.ts";
@@ -87,7 +87,7 @@ export class SimNode extends Host {
   stateToldUs = -Infinity;
   statePending = false;
   regionTold: string | null = null;
-  rareEvents = new RareEvents(nothingCollected);
+  rareEvents = new RareEvents(nothingPurged);
 
   readonly #world: World;
   readonly #kernel: Kernel;

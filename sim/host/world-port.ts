@@ -60,7 +60,7 @@ export interface World extends HostWorld {
   writeFailed(node: SimNode, task: Task, failure?: TaskFailure): void;
   stored(node: SimNode, request: StoreRequest, response: StoreResponse): void;
   noticed(node: SimNode, notice: Notice): void;
-  /** Called when a collection has left a node behind. `peer` has a snapshot for it, as do all `peers`. */
+  /** Called when a purge has left a node behind. `peer` has a snapshot for it, as do all `peers`. */
   outdated(node: SimNode, peer: Address, why: OutdatedReason, peers?: readonly Address[]): void;
   checkpointed(node: SimNode): void;
   /** Called when a handler threw, which is always a bug. */

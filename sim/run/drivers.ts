@@ -36,22 +36,22 @@ export class Drivers {
     });
   }
 
-  /** Schedules the scenario's faults, workloads and tombstone collection in the kernel. */
+  /** Schedules the scenario's faults, workloads and purging in the kernel. */
   plan(): void {
     const { scenario, kernel } = this.#world;
     scenario.faults.forEach((fault, i) => {
       if (fault.kind !== "random") kernel.callAt(fault.atMs * 1000, () => this.#faultDue(fault));
       else this.#planNemesis(this.#nemeses.get(i) as Nemesis, fault.fromMs);
     });
-    this.#planCollect();
+    this.#planPurge();
     scenario.workload.forEach((work, i) => {
       if (work.kind === "random") this.#planRandomWork(work, this.#rng.fork(`workload/${i}`));
       else kernel.callAt(work.atMs * 1000, () => this.#submitPlanned(work));
     });
   }
 
-  /** Each round signals every running node to collect tombstones. */
-  #planCollect(): void {
+  /** Each round signals every running node to purge tombstones. */
+  #planPurge(): void {
     const everyMs = this.#world.scenario.collect?.everyMs ?? 0;
     if (everyMs <= 0) return;
     this.#world.after(everyMs * 1000, () => {
@@ -59,7 +59,7 @@ export class Drivers {
       for (const node of this.#world.nodes) {
         if (node.replica !== null && node.life === "running") node.signal({ type: "collect" });
       }
-      this.#planCollect();
+      this.#planPurge();
     });
   }
 

@@ -53,7 +53,7 @@ export interface Scenario {
   readonly start: "cold" | "warm";
   /** The numbers of the nodes through which all others join. If absent, each node gets its own list of seeds. */
   readonly seeds?: readonly number[];
-  /** How often the members agree on which tombstones to collect. If absent, they never do. */
+  /** How often the members agree on which tombstones to purge. If absent, they never do. */
   readonly collect?: CollectSpec;
   /** Runs the service catalog on every node. Its tables are the schema. */
   readonly catalog?: CatalogSpec;
@@ -219,10 +219,10 @@ export interface CpuCosts {
   readonly startUs: number;
 }
 
-/** When a scenario's nodes collect tombstones. */
+/** When a scenario's nodes purge tombstones. */
 export interface CollectSpec {
   readonly everyMs: number;
-  /** A member that is down for longer than this no longer blocks collection. */
+  /** A member that is down for longer than this no longer blocks purging. */
   readonly forgetAfterMs: number;
   /** The size of a snapshot on the network. If absent, a snapshot arrives in one step after 100 ms. */
   readonly snapshotBytes?: number;

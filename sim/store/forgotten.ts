@@ -1,5 +1,5 @@
 /**
- * The tombstones that a memory store has collected. Only the simulator needs this: it builds disk images, and the store
+ * The tombstones that a memory store has purged. Only the simulator needs this: it builds disk images, and the store
  * left by a power loss, by merging all versions again, and that must not bring deleted rows back.
  */
 import type { ActorId } from "../../core/base/ids.ts";

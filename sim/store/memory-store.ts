@@ -19,11 +19,11 @@ import type { TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import {
   allStable,
-  type Collection,
+  type PurgeState,
   differInEra,
-  nothingCollected,
+  nothingPurged,
   withRegion,
-} from "../../core/node/collection.ts";
+} from "../../core/node/purge-state.ts";
 import type {
   ActorHoldings,
   Chunk,
@@ -103,7 +103,7 @@ export class MemoryStore implements Store {
   /** The logs that hold unsynced versions, which a power failure would lose. */
   readonly #unsafe: VersionLog[] = [];
   #strippedEra = 0;
-  #collection: Collection = nothingCollected;
+  #collection: PurgeState = nothingPurged;
   /** The actors under which this store has written. It holds none of their versions back. */
   #ownActors = new Set<ActorId>();
   readonly #region: MemoryRegion;
@@ -455,11 +455,11 @@ export class MemoryStore implements Store {
     }
   }
 
-  get collection(): Collection {
+  get collection(): PurgeState {
     return this.#collection;
   }
 
-  keepCollection(collection: Collection): void {
+  keepCollection(collection: PurgeState): void {
     const isNewEra = differInEra(collection, this.#collection);
     this.#collection = collection;
     this.gate.reset();
@@ -469,7 +469,7 @@ export class MemoryStore implements Store {
 
   #beginEra(): void {
     this.#state.purged.stable = VersionSet.of(allStable(this.#collection));
-    if (!differInEra(this.#collection, nothingCollected)) return;
+    if (!differInEra(this.#collection, nothingPurged)) return;
     const held = VersionSet.heldIn(this.holdings());
     this.#state.forgotten.begin(held, this.#collection.region !== undefined);
   }

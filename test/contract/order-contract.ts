@@ -1,7 +1,7 @@
 /** The gate in front of a store: what waits, and what ends the wait. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { nothingCollected } from "../../core/node/collection.ts";
+import { nothingPurged } from "../../core/node/purge-state.ts";
 import { runStore } from "../../core/node/run-store.ts";
 import type { Chunk, Op, Want } from "../../core/node/store.ts";
 import { bracket } from "../../core/order/brackets.ts";
@@ -115,7 +115,7 @@ export function orderContract(tested: StoreUnderTest): void {
       commit(store, t0, ["insert", "kv", { k: "a" }]);
       commit(store, t0, ["delete", "kv", { k: "a" }]);
       const stable = [{ actor: alice, from: 1, to: 2 }];
-      store.keepCollection({ ...nothingCollected, era: 5, stable });
+      store.keepCollection({ ...nothingPurged, era: 5, stable });
       deliver(store, update);
       expect(rows(store)).toEqual([]);
       deliver(store, inserts(1, "a"));

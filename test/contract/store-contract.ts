@@ -8,14 +8,14 @@ import type { Value } from "../../core/crdt/value.ts";
 import type { Store } from "../../core/node/store.ts";
 import { baselineContract } from "./baseline-contract.ts";
 import { casesContract } from "./cases-contract.ts";
-import { collectContract } from "./collect-contract.ts";
+import { purgeContract } from "./purge-contract.ts";
 import { commitContract } from "./commit-contract.ts";
 import { heldBackContract } from "./held-back-contract.ts";
 import { livesContract } from "./lives-contract.ts";
 import { logContract } from "./log-contract.ts";
 import { mergeContract } from "./merge-contract.ts";
 import { policyContract } from "./policy-contract.ts";
-import { regionCollectContract } from "./region-collect-contract.ts";
+import { regionPurgeContract } from "./region-purge-contract.ts";
 import { regionContract } from "./region-contract.ts";
 import { repairContract } from "./repair-contract.ts";
 import { schemaContract } from "./schema-contract.ts";
@@ -56,9 +56,9 @@ export function storeContract(name: string, tested: StoreUnderTest): void {
     heldBackContract(tested);
     sealContract(tested);
     casesContract(tested);
-    collectContract(tested);
+    purgeContract(tested);
     regionContract(tested);
-    regionCollectContract(tested);
+    regionPurgeContract(tested);
     baselineContract(tested);
   });
 }

@@ -70,17 +70,17 @@ function sync(from: Store, to: Store): void {
 const contents = (store: Store) => tables.map((table) => [...store.rows(table)]);
 
 describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", (kind) => {
-  /** @param bothCollect the side that is left behind has forgotten its tombstones, too */
+  /** @param bothPurge the side that is left behind has forgotten its tombstones, too */
   function check(
     own: Step[],
     others: Step[],
-    bothCollect = false,
+    bothPurge = false,
     thresholds = usualThresholds,
   ): void {
     const open = (digit: string) => stores[kind](actorId(digit.repeat(32)), thresholds);
     const [behind, snapshot, merged] = [open("a"), open("b"), open("c")];
     // A store that does not sign drops the contents of versions that everybody seems to have.
-    if (bothCollect && behind instanceof SqliteStore)
+    if (bothPurge && behind instanceof SqliteStore)
       behind.setSealer({ seal: () => Uint8Array.of(1) });
     const first = tables.flatMap((table) => shared.map((k): Op => ["insert", table, { k, v: -1 }]));
     behind.commit(1000, first);
@@ -96,7 +96,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", 
     sync(snapshot, merged);
 
     for (const [era, store] of [[2, snapshot] as const, [1, behind] as const]) {
-      if (store === behind && !bothCollect) continue;
+      if (store === behind && !bothPurge) continue;
       store.keepCollection({
         era,
         stable: allOf(store),
@@ -126,7 +126,7 @@ describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", 
     check([[insert], [update(2)], "checkpoint"], []);
   });
 
-  test("CT06: keeps a row that it inserted where both sides have collected", () => {
+  test("CT06: keeps a row that it inserted where both sides have purged", () => {
     check([[insert], "checkpoint"], [[remove]], true);
   });
 

@@ -3,11 +3,7 @@ import fc from "fast-check";
 import type { Interval } from "../../core/base/interval-set.ts";
 import { markOf } from "../../core/node/region.ts";
 import { decodeRegional, encodeRegional, isRegional } from "../../core/wire/regional.ts";
-import {
-  collectDecoders,
-  type CollectMessage,
-  encodeCollect,
-} from "../../core/wire/collect-messages.ts";
+import { purgeDecoders, type PurgeMessage, encodePurge } from "../../core/wire/purge-messages.ts";
 import type { Want } from "../../core/node/store.ts";
 import type { Address, NodeId } from "../../core/base/ids.ts";
 import { incarnationCeiling } from "../../core/swim/identity.ts";
@@ -354,10 +350,10 @@ const end = {
   atMs: anyRound,
 };
 
-function collect(any: fc.Arbitrary<CollectMessage>): KindCase {
+function collect(any: fc.Arbitrary<PurgeMessage>): KindCase {
   return {
-    sent: any.map((message) => ({ message, bytes: encodeCollect(message) })),
-    decode: (raw) => decodeMessage(raw, collectDecoders, maxSyncBytes),
+    sent: any.map((message) => ({ message, bytes: encodePurge(message) })),
+    decode: (raw) => decodeMessage(raw, purgeDecoders, maxSyncBytes),
   };
 }
 

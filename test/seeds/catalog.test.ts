@@ -11,7 +11,7 @@ test("CA09: under the nemesis no living instance is lost, and no removed one ret
   }
 });
 
-test("CT14: seed sweep/9888: two nodes that lost their disks and collected in a partition are rebuilt, not the others", () => {
+test("CT14: seed sweep/9888: two nodes that lost their disks and purged in a partition are rebuilt, not the others", () => {
   const run = createRun(scenario, { seed: "sweep/9888" });
   const rebuilt = new Set<number>();
   run.step(10_000_000);

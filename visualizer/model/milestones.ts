@@ -1,5 +1,5 @@
 /**
- * Describes the rare events that change a cluster: schema changes, collections, rebuilds and moves.
+ * Describes the rare events that change a cluster: schema changes, purges, rebuilds and moves.
  */
 import { Kind } from "./kinds.ts";
 import { schemaChanges } from "./words/schema-words.ts";
@@ -15,7 +15,7 @@ export function isMilestoneKind(kind: string): kind is MilestoneKind {
 /** What the sign of each means. */
 export const milestoneText: Readonly<Record<MilestoneKind, string>> = {
   schema: "schema change",
-  collect: "collection of tombstones",
+  collect: "purging of tombstones",
   outdated: "node needs a snapshot",
   snapshot: "node rebuilt from a snapshot",
   move: "node moved to another region",
@@ -25,7 +25,7 @@ export interface Milestone {
   readonly kind: MilestoneKind;
   readonly event: number;
   /**
-   * False if it repeats another milestone: every node reports the same collection, and real nodes
+   * False if it repeats another milestone: every node reports the same purge, and real nodes
    * the same schema change.
    */
   readonly isFirst: boolean;
@@ -104,11 +104,11 @@ export function milestoneTitle(trace: Trace, i: number): string | null {
     case Kind.schema:
       return `${name} now has a different schema`;
     case Kind.collect:
-      return `${name} collects tombstones: all members know of these deletes`;
+      return `${name} purges tombstones: all members know of these deletes`;
     case Kind.outdated:
       return field("why") === "outlier"
         ? `${name} needs a snapshot: its rows differ from those of the others`
-        : `${name} needs a snapshot: the others have collected tombstones without it`;
+        : `${name} needs a snapshot: the others have purged tombstones without it`;
     case Kind.crash:
       return isRebuild(trace, i) ? `${name} shuts down for a rebuild` : null;
     case Kind.snapshot:

@@ -72,9 +72,9 @@ export class Minimap extends CanvasView {
       this.#drawAgreement(ctx, loaded, bottom + 2, palette);
     this.#drawAxis(ctx, size, end, palette);
     this.#drawMarks(ctx, index.marks, end, bottom, palette);
-    // Draw collections first: there are many, and they must not hide rarer marks.
-    const collections = index.marks.filter(({ kind }) => kind === "collect");
-    for (const { kind, t } of new Set([...collections, ...index.marks]))
+    // Draw purges first: there are many, and they must not hide rarer marks.
+    const purges = index.marks.filter(({ kind }) => kind === "collect");
+    for (const { kind, t } of new Set([...purges, ...index.marks]))
       if (isMilestoneKind(kind)) milestoneGlyph(ctx, kind, this.#x(t, end), top + 7, 6.5, palette);
   }
 

@@ -102,12 +102,12 @@ const values = {
   catchUpBytes: [8 * MiB, 1, 300],
   /** An idle writer folds at this many versions. Folding thousands at the next checkpoint would block it for 30 ms. */
   idleFoldAtVersions: [128, 1, 4],
-  /** A round of collection needs this many tombstones. */
-  collectAtTombstones: [1000, 1, 5],
+  /** A purge round needs this many tombstones. */
+  purgeAtTombstones: [1000, 1, 5],
   /** Or the file has grown by this much. */
-  collectAtGrowthBytes: [32 * MiB, MiB],
+  purgeAtGrowthBytes: [32 * MiB, MiB],
   /** Tombstones dropped in one step of a purge. */
-  collectClocks: [2048, 1, 4],
+  purgeClocks: [2048, 1, 4],
   /** A table with more rows with tombstones than this is scanned by a purge. */
   listedTombstones: [16_384, 1, 6],
   /** Expired answers deleted in one slice of upkeep. */

@@ -5,7 +5,7 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
-import { reseededEra } from "../../../core/node/collection.ts";
+import { reseededEra } from "../../../core/node/purge-state.ts";
 import { regionalVersions } from "../../../core/rejoin/copy-region.ts";
 import { VersionSet } from "../../../core/sync/version-set.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
@@ -123,7 +123,7 @@ function besideWaiting(
 }
 
 /**
- * Clears the record of other regions' collection rounds in the first node's backup: those regions
+ * Clears the record of other regions' purge rounds in the first node's backup: those regions
  * are restored from backups of other times, so it is invalid. Also forces every joining node to
  * take a snapshot, which is when a waiting backup is merged.
  */

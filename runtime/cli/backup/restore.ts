@@ -15,7 +15,7 @@ import { formatBytes } from "../common/format.ts";
 import type { Terminal } from "../common/terminal.ts";
 import Database from "better-sqlite3";
 import { newLineage } from "../../../core/lineage/lineage.ts";
-import { dropAgreement } from "../../engine/store/database/collected.ts";
+import { dropAgreement } from "../../engine/store/database/purge-record.ts";
 import { markRestored } from "../../engine/store/database/complete.ts";
 import { writeLineage } from "../../engine/store/database/lineage-table.ts";
 import { restrictTo } from "../../engine/store/copies/backup-access.ts";

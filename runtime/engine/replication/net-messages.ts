@@ -5,7 +5,7 @@
 import type { ReceivedSnapshot } from "../writer/rebuild/peer-file.ts";
 import type { Expected, Unused } from "../writer/rebuild/verify-snapshot.ts";
 import type { Address } from "../../../core/base/ids.ts";
-import type { PurgeDelay } from "../../../core/collect/schedule.ts";
+import type { PurgeDelay } from "../../../core/purge/schedule.ts";
 import type { LifeState } from "../../../core/life/life-cycle.ts";
 import type { HostInput, HostOutput } from "../agreement/agreement-host.ts";
 import type { TransportStats, TransportTls, Visit } from "../transport/transport.ts";
@@ -190,7 +190,7 @@ export type NetReport =
   /** Asks for a copy of the database in this new file. */
   | { readonly type: "makeSnapshot"; readonly path: string }
   /**
-   * The peers have collected tombstones without this node, so it must be rebuilt. `snapshot` is null until one has
+   * The peers have purged tombstones without this node, so it must be rebuilt. `snapshot` is null until one has
    * arrived.
    */
   | { readonly type: "leftBehind"; readonly why: string; readonly snapshot: PeerSnapshot | null }

@@ -6,7 +6,7 @@ import type { Origin } from "../../../core/crdt/origin.ts";
 import type { TableSchema } from "../../../core/crdt/schema.ts";
 import { schemaTable } from "../../../core/schema/schema-rows.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { type Collection, differInEra } from "../../../core/node/collection.ts";
+import { type PurgeState, differInEra } from "../../../core/node/purge-state.ts";
 import type {
   ActorHoldings,
   Chunk,
@@ -525,17 +525,17 @@ export class SqliteStore implements Store {
     this.#work.guard(() => engine.inTransaction(() => engine.baseline.set(versions)));
   }
 
-  get collection(): Collection {
-    return this.#engine.collected.collection;
+  get collection(): PurgeState {
+    return this.#engine.purges.collection;
   }
 
-  keepCollection(collection: Collection): void {
+  keepCollection(collection: PurgeState): void {
     const engine = this.#engine;
     this.#work.guard(() => {
       engine.inTransaction(() => {
-        if (differInEra(collection, engine.collected.collection))
-          this.schemaChanges.undoing.beforeCollecting();
-        engine.collected.keep(collection);
+        if (differInEra(collection, engine.purges.collection))
+          this.schemaChanges.undoing.beforePurging();
+        engine.purges.keep(collection);
       });
       engine.checkpoint();
     });

@@ -6,7 +6,7 @@
 import type { ErasureStatus } from "./erase/erasure.ts";
 import type { ActorId, Address, NodeId } from "../../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../../core/node/event.ts";
-import type { Collection } from "../../../core/node/collection.ts";
+import type { PurgeState } from "../../../core/node/purge-state.ts";
 import type {
   ActorHoldings,
   Chunk,
@@ -309,7 +309,7 @@ export type StoreAnswer =
       readonly staged: readonly VersionRange[];
       readonly holdings: readonly ActorHoldings[];
       readonly summary: StoreSummary;
-      readonly collection: Collection;
+      readonly collection: PurgeState;
       /** When the database was last empty; 0 if that was not recorded. */
       readonly beganMs: number;
       readonly isComplete: boolean;
@@ -406,7 +406,7 @@ export type StoreAnswer =
   | {
       readonly type: "upkeep";
       readonly more: "now" | "later" | "no";
-      /** Whether there are enough tombstones to be worth a round of collection. */
+      /** Whether there are enough tombstones to be worth a purge round. */
       readonly forgettable: "shared" | "regional" | null;
       readonly hasGrown: boolean;
       readonly erasure: ErasureStatus;

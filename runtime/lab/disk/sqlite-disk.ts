@@ -12,7 +12,7 @@ import { orderFor } from "../../../core/schema/canary.ts";
 import { regionalDropsIn } from "../../../core/schema/regional-drops.ts";
 import { idOf } from "../../../core/crdt/schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import type { Collection } from "../../../core/node/collection.ts";
+import type { PurgeState } from "../../../core/node/purge-state.ts";
 import type {
   ActorHoldings,
   Chunk,
@@ -221,12 +221,12 @@ class DiskStore extends SqliteStore {
     this.#recordDurableState();
   }
 
-  override keepCollection(collection: Collection): void {
+  override keepCollection(collection: PurgeState): void {
     super.keepCollection(collection);
     this.#recordDurableState();
   }
 
-  /** Records what survives a power loss. Once tombstones are collected the log is not enough, so the file is copied. */
+  /** Records what survives a power loss. Once tombstones are purged the log is not enough, so the file is copied. */
   #recordDurableState(): void {
     this.safe = this.holdings().flatMap(heldWhole);
     const { era, agreed } = this.collection;

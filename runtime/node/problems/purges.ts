@@ -1,5 +1,5 @@
 /** The problem of a purge that is overdue. */
-import type { PurgeDelay } from "../../../core/collect/schedule.ts";
+import type { PurgeDelay } from "../../../core/purge/schedule.ts";
 import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import { type NamedMember, withNames } from "../purge-report.ts";
 

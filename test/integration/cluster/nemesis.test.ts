@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { runLife } from "../../search/nemesis/nemesis.ts";
 import { temporaryFolder } from "../../support/patina-process.ts";
 
-test("nodes show what was acknowledged, through collection, a schema change, a restore and an undo", async () => {
+test("nodes show what was acknowledged, through purging, a schema change, a restore and an undo", async () => {
   const said: string[] = [];
   const folder = temporaryFolder();
   const episodes = ["collection", "backup", "schema change", "restore", "undo"] as const;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { actorId } from "../../../core/base/ids.ts";
-import { nothingCollected } from "../../../core/node/collection.ts";
+import { nothingPurged } from "../../../core/node/purge-state.ts";
 import { markOf } from "../../../core/node/region.ts";
 import { regionalVersions } from "../../../core/rejoin/copy-region.ts";
 import { VersionSet } from "../../../core/sync/version-set.ts";
@@ -141,7 +141,7 @@ class Cluster {
       const region = { mark, era, stable: regionalVersions(sqlite) };
       const stable = VersionSet.heldIn(sqlite.holdings()).without(VersionSet.of(region.stable));
       sqlite.keepCollection({
-        ...nothingCollected,
+        ...nothingPurged,
         era,
         stable: stable.ranges(),
         free: true,

@@ -10,7 +10,7 @@ import type { OrderCheck } from "../order/order-check.ts";
 import { allRows, Clients, post } from "./clients.ts";
 import type { Rows } from "./history.ts";
 
-const env = { [thresholdsVariable]: JSON.stringify({ collectAtTombstones: 5 }) };
+const env = { [thresholdsVariable]: JSON.stringify({ purgeAtTombstones: 5 }) };
 const orderPauseMs = 300;
 
 export class Fleet {

@@ -64,7 +64,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "fleet-half-sent-version-is-awaited",
-    file: "core/collect/tally.ts",
+    file: "core/purge/tally.ts",
     find: "if (!lacked.isEmpty)",
     replace: "if (false)",
     fault: "a transaction that a lost host has sent in part stops purging for ever",

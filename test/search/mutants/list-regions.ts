@@ -75,7 +75,7 @@ export const regionMutants: readonly Mutant[] = [
   },
   {
     name: "region-agrees-too-soon",
-    file: "core/collect/follower.ts",
+    file: "core/purge/follower.ts",
     find: "    if (own !== null && !holds(own.ledger, agree.region?.all ?? [])) return;\n",
     replace: "",
     fault: "a region forgets tombstones while older changes of their rows are on their way",
@@ -93,7 +93,7 @@ export const regionMutants: readonly Mutant[] = [
   },
   {
     name: "region-newcomer-speaks-for-all",
-    file: "core/collect/leader.ts",
+    file: "core/purge/leader.ts",
     find: "return this.#electorate.speakFor(now, mark, members, lastRoundOf(this.#kept.value, mark));",
     replace: "return true;",
     fault: "the lesser part of a region forgets for it, and the rest is rebuilt from that part",

@@ -2,7 +2,7 @@
 import { bookMutants, gossipMutants, storeMutants, syncMutants } from "./list-data.ts";
 import { agreementMutants } from "./list-agreement.ts";
 import { catalogMutants } from "./list-catalog.ts";
-import { collectMutants } from "./list-collect.ts";
+import { purgeMutants } from "./list-purge.ts";
 import { fleetMutants } from "./list-fleet.ts";
 import { lifeMutants } from "./list-lives.ts";
 import { mergeMutants } from "./list-merge.ts";
@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   ...storeMutants,
   ...schemaMutants,
   ...tableMutants,
-  ...collectMutants,
+  ...purgeMutants,
   ...fleetMutants,
   ...revokeMutants,
   ...bookMutants,

@@ -169,7 +169,7 @@ function fileFor({ app, draw }: Stage): string | null {
   return draw.chance(60) ? schemaFile(app.tables) : null;
 }
 
-/** Inserts and deletes enough rows for a round of collection among these nodes, and waits for it. */
+/** Inserts and deletes enough rows for a purge round among these nodes, and waits for it. */
 async function collect({ fleet, app, draw }: Stage, nodes: readonly number[]): Promise<void> {
   const rounds = async (): Promise<number> => {
     const counts = await Promise.all(nodes.map((n) => fleet.metric(n, "patina_collections_total")));
@@ -178,14 +178,14 @@ async function collect({ fleet, app, draw }: Stage, nodes: readonly number[]): P
   const table = draw.one(app.tables.filter(({ scope }) => scope === "shared"));
   const node = draw.one(nodes);
   // More than a twentieth of the rows that the tables can have.
-  const count = usualThresholds.collectAtTombstones + draw.between(1, 500);
+  const count = usualThresholds.purgeAtTombstones + draw.between(1, 500);
   await app.commit(node, app.writes.of("insert", node, table, count + draw.between(0, 200)));
   const before = await rounds();
   await app.commit(node, app.writes.of("delete", node, table, count));
   await fleet.until(async () => {
     // An idle node looks at its tombstones only once a minute.
     await app.meet([node]);
-    return (await rounds()) > before ? null : "no round of collection";
+    return (await rounds()) > before ? null : "no purge round";
   });
 }
 

@@ -1,5 +1,5 @@
 /**
- * A few stores with small thresholds, through a random history of bulk writes, merges, collection, schema changes and
+ * A few stores with small thresholds, through a random history of bulk writes, merges, purging, schema changes and
  * restarts. The model is plain SQLite, which runs the same statements.
  */
 import { deepStrictEqual, ok } from "node:assert/strict";
@@ -251,7 +251,7 @@ class StoreWorld {
       deepStrictEqual(this.#rowsOf(store, name), this.#rowsOf(store, name, this.#model));
   }
 
-  /** After a last round of collection nothing is left of deleted rows. */
+  /** After a last purge round nothing is left of deleted rows. */
   finish(): void {
     this.story.push("a last round");
     this.#beginEra();

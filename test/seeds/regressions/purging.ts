@@ -6,7 +6,7 @@ export const purging: readonly Regression[] = [
     title: "CT03: a minority of the members of an unfinished first round does not begin another",
     mutant: {
       name: "collect-first-round-tells-nothing",
-      file: "core/collect/electorate.ts",
+      file: "core/purge/electorate.ts",
       find: "collection.agreed?.members ?? []",
       replace: "collection.members",
     },
@@ -16,7 +16,7 @@ export const purging: readonly Regression[] = [
     title: "CT04: a host that is restored at once does not bring back a purged row",
     mutant: {
       name: "collect-restored-node-is-unannounced",
-      file: "core/collect/collector.ts",
+      file: "core/purge/purger.ts",
       find: "this.isRestored && !this.#admission.hasReported(from)",
       replace: "false",
     },
@@ -27,7 +27,7 @@ export const purging: readonly Regression[] = [
     title: "CT28: a host that is emptied at once does not pass on a purged delete as overwritten",
     mutant: {
       name: "collect-serves-emptied-node",
-      file: "core/collect/collector.ts",
+      file: "core/purge/purger.ts",
       find: "!lacksStable || !this.#admission.doubt(from)",
       replace: "true",
     },
@@ -37,7 +37,7 @@ export const purging: readonly Regression[] = [
     title: "CT04: a member is not admitted only because a later round lists it",
     mutant: {
       name: "collect-later-round-admits",
-      file: "core/collect/admission.ts",
+      file: "core/purge/admission.ts",
       find: "before === 0 || known.upTo >= before",
       replace: "true",
     },
@@ -85,7 +85,7 @@ export const purging: readonly Regression[] = [
       "SI27: followers leave a round that cannot end, and so take the data of members that restart",
     mutant: {
       name: "collect-follower-stays-in-round",
-      file: "core/collect/collector.ts",
+      file: "core/purge/purger.ts",
       find: "this.#follower.memberChanged(now, notice, out);",
       replace: "",
     },
@@ -96,7 +96,7 @@ export const purging: readonly Regression[] = [
       "CT11: a node that was left behind gives snapshots once the member ahead has lost its disk",
     mutant: {
       name: "collect-emptied-member-stays-ahead",
-      file: "core/collect/collector.ts",
+      file: "core/purge/purger.ts",
       find: "this.#leftBehind.isSaidByFormer(peer)",
       replace: "false",
     },

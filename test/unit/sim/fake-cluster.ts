@@ -2,7 +2,7 @@
 import type { ActorId, Address, NodeId } from "../../../core/base/ids.ts";
 import { parseSchema } from "../../../core/schema/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
-import { nothingCollected } from "../../../core/node/collection.ts";
+import { nothingPurged } from "../../../core/node/purge-state.ts";
 import type { ActorHoldings, Chunk } from "../../../core/node/store.ts";
 import { encodeChunks, type RowChange } from "../../../core/wire/changes.ts";
 import type { CheckContext, CheckName } from "../../../sim/host/check.ts";
@@ -54,7 +54,7 @@ export function fakeStore({
 }: FakeStore): object {
   return {
     tables: kvTables,
-    collection: nothingCollected,
+    collection: nothingPurged,
     holdings: () => holdings,
     summary: () => ({ hash, rows: rows.length }),
     tableDigests: () => digests,

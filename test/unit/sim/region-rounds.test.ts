@@ -1,4 +1,4 @@
-/** Rounds of collection that cover regions, among simulated nodes. */
+/** Purge rounds that cover regions, among simulated nodes. */
 import { expect, test } from "vitest";
 import type { Address } from "../../../core/base/ids.ts";
 import type { Effect } from "../../../core/node/event.ts";

@@ -93,7 +93,7 @@ test("SI36: regional rows that only one node holds are a violation", () => {
   expect(regionalProblem(nodes)).toMatch(/^n1 holds 0 rows .* of region ams, and n0 1 rows/);
 });
 
-test("RG04: nodes that are left behind by collections, and move, lose nothing of their regions", () => {
+test("RG04: nodes that are left behind by purges, and move, lose nothing of their regions", () => {
   const random = { kind: "random", fromMs: 0, toMs: 18_000, keys: 20 };
   const mix = { insert: 4, update: 2, delete: 4 };
   const result = runScenario(

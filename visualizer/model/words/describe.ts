@@ -37,9 +37,9 @@ export interface Field {
 
 /** Descriptions for message kinds whose names are not self-explanatory. */
 const messageWords = new Map([
-  ["collectOrder", "a step of a tombstone collection"],
+  ["collectOrder", "a step of a purge"],
   ["retired", "the members that are gone for good"],
-  ["collectAnswer", "an answer in a tombstone collection"],
+  ["collectAnswer", "an answer in a purge"],
 ]);
 
 const watchPurposes = new Map([

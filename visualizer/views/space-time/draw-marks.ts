@@ -189,7 +189,7 @@ function drawMilestones(
   }
 }
 
-/** How far above the lane its sign is. Collections and needs of a snapshot are below, so that they hide no rebuild. */
+/** How far above the lane its sign is. Purges and needs of a snapshot are below, so that they hide no rebuild. */
 export function milestoneRise(kind: MilestoneKind, { laneHeight }: Geometry): number {
   return Math.min(20, laneHeight * 0.3) * (kind === "outdated" || kind === "collect" ? -1 : 1);
 }

@@ -64,7 +64,7 @@ import type { Authority } from "../../security/authority.ts";
 import type { DecreeHost, Voiding } from "./peers/decree-host.ts";
 import type { RosterEntry } from "../../writer/messages.ts";
 import type { StoreFailures } from "../store-failures.ts";
-import type { MemberErasure } from "../../../../core/collect/inquiry.ts";
+import type { MemberErasure } from "../../../../core/purge/inquiry.ts";
 import type { PurgeHost } from "./purge-host.ts";
 import type { StallHost } from "./stall-host.ts";
 import { readClocks } from "../../../base/process/clock.ts";

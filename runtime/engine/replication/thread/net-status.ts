@@ -1,5 +1,5 @@
 /** Collects the network thread's part of the node's status. */
-import { isTooOld } from "../../../../core/collect/older-members.ts";
+import { isTooOld } from "../../../../core/purge/older-members.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { nodePrefixOf } from "../../../../core/node/region.ts";
 import type { Transport } from "../../transport/transport.ts";

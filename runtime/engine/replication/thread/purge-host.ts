@@ -1,14 +1,14 @@
-/** Runs the schedule of purges (`core/collect/schedule.ts`) and operators' requests for one, with real clocks and the transport. */
+/** Runs the schedule of purges (`core/purge/schedule.ts`) and operators' requests for one, with real clocks and the transport. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Backoff } from "../../../../core/base/backoff.ts";
 import type { Address } from "../../../../core/base/ids.ts";
-import { type MemberErasure, PurgeInquiry } from "../../../../core/collect/inquiry.ts";
-import { PurgeSchedule } from "../../../../core/collect/schedule.ts";
+import { type MemberErasure, PurgeInquiry } from "../../../../core/purge/inquiry.ts";
+import { PurgeSchedule } from "../../../../core/purge/schedule.ts";
 import {
   decodePurgeMessage,
   encodePurgeMessage,
   type PurgeMessage,
-} from "../../../../core/collect/wire.ts";
+} from "../../../../core/purge/wire.ts";
 import { endsWithin } from "../../../base/process/ends-within.ts";
 import type { NetOptions } from "../net-messages.ts";
 import type { ReplicaHost } from "./replica-host.ts";

@@ -71,7 +71,7 @@ export interface SnapshotNeed {
   readonly why: string;
   /** The peers that can supply a snapshot. */
   readonly peers: readonly Address[];
-  /** The era of tombstone collection that enough members report. */
+  /** The era of purging that enough members report. */
   readonly era: number;
 }
 

@@ -1,5 +1,5 @@
 /** Schedules the store's upkeep in slices: back to back while there is work, and rarely when nothing is written. */
-import type { StoreNews } from "../../../../core/collect/schedule.ts";
+import type { StoreNews } from "../../../../core/purge/schedule.ts";
 import type { StoreClient } from "../../writer/client/store-client.ts";
 import type { ListedIncrements } from "../../writer/messages.ts";
 import { Alarm } from "../../../base/process/alarm.ts";

@@ -70,7 +70,7 @@ function spanOf(plan: ClockTable, [first, last, cell, step]: SpanRow): ClockRang
 
 /**
  * Call before visiting every key of a span, which might take forever in a damaged file. Only for spans of INTEGER keys,
- * where each key is a row or a tombstone: a span of rowids also covers rows that were deleted and collected.
+ * where each key is a row or a tombstone: a span of rowids also covers rows that were deleted and purged.
  * @throws InconsistencyError
  */
 export function checkLength(plan: CountedClocks, { first, last }: ClockRange): void {

@@ -85,6 +85,6 @@ export class Censuses {
 
   #adopt(kept: readonly KeptCensus[]): void {
     this.#kept = kept;
-    this.#engine.collected.purged.censuses = kept.map(({ census }) => census);
+    this.#engine.purges.purged.censuses = kept.map(({ census }) => census);
   }
 }

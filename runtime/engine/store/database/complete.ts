@@ -3,7 +3,7 @@
  * neither a restart nor a copy makes a part of the data look like the whole.
  */
 import type { Db } from "../../../base/sqlite/db.ts";
-import { dropAgreement } from "./collected.ts";
+import { dropAgreement } from "./purge-record.ts";
 import type { Engine } from "./engine.ts";
 
 const marks = { incomplete: 0, complete: 1, restored: 2, reseeded: 3 };
@@ -31,10 +31,10 @@ export function markReseeded(db: Db): void {
 }
 
 /** Call when a copy is opened for the first time. It may be of any age, so it counts as restored (RD12). */
-export function markCopied({ db, collected }: Engine): void {
+export function markCopied({ db, purges }: Engine): void {
   if (readMark(db) !== marks.complete) return;
   dropAgreement(db);
-  collected.load();
+  purges.load();
   markRestored(db);
 }
 

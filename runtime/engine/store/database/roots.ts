@@ -1,6 +1,6 @@
 /**
  * Looks up which versions a store's rows originate from, for a store that is being rebuilt from those versions. The
- * versions also mention deleted rows whose tombstones all members have collected, and those rows must not come back.
+ * versions also mention deleted rows whose tombstones all members have purged, and those rows must not come back.
  */
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import { originsOf, Row } from "../../../../core/crdt/row.ts";

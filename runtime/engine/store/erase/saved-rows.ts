@@ -113,7 +113,7 @@ function cellCount(changes: readonly RowChange[]): number {
 
 /** A former table takes the writes of nodes that lacked the change. There are none once every member has it, and has sent its own. */
 export function forgetFormerTables(engine: Engine, steps: readonly SchemaStep[]): void {
-  const { collection, purged } = engine.collected;
+  const { collection, purged } = engine.purges;
   const mayBeLate = collection.hasAbsentees === true || collection.hasRetired === true;
   if (mayBeLate || !isTable(engine.db, "patina_former")) return;
   const isOpen = ({ id }: SchemaStep): boolean => {

@@ -14,7 +14,7 @@ export const baselineTable = `CREATE TABLE IF NOT EXISTS patina_baseline (
 interface Engine {
   readonly statements: StatementCache;
   readonly actors: ActorTable;
-  readonly collected: { readonly purged: Purged };
+  readonly purges: { readonly purged: Purged };
   readonly lastId: number;
 }
 
@@ -32,11 +32,11 @@ export class Baseline {
 
   /** Up to this log row, versions keep their contents although they are overwritten. */
   get keptUpTo(): number {
-    const { actors, collected } = this.#engine;
+    const { actors, purges } = this.#engine;
     let last = 0;
     for (const [actor, { head, id }] of this.#heads) {
       const isHeld = actors.find(actor)?.held.has(head) === true;
-      if (isHeld && !collected.purged.stable.has(actor, head)) last = Math.max(last, id);
+      if (isHeld && !purges.purged.stable.has(actor, head)) last = Math.max(last, id);
     }
     return last;
   }

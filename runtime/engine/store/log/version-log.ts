@@ -336,7 +336,7 @@ export class VersionLog {
       if (rows.length === 0) break;
       const taken = rows.filter((row) => row.isApplied === 1 && isStripped(row.actor, row.version));
       for (const { id } of taken) this.#removeRow(id);
-      if (taken.some(({ count }) => count > 1)) mark("collection: chunks stripped");
+      if (taken.some(({ count }) => count > 1)) mark("purge: chunks stripped");
       // A row still waiting to be packed would otherwise be packed with its content.
       this.#packs.forget(new Set(taken.map(({ id }) => id)));
       this.#keepStamps(taken);

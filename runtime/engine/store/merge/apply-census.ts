@@ -31,7 +31,7 @@ export function applyCensuses(engine: Engine): boolean {
 function endLives(engine: Engine, plan: TablePlan, { id, census }: KeptCensus): void {
   for (const rows of allRows(engine, plan, false)) {
     const deletes = rows.flatMap((row) =>
-      census.deletesIn(plan.rules, row, engine.collected.purged.stable),
+      census.deletesIn(plan.rules, row, engine.purges.purged.stable),
     );
     if (deletes.length === 0) continue;
     const batch = new RowBatch(engine, plan);

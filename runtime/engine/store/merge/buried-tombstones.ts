@@ -31,7 +31,7 @@ export function withoutBuried(
   const dropped = new Set(slots.filter((slot) => !isAliveSlot(slot) && isStable(slot.sentinel)));
   if (dropped.size === slots.length) dropped.delete(slots[0] as StoredSlot);
   if (dropped.size === 0) return null;
-  mark("collection: slot dropped");
+  mark("purge: slot dropped");
   for (const { sentinel } of dropped) live.add(sentinel, -1);
   const left = slots.filter((slot) => !dropped.has(slot));
   const main = readMainLife(blob);

@@ -62,7 +62,7 @@ export function copyStripped(
       const states = rows
         .map((row) => ({
           row,
-          slots: slotsWrittenBy(source.rules, row, isCopied, from.collected.purged),
+          slots: slotsWrittenBy(source.rules, row, isCopied, from.purges.purged),
         }))
         .filter(({ slots }) => slots.length > 0);
       if (states.length === 0) continue;
@@ -73,7 +73,7 @@ export function copyStripped(
   for (const { id, census } of group === "schema" ? [] : from.censuses.all) {
     const origin = from.origins.get(id);
     if (from.region.has(origin.actor) !== (group === "regional") || !isCopied(origin)) continue;
-    if (census.isSpent(origin, from.collected.purged.stable)) continue;
+    if (census.isSpent(origin, from.purges.purged.stable)) continue;
     stamps.transact(() => into.censuses.add(stamps.origin(origin), from.censuses.partsOf(id)));
   }
   stamps.close();

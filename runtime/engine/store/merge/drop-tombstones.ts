@@ -105,7 +105,7 @@ class TableTombstones {
     const { statements } = this.#engine;
     const plan = this.#plan;
     const listed = [...this.#list.keys];
-    if (listed.length > 0) mark("collection: listed rows");
+    if (listed.length > 0) mark("purge: listed rows");
     for (let at = 0; at < listed.length; ) {
       const some = listed.slice(at, at + Math.ceil(this.#scope.maxRows / lookupWork));
       at += some.length;
@@ -188,13 +188,13 @@ class TableTombstones {
   #shortened(blob: Uint8Array): ClockCell {
     const plan = this.#plan;
     const cell = withoutBuried(this.#engine, plan, blob, this.#mayDrop) ?? blob;
-    if (!(cell instanceof Uint8Array) || this.#engine.collected.collection.erases !== true)
+    if (!(cell instanceof Uint8Array) || this.#engine.purges.collection.erases !== true)
       return cell;
     const ranks = plan.slots.filter(
       (_, i) => declaredPolicy(plan.rules.dataColumns[i] as ColumnSchema) === "lww",
     );
     const fewer = withoutSharedValues(cell, ranks);
-    if (fewer !== null) mark("collection: shared values dropped");
+    if (fewer !== null) mark("purge: shared values dropped");
     return fewer ?? cell;
   }
 

@@ -1,11 +1,11 @@
 /**
- * A store's part of a purge, in short steps: it drops the tombstones of stable versions (`database/collected.ts`) table by
+ * A store's part of a purge, in short steps: it drops the tombstones of stable versions (`database/purge-record.ts`) table by
  * table, and then, in an era that erases, their contents.
  *
  * A pass is finished even if another era begins meanwhile. Starting again would never reach the last tables.
  */
 import { InvariantError } from "../../../../core/base/assert.ts";
-import type { Collection } from "../../../../core/node/collection.ts";
+import type { PurgeState } from "../../../../core/node/purge-state.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 import { mark } from "../../../base/process/marks.ts";
 import type { Engine } from "../database/engine.ts";
@@ -44,7 +44,7 @@ export class DeadRows {
   /** Does about as much work as dropping `maxRows` tombstones. @returns whether there is more to do. */
   forgetSome(maxRows: number): boolean {
     const engine = this.#engine;
-    const { collection, purged } = engine.collected;
+    const { collection, purged } = engine.purges;
     if (this.#pass === null && !this.#isDue) return false;
     if (collection.free) this.#stable = purged.stable;
     this.#scope.maxRows = Math.max(1, maxRows);
@@ -86,11 +86,11 @@ export class DeadRows {
   }
 
   get #isDue(): boolean {
-    const { era, free } = this.#engine.collected.collection;
+    const { era, free } = this.#engine.purges.collection;
     return free && era !== this.#endedEra;
   }
 
-  *#batches({ erases }: Collection): Generator<number, boolean> {
+  *#batches({ erases }: PurgeState): Generator<number, boolean> {
     const engine = this.#engine;
     engine.censuses.drop((origin, census) => census.isSpent(origin, this.#stable));
     const done = new Set<TablePlan>();
@@ -113,8 +113,8 @@ export class DeadRows {
   }
 
   #tablesBut(done: ReadonlySet<TablePlan>): TablePlan[] {
-    const { plans, collected } = this.#engine;
-    return [...plans.values()].filter((plan) => !done.has(plan) && collected.covers(plan.schema));
+    const { plans, purges } = this.#engine;
+    return [...plans.values()].filter((plan) => !done.has(plan) && purges.covers(plan.schema));
   }
 
   *#whileCurrent(plan: TablePlan, batches: Generator<number, void>): Generator<number, void> {
@@ -123,7 +123,7 @@ export class DeadRows {
       if (batch.done === true) return;
       yield batch.value;
     }
-    mark("collection: table rewritten");
+    mark("purge: table rewritten");
   }
 
   /** No peer will request a stable version: every member holds it, and new nodes start from a snapshot. */

@@ -48,7 +48,7 @@ export function mergeFromLog(
     gathered = [];
   };
   const rules = new Map([[plan.id, plan.rules]]);
-  for (const [origin, left] of engine.collected.any ? strippedChanges(engine, former) : []) {
+  for (const [origin, left] of engine.purges.any ? strippedChanges(engine, former) : []) {
     const wanted = columns === null ? left : onlyCells(left, columns);
     if (columns !== null && wanted.cells.length === 0) continue;
     // As an update, it would be taken for one of a row that was deleted and purged.

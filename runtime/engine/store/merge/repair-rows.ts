@@ -30,11 +30,10 @@ export function mergeRowStates(
       const plan = engine.byId.get(state.table);
       const rows = sets.get(state.table);
       if (plan === undefined || rows === undefined) continue;
-      const { collected } = engine;
+      const { purges } = engine;
       const find = (keyText: string, key: readonly Value[]) => rows.row(key, keyText);
       const admits = (row: Row, slot: Life): boolean => {
-        if (!collected.purged.repairs(plan.rules, row, slot, collected.covers(plan.schema)))
-          return false;
+        if (!purges.purged.repairs(plan.rules, row, slot, purges.covers(plan.schema))) return false;
         rows.makeWay(row, slot);
         return true;
       };

@@ -165,9 +165,9 @@ export class RowBatch {
 
   /** Call before a slot's state is merged into an object that `row` returned. */
   makeWay(row: Row, life: Life): void {
-    const { collected } = this.#engine;
+    const { purges } = this.#engine;
     if (life.inserter !== undefined) this.#engine.beginNames();
-    else if (collected.purged.makeWay(this.plan.rules, row, life, this.plan.sum) > 0)
+    else if (purges.purged.makeWay(this.plan.rules, row, life, this.plan.sum) > 0)
       mark("merge: stable tombstone ignored");
   }
 
@@ -196,7 +196,7 @@ export class RowBatch {
   /** @returns how many pieces of the change won. */
   merge(change: PreparedChange, origin: LogOrigin): number {
     const held = this.#held(change.key, change.keyText);
-    const { collected, baseline } = this.#engine;
+    const { purges, baseline } = this.#engine;
     const isCommon = change.inserter === undefined;
     if (!isCommon) this.#engine.beginNames();
     if (held.clock === null && held.row === null && beginsUnnamedLife(change, 0))
@@ -208,7 +208,7 @@ export class RowBatch {
     const wonInMain = isCommon ? null : this.#mergeIntoMainLife(held, change, origin);
     if (wonInMain !== null) return wonInMain;
     const row = this.#rowOf(held);
-    const merged = collected.purged.toMerge(row, change);
+    const merged = purges.purged.toMerge(row, change);
     if (merged === null) return 0;
     this.makeWay(row, change);
     const length = slotOf(row, change.inserter)?.causalLength ?? 0;

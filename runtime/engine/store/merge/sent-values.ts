@@ -36,8 +36,8 @@ export class SentValues {
   of(origin: Origin, keyText: string, column: string): Value | undefined {
     if (!(origin instanceof LogOrigin) || origin.version === 0) return undefined;
     // Nodes strip their versions at different times, so from the start of the era none reads them.
-    const { collected } = this.#engine;
-    if (collected.collection.erases === true && collected.isStable(origin)) return undefined;
+    const { purges } = this.#engine;
+    if (purges.collection.erases === true && purges.isStable(origin)) return undefined;
     let page =
       this.#pages.get(origin.id) ?? this.#read(origin, this.#positions.get(origin.id) ?? 0);
     for (let left = page.count; left > 0; left--) {

@@ -63,7 +63,7 @@ function dropWhole(engine: Engine, plan: TablePlan, span: ClockRange, scope: Pur
   const own = statements.pluck(`SELECT count(*) FROM ${plan.clock} WHERE k0 BETWEEN ? AND ?`);
   const count = last - first + 1 - (own.get(first, last) as number);
   if (count > 0 && !scope.isStable(tombstoneOf(cell))) return;
-  mark("collection: span dropped");
+  mark("purge: span dropped");
   removeRange(statements, plan, span);
   if (count > 0) live.add(tombstoneOf(cell), -count);
   plan.dead -= count;
@@ -85,7 +85,7 @@ function dropPart(engine: Engine, plan: TablePlan, part: ClockRange, scope: Purg
     }
     holes.push(key);
   }
-  if (holes.length > 0 && holes.length <= last - first) mark("collection: span stable in part");
+  if (holes.length > 0 && holes.length <= last - first) mark("purge: span stable in part");
   cutSpans(statements, plan, holes);
   plan.dead -= holes.length - own.size;
 }
@@ -102,7 +102,7 @@ export function cutSpans(
     const [span] = readRanges(statements, plan, key, key, 1);
     assert(span !== undefined && key <= span.last, "a key is cut out of a span that covers it");
     removeRange(statements, plan, span);
-    mark("collection: span cut");
+    mark("purge: span cut");
     let next = span.first;
     for (; at < holes.length && (holes[at] as number) <= span.last; at++) {
       const hole = holes[at] as number;
@@ -124,7 +124,7 @@ function keepPart(
     addRange(statements, plan, { ...span, first, last, cell: cellAt(span, first) });
     return;
   }
-  if (first <= last) mark("collection: span dissolved");
+  if (first <= last) mark("purge: span dissolved");
   const add = statements.get(`INSERT OR IGNORE INTO ${plan.clock} VALUES (?, ?)`);
   for (let key = first; key <= last; key++) add.run(key, cellAt(span, key));
 }

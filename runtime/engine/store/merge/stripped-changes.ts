@@ -22,7 +22,7 @@ export function* strippedChanges(
     const all = new Set(rows.flatMap(slotsOf).flatMap(originsOf) as LogOrigin[]);
     const wanted = new Set(
       [...all].filter(
-        (one) => isWanted(one) && engine.collected.isStable(one) && isStripped(engine, one),
+        (one) => isWanted(one) && engine.purges.isStable(one) && isStripped(engine, one),
       ),
     );
     const byStamp = new Map([...wanted].map((origin) => [stampName(origin), origin]));

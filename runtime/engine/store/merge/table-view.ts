@@ -34,7 +34,7 @@ export class EngineTables implements TableView {
     lives: readonly Life[],
   ): number[] {
     this.#merging?.flush();
-    const { byId, statements, collected, origins } = this.#engine;
+    const { byId, statements, purges, origins } = this.#engine;
     const plan = byId.get(id) as TablePlan;
     const rowKeys = keys.map((key) => plan.rowKey(key, encodeKeyText(key)));
     const rowids = plan.rowids === null ? null : readRowids(statements, plan, keys);
@@ -42,12 +42,12 @@ export class EngineTables implements TableView {
       const slot = clock === null ? null : findSlot(plan, clock, lives[i]?.inserter, origins);
       if (slot === null) return 0;
       const isForgotten =
-        slot.deletedBy > 0 && collected.any && collected.isStable(origins.get(slot.deletedBy));
+        slot.deletedBy > 0 && purges.any && purges.isStable(origins.get(slot.deletedBy));
       return isForgotten ? 0 : slot.causalLength;
     });
   }
 
   isSettled(life: Life): boolean {
-    return this.#engine.collected.purged.isSettled(life);
+    return this.#engine.purges.purged.isSettled(life);
   }
 }

@@ -99,7 +99,7 @@ export function restoreConverted(
  * Whether some node may lack the original value: a copied row has only the converted one, and the content of a version
  * that all members hold may have been dropped.
  */
-function mayLackOriginal({ clock, collected }: Engine, origin: Origin | null): boolean {
+function mayLackOriginal({ clock, purges }: Engine, origin: Origin | null): boolean {
   if (origin === null || origin.version === 0) return true;
-  return collected.isStable(origin) || isCopyStamp(origin.hlc, clock.last.ms);
+  return purges.isStable(origin) || isCopyStamp(origin.hlc, clock.last.ms);
 }

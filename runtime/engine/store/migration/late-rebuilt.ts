@@ -134,7 +134,7 @@ class RebuiltLateRows {
    * the life, which a node of 0.6.0 does not understand. No member runs that release in an era that erases.
    */
   #maySend(row: Row, { held }: SchemaStep): boolean {
-    const understands = this.#engine.collected.collection.erases === true;
+    const understands = this.#engine.purges.collection.erases === true;
     return livesOf(row).every(
       (life) => life.inserter !== undefined || (understands && hasHad(this.#former, held, life)),
     );

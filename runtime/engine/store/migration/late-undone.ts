@@ -188,7 +188,7 @@ function wasCopiedByInserter(
   const birth = birthOf(saved);
   if (slotsOf(there).some(({ alive }) => !alive)) return true;
   const [actor, version] = undo.id.split("/");
-  const { stable } = engine.collected.purged;
+  const { stable } = engine.purges.purged;
   return (
     birth !== null &&
     stable.has(birth.actor, birth.version) &&

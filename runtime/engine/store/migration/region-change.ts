@@ -2,7 +2,7 @@
  * Moves a store to another region. Its regional tables are recreated empty, and their versions no longer count as held.
  * So it can later return to a region like any new node.
  */
-import { withRegion } from "../../../../core/node/collection.ts";
+import { withRegion } from "../../../../core/node/purge-state.ts";
 import { leavingMs } from "../../../../core/node/region.ts";
 import type { Engine } from "../database/engine.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
@@ -47,11 +47,11 @@ export function enterRegion(engine: Engine, tables: TableChanges, name: string):
   tables.apply(storedSources(engine), { mayDrop: () => false, emptied });
 }
 
-/** Call in a transaction. No collection round has covered the new region's rows on this node. */
-function begin({ region, collected }: Engine, name: string): void {
+/** Call in a transaction. No purge round has covered the new region's rows on this node. */
+function begin({ region, purges }: Engine, name: string): void {
   region.keep(name);
-  const collection = withRegion(collected.collection);
-  if (collection !== collected.collection) collected.keep(collection);
+  const collection = withRegion(purges.collection);
+  if (collection !== purges.collection) purges.keep(collection);
 }
 
 function storedSources({ db }: Engine): readonly SchemaSource[] {

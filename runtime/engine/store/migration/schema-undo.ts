@@ -446,7 +446,7 @@ export class UndoRecords {
     }
   }
 
-  /** Frees the saved values of rows that were deleted since. Call before their tombstones may be collected. */
+  /** Frees the saved values of rows that were deleted since. Call before their tombstones may be purged. */
   forgetDeleted(): void {
     for (const saved of this.savedColumns()) forgetDeleted(this.#engine, saved);
   }

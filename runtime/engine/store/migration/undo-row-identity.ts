@@ -104,7 +104,7 @@ export function resetCausalLengths(
   engine.db.exec(`UPDATE ${saved.copy} SET ${lifeColumn} = 1 WHERE ${lifeColumn} <> 1`);
 }
 
-/** Call before tombstones may be collected: afterwards a new row can have the causal length of the deleted one. */
+/** Call before tombstones may be purged: afterwards a new row can have the causal length of the deleted one. */
 export function forgetDeleted({ db }: Engine, { copy, keys, plan }: Saved): void {
   if (plan.dead === 0) return;
   const isSameKey = plan.rules.keyColumns

@@ -107,8 +107,8 @@ export class Undoing {
     if (regional.length > 0) this.#store.guard(() => this.#undo.noteMarkers(regional));
   }
 
-  /** Call inside the transaction that allows tombstones to be collected. */
-  beforeCollecting(): void {
+  /** Call inside the transaction that allows tombstones to be purged. */
+  beforePurging(): void {
     this.#undo.forgetDeleted();
   }
 

@@ -90,7 +90,7 @@ export function hasNoKeyedClockSql({ clock, clockKeys, keyNames }: TablePlan): s
 export function dropEmptySpans(db: Db, { n, table }: TablePlan): void {
   const rows = `SELECT 1 FROM ${table} AS t WHERE t.${rowidName} BETWEEN s.first AND s.last`;
   const drop = db.prepare(`DELETE FROM patina_span AS s WHERE n = ? AND NOT EXISTS (${rows})`);
-  if (drop.run(n).changes > 0) mark("collection: empty span dropped");
+  if (drop.run(n).changes > 0) mark("purge: empty span dropped");
 }
 
 /** Statements that move all clocks from rowids to keys. All buffered clocks must be folded first. */

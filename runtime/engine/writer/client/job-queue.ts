@@ -18,7 +18,7 @@ export function changes(command: StoreCommand): boolean {
   if (command.type === "revert") return command.job.applies;
   if (command.type !== "protocol") return ["migrate", "operate", "backfill"].includes(command.type);
   const { type } = command.request;
-  // A round of tombstone collection leaves upkeep to do.
+  // A purge round leaves upkeep to do.
   return type === "receive" || type === "mergeRows" || type === "keepCollection";
 }
 

@@ -11,7 +11,7 @@ import { nameOfLife } from "../../../../core/crdt/life.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import { type Collection, lastRoundOf } from "../../../../core/node/collection.ts";
+import { type PurgeState, lastRoundOf } from "../../../../core/node/purge-state.ts";
 import { markOf } from "../../../../core/node/region.ts";
 import type { CommitOutcome } from "../../../../core/node/store.ts";
 import type { RowChange } from "../../../../core/wire/changes.ts";
@@ -29,7 +29,7 @@ const task = "overwrite the older values of concurrently inserted rows";
 interface Batch {
   readonly table: string;
   readonly keys: readonly (readonly Value[])[];
-  readonly collection: Collection;
+  readonly collection: PurgeState;
   readonly isStable: (origin: Origin) => boolean;
 }
 
@@ -50,8 +50,8 @@ export class HiddenCells {
 
   /** Keeps to the era in which it begins, so that later writes cannot hold it up. */
   *erase(): Erasing {
-    const { collected, severalLives, byId } = this.#store.engine;
-    const [{ collection }, { stable }] = [collected, collected.purged];
+    const { purges, severalLives, byId } = this.#store.engine;
+    const [{ collection }, { stable }] = [purges, purges.purged];
     // A cell that came by repair has no version number.
     const isStable = ({ actor, version }: Origin) => version === 0 || stable.has(actor, version);
     const kept: string[] = [];

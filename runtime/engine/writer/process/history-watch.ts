@@ -43,8 +43,8 @@ export class HistoryWatch {
   }
 
   #showsRows(): boolean {
-    const { plans, collected } = this.#store.engine;
-    if (collected.collection.era > 0) return true;
+    const { plans, purges } = this.#store.engine;
+    if (purges.collection.era > 0) return true;
     for (const { schema, sum, dead } of plans.values())
       if (sum.rows + dead > 0 && !selfDescribing.has(schema.name)) return true;
     return false;

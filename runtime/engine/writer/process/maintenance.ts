@@ -20,7 +20,7 @@ const releaseEveryMs = 1000;
 /** How often to retry a schema change that ran out of disk space. */
 const finishEveryMs = 10_000;
 
-/** A round of collection needs tombstones for at least this fraction of all rows. */
+/** A purge round needs tombstones for at least this fraction of all rows. */
 const deadShare = 1 / 20;
 
 /** So does growth of the file by this fraction since the last purge. */
@@ -98,7 +98,7 @@ export class Maintenance {
     return { ...this.#erasure.status, kept: this.files.kept };
   }
 
-  /** Which tables have enough tombstones to be worth a round of collection; null if none. */
+  /** Which tables have enough tombstones to be worth a purge round; null if none. */
   get forgettable(): Forgettable | null {
     if (this.#hasManyDead(false)) return "shared";
     return this.#hasManyDead(true) ? "regional" : null;
@@ -111,7 +111,7 @@ export class Maintenance {
   hasGrown(): boolean {
     const [{ era }, bytes] = [this.#store.collection, this.#usedBytes()];
     if (era !== this.#smallest.era || bytes < this.#smallest.bytes) this.#smallest = { era, bytes };
-    const least = Math.max(thresholds.collectAtGrowthBytes, this.#smallest.bytes * growthShare);
+    const least = Math.max(thresholds.purgeAtGrowthBytes, this.#smallest.bytes * growthShare);
     return bytes - this.#smallest.bytes >= least;
   }
 
@@ -128,7 +128,7 @@ export class Maintenance {
       rows += plan.sum.rows;
       dead += plan.dead + Math.max(0, plan.buried);
     }
-    return dead >= thresholds.collectAtTombstones && dead >= rows * deadShare;
+    return dead >= thresholds.purgeAtTombstones && dead >= rows * deadShare;
   }
 
   /**
@@ -210,7 +210,7 @@ export class Maintenance {
   #purge(nowMs: number): boolean {
     const waitedMs = nowMs - (this.#purgedMs ?? nowMs);
     const steps = Math.min(maxPurgeSteps, Math.max(1, Math.floor(waitedMs / purgeStepEveryMs)));
-    const hasMore = this.#store.forgetDead(steps * thresholds.collectClocks);
+    const hasMore = this.#store.forgetDead(steps * thresholds.purgeClocks);
     this.#purgedMs = hasMore ? machineMs() : null;
     return hasMore;
   }

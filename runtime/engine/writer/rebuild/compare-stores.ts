@@ -27,18 +27,18 @@ export function findDifference(built: Engine, witness: Engine, scope: Scope): st
   return null;
 }
 
-function stableIn({ collected: { collection } }: Engine, scope: Scope): VersionSet {
+function stableIn({ purges: { collection } }: Engine, scope: Scope): VersionSet {
   return VersionSet.of((scope === "shared" ? collection : collection.region)?.stable ?? []);
 }
 
 /** The censuses in force whose signatures may be gone, as a text. */
 function censusesIn(engine: Engine, scope: Scope): string {
-  const { censuses, collected, origins, region } = engine;
+  const { censuses, purges, origins, region } = engine;
   const texts = censuses.all.flatMap(({ id, census }) => {
     const origin = origins.get(id);
     if (region.has(origin.actor) !== (scope === "regional")) return [];
-    if (census.isSpent(origin, collected.purged.stable)) return [];
-    if (!collected.isStable(origin) && !isStripped(engine, origin)) return [];
+    if (census.isSpent(origin, purges.purged.stable)) return [];
+    if (!purges.isStable(origin) && !isStripped(engine, origin)) return [];
     const parts = censuses.partsOf(id).map(({ payload }) => Buffer.from(payload).toString("hex"));
     return [origin.actor, origin.version, ...parts].join();
   });
@@ -57,11 +57,11 @@ function isTableSame(built: Engine, witness: Engine, id: string): boolean {
 }
 
 function sideOf(engine: Engine, { rules }: TablePlan): Side {
-  const { collected } = engine;
+  const { purges } = engine;
   return {
     rules,
-    purged: collected.purged,
-    isCompared: (origin) => collected.isStable(origin) || isStripped(engine, origin),
+    purged: purges.purged,
+    isCompared: (origin) => purges.isStable(origin) || isStripped(engine, origin),
   };
 }
 

@@ -7,7 +7,7 @@ import type { Address } from "../../../../core/base/ids.ts";
 const keptMs = 86_400_000;
 
 export interface DownloadNote {
-  /** What the snapshot was fetched for. It is of no use to another database, or after another round of collection. */
+  /** What the snapshot was fetched for. It is of no use to another database, or after another purge round. */
   readonly purpose: string;
   readonly from: Address;
   readonly id: number;

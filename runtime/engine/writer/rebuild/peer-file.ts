@@ -1,6 +1,6 @@
 /** An open snapshot of a peer that may lie. */
 import type { ActorId } from "../../../../core/base/ids.ts";
-import { ownEra } from "../../../../core/node/collection.ts";
+import { ownEra } from "../../../../core/node/purge-state.ts";
 import { markOf } from "../../../../core/node/region.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
 import { VoidVersions } from "../../../../core/revoke/void-versions.ts";

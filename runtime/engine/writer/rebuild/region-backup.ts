@@ -1,6 +1,6 @@
 /** Imports the regional rows of a backup into a node of a reseeded cluster. */
 import { idOf } from "../../../../core/crdt/schema.ts";
-import { reseededEra } from "../../../../core/node/collection.ts";
+import { reseededEra } from "../../../../core/node/purge-state.ts";
 import { copyRegion, regionalVersions } from "../../../../core/rejoin/copy-region.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 import { copyCredentials } from "../../store/database/credentials.ts";

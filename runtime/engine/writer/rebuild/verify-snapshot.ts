@@ -4,7 +4,7 @@
  * the sender cannot add a row in another actor's name.
  */
 import { renameSync } from "node:fs";
-import { lastRoundOf, reseededEra } from "../../../../core/node/collection.ts";
+import { lastRoundOf, reseededEra } from "../../../../core/node/purge-state.ts";
 import { markOf } from "../../../../core/node/region.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
 import type { Scope, Sender } from "../../../../core/snapshot/confirmation.ts";

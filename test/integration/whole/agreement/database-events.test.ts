@@ -7,7 +7,7 @@ import { simulated } from "../../../support/whole-cluster.ts";
 import { poll } from "../../../support/whole/poll.ts";
 import { plannedGroup } from "./group.ts";
 
-test("voters in three regions keep their votes through a restore, collection and a rebuild, but not a reseed", () =>
+test("voters in three regions keep their votes through a restore, purging and a rebuild, but not a reseed", () =>
   simulated(async () => {
     const group = await plannedGroup();
     const { cluster, order, put, get, acquire, mirror, run } = group;

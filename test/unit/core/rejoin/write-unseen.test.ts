@@ -148,7 +148,7 @@ describe.each(kinds)("a $kind store with $lives first rows", ({ kind, inserting 
     expect([...snapshot.rows("kv")].find(([k]) => k === "mine")).toEqual(["mine", "same time", 1]);
   });
 
-  test("CT06: if nothing was collected, its versions are copied unchanged and without a gap", () => {
+  test("CT06: if nothing was purged, its versions are copied unchanged and without a gap", () => {
     const { behind, snapshot } = parted();
     for (const n of [1, 2]) write(behind, 2000 + n, ["update", "kv", { k: "mine" }, { n }]);
     behind.checkpoint();

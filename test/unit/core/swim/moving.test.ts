@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { address, nodeId, rebuiltNodeId } from "../../../../core/base/ids.ts";
-import { Electorate } from "../../../../core/collect/electorate.ts";
+import { Electorate } from "../../../../core/purge/electorate.ts";
 import { MemberRecords } from "../../../../core/members/member-records.ts";
 import { Patience } from "../../../../core/members/patience.ts";
 import { RetiredMembers } from "../../../../core/members/retired.ts";
 import { IdSource, machines } from "../../../../core/node/ids.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
-import { nothingCollected } from "../../../../core/node/collection.ts";
+import { nothingPurged } from "../../../../core/node/purge-state.ts";
 import type { Identity } from "../../../../core/swim/identity.ts";
 import { withoutFormerAddresses } from "../../../../core/swim/whereabouts.ts";
 import { identity, record, Solo } from "./solo.ts";
@@ -91,7 +91,7 @@ function afterRestart(...found: Identity[]) {
     records.memberChanged(now, notice);
     electorate.memberChanged(notice, found.length);
   }
-  const round = { ...nothingCollected, members: [self, a, b] };
+  const round = { ...nothingPurged, members: [self, a, b] };
   return {
     unmet: members.unmet(0),
     purgeAt: (monoMs: number) => electorate.participants({ ...now, monoMs }, round),

@@ -65,7 +65,7 @@ describe("built-in scenarios", () => {
     "region-moves": ["move"],
   };
 
-  test("SI37: those with schema changes, regions, canaries, collection or snapshots are searched", () => {
+  test("SI37: those with schema changes, regions, canaries, purging or snapshots are searched", () => {
     expect(changing.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(expected)));
   });
 
@@ -171,7 +171,7 @@ describe("differences", () => {
 });
 
 describe("words", () => {
-  test("SI38: a rebuild is no crash, and a collection of all members is one mark", () => {
+  test("SI38: a rebuild is no crash, and a purge of all members is one mark", () => {
     const trace = traceOf(
       { t: 1, k: "collect", n: 0, era: 7 },
       { t: 2, k: "collect", n: 1, era: 7 },
@@ -183,8 +183,8 @@ describe("words", () => {
     );
     const { marks, lifeEvents } = buildIndex(trace);
     expect(marks.map(({ kind, text }) => [kind, text])).toEqual([
-      ["collect", "n0 collects tombstones: all members know of these deletes"],
-      ["outdated", "n2 needs a snapshot: the others have collected tombstones without it"],
+      ["collect", "n0 purges tombstones: all members know of these deletes"],
+      ["outdated", "n2 needs a snapshot: the others have purged tombstones without it"],
       ["snapshot", "n2 is rebuilt from a snapshot of n1"],
     ]);
     expect([...lifeEvents]).toEqual([]);

@@ -1,6 +1,6 @@
 /** Connects the snapshot sender and receiver to the node: its transport, its replica and its main thread. */
 import type { Address } from "../../../../../core/base/ids.ts";
-import { isTooOld } from "../../../../../core/collect/older-members.ts";
+import { isTooOld } from "../../../../../core/purge/older-members.ts";
 import { noSnapshot } from "../../../../../core/snapshot/transfer.ts";
 import { encodeHost, type HostMessage } from "../../../../../core/wire/host-messages.ts";
 import type { NetOptions, PeerSnapshot } from "../../net-messages.ts";

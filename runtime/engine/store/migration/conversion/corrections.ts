@@ -208,7 +208,7 @@ export class Corrections {
     const ends = ({ change: one }: UnseenWrite): boolean =>
       one.inserter === inserter && one.causalLength > causalLength;
     if (this.#migrated.get(rowNameOf(change))?.some(ends) === true) return true;
-    const { stable } = this.#engine.collected.purged;
+    const { stable } = this.#engine.purges.purged;
     return this.#steps.some(({ conversion: { wrote }, step, table, columns }) => {
       if (wrote === null || !stable.has(wrote.actor as ActorId, wrote.version)) return false;
       const keys = table.keyColumns.map((at) => idOf(table.columns[at] as ColumnSchema));

@@ -60,7 +60,7 @@ export class RecentCells {
       for (const { column } of tables.has(change.table) ? change.cells : [])
         latest.add(cellName(change, column), ms);
     }
-    if (!engine.collected.any) return latest.record();
+    if (!engine.purges.any) return latest.record();
     engine.foldNow();
     for (const id of tables) {
       const plan = engine.byId.get(id);
@@ -81,7 +81,7 @@ export class RecentCells {
     this.#stable.set(id, latest);
     for (const [at, origin] of row.origins.entries()) {
       if (origin === null || origin.hlc.ms < latest.leastMs) continue;
-      if (!this.#engine.collected.isStable(origin)) continue;
+      if (!this.#engine.purges.isStable(origin)) continue;
       const column = idOf(rules.dataColumns[at] as ColumnSchema);
       latest.add(cellName({ table: id, key: row.key }, column), origin.hlc.ms);
     }

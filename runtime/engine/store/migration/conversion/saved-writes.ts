@@ -37,7 +37,7 @@ const schemaTableBytes = Buffer.from(schemaTable);
 
 /** Call with all chunks that arrive, before they are merged or staged. */
 export function saveUnseenWrites(engine: Engine, chunks: readonly Chunk[]): void {
-  const { collection } = engine.collected;
+  const { collection } = engine.purges;
   if (collection.erases !== true && collection.agreed?.erases !== true) return;
   for (const chunk of chunks) {
     for (const conversion of conversionsIn(engine, chunk)) {

@@ -55,7 +55,7 @@ function lastBefore(
     if ((engine.log.highest(n, low + 1, middle)?.id ?? 0) < logId) low = middle;
     else high = middle - 1;
   }
-  if (low < from || !engine.collected.purged.stable.has(actor, from)) return low;
+  if (low < from || !engine.purges.purged.stable.has(actor, from)) return low;
   // The search does not see where stripped versions stand.
   let last = engine.log.highest(n, from, low)?.version ?? 0;
   for (const one of engine.stamps.all(logId))
@@ -109,7 +109,7 @@ export function readStrippedWrites(
   tables: ReadonlySet<string>,
   isWanted: (change: RowChange) => boolean = () => true,
 ): UnseenWrite[] {
-  const stable = VersionSet.of(versions).common(engine.collected.purged.stable);
+  const stable = VersionSet.of(versions).common(engine.purges.purged.stable);
   if (stable.count === 0) return [];
   engine.foldNow();
   const writes: UnseenWrite[] = [];

@@ -18,10 +18,10 @@ import type { TablePlan } from "../../../store/tables/table-plan.ts";
 import type { LeftOutEntry } from "./left-out-entry.ts";
 
 /** Until all members hold the receipts, a node that returns at the same time may bring the increments unchanged. */
-export function areReceiptsStable({ actors, collected, log }: Engine): boolean {
+export function areReceiptsStable({ actors, purges, log }: Engine): boolean {
   return [...actors.logs].filter(mayBeReceipt).every(({ n, actor, head }) => {
     const isReceipt = head > 0 && log.highest(n, head, head) === null;
-    return !isReceipt || collected.purged.stable.has(actor, head);
+    return !isReceipt || purges.purged.stable.has(actor, head);
   });
 }
 

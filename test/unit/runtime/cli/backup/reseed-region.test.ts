@@ -1,7 +1,7 @@
 /** What `patina reseed` makes of regional tables, on stores in one process. */
 import { globSync } from "node:fs";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { nothingCollected, reseededEra } from "../../../../../core/node/collection.ts";
+import { nothingPurged, reseededEra } from "../../../../../core/node/purge-state.ts";
 import { regionalVersions } from "../../../../../core/rejoin/copy-region.ts";
 import { markOf } from "../../../../../core/node/region.ts";
 import { backupCommand } from "../../../../../runtime/cli/backup/backup.ts";
@@ -85,7 +85,7 @@ describe("a reseed with regional tables", () => {
     sql(before, ["INSERT INTO r VALUES (5, 'stays'), (6, 'gone')"]);
     sql(before, ["DELETE FROM r WHERE id = 6"]);
     const region = { mark: markOf("b"), era: 5000, stable: regionalVersions(before) };
-    before.keepCollection({ ...nothingCollected, era: 5000, free: true, region });
+    before.keepCollection({ ...nothingPurged, era: 5000, free: true, region });
     while (before.forgetDead(100));
     before.close();
     backupDatabase(at("b"), at("later.backup"));

@@ -67,7 +67,7 @@ export function sync(from: SqliteStore, to: SqliteStore, nowMs = t0): void {
   to.receive(nowMs, chunks, overwritten);
 }
 
-/** Runs a round of collection on stores that hold the same versions. */
+/** Runs a purge round on stores that hold the same versions. */
 export function collect(...stores: SqliteStore[]): void {
   beginEra(...stores);
   for (const store of stores) while (store.forgetDead(50));

@@ -1,7 +1,7 @@
 /** Dropping the contents of stable versions, amid all else that rewrites the log. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { nothingCollected } from "../../../../../../core/node/collection.ts";
+import { nothingPurged } from "../../../../../../core/node/purge-state.ts";
 import { VersionSet } from "../../../../../../core/sync/version-set.ts";
 import { deep } from "../../../../../depth.ts";
 import { storeFiles } from "../files.ts";
@@ -24,7 +24,7 @@ describe("a store", () => {
         else if (one === "round") {
           const stable = VersionSet.heldIn(store.holdings()).ranges();
           store.keepCollection({
-            ...nothingCollected,
+            ...nothingPurged,
             era: i + 1,
             stable,
             free: true,

@@ -113,7 +113,7 @@ test("SC08: rows that got a default in place of NULL have NULL again", () => {
   ]);
 });
 
-test.each(["collection before", "collection after", "a drop and its undo"])(
+test.each(["purging before", "purging after", "a drop and its undo"])(
   "SC08: values that another type has converted come back despite %s",
   (what) => {
     const [a, b] = cluster(t);
@@ -135,11 +135,11 @@ test.each(["collection before", "collection after", "a drop and its undo"])(
     sql(a.sqlite, ["INSERT INTO t VALUES (1, '007', ?), (2, '08', '')", "w".repeat(100_000)]);
     sql(a.sqlite, "UPDATE t SET w = ''");
     meet(a, b);
-    if (what === "collection before") collect();
+    if (what === "purging before") collect();
     apply(a, t.replace("v TEXT", "v INTEGER"));
     sql(a.sqlite, "UPDATE t SET v = 9 WHERE id = 2");
     meet(a, b);
-    if (what === "collection after") collect();
+    if (what === "purging after") collect();
     if (what === "a drop and its undo") {
       apply(a, "");
       undoNext(a);

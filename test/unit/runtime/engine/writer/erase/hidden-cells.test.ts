@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { nodeId } from "../../../../../../core/base/ids.ts";
 import { installPolicies } from "../../../../../../core/crdt/custom-policy.ts";
 import { livesOf } from "../../../../../../core/crdt/slots.ts";
-import type { Collection } from "../../../../../../core/node/collection.ts";
+import type { PurgeState } from "../../../../../../core/node/purge-state.ts";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import { HiddenCells } from "../../../../../../runtime/engine/writer/erase/hidden-cells.ts";
 import { readRows } from "../../../../../../runtime/engine/store/migration/copy-writer.ts";
@@ -29,7 +29,7 @@ function run(store: SqliteStore, wallMs: number, text: string): void {
   expect(store.commitSql(wallMs, [text]).type).toBe("committed");
 }
 
-function round(stores: readonly SqliteStore[], more: Partial<Collection> = {}): void {
+function round(stores: readonly SqliteStore[], more: Partial<PurgeState> = {}): void {
   meet(stores);
   beginEra(...stores);
   for (const store of stores) {

@@ -183,7 +183,7 @@ describe.each(firstRows)("with %s first rows", (_lives, inserting) => {
     ]);
   });
 
-  test("CT24: where both sides have collected, rows whose versions have lost their content are not lost", async () => {
+  test("CT24: where both sides have purged, rows whose versions have lost their content are not lost", async () => {
     const { centre, first, second } = apart();
     const many = (name: string): string =>
       `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 20)

@@ -1,4 +1,4 @@
-/** Database files that take the steps of a cluster by hand: sync, collect, and rebuild from a snapshot. */
+/** Database files that take the steps of a cluster by hand: sync, purge, and rebuild from a snapshot. */
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { isOfRegion, markOf } from "../../../../../../core/node/region.ts";

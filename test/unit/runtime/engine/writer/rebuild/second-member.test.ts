@@ -4,7 +4,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { actorId, address } from "../../../../../../core/base/ids.ts";
-import type { Collection } from "../../../../../../core/node/collection.ts";
+import type { PurgeState } from "../../../../../../core/node/purge-state.ts";
 import type { Scope } from "../../../../../../core/snapshot/confirmation.ts";
 import { VersionSet } from "../../../../../../core/sync/version-set.ts";
 import { markOf } from "../../../../../../core/node/region.ts";
@@ -75,7 +75,7 @@ class World {
       const of = (isRegional: boolean) =>
         held.filter(({ actor }) => store.engine.region.has(actor) === isRegional);
       const round = { mark: markOf("r"), era };
-      const collection: Collection = {
+      const collection: PurgeState = {
         era,
         stable: of(false),
         members: [],

@@ -133,8 +133,8 @@ test("CT11, TR02: after a cut of five minutes no part comes twice", async () => 
 test.each([
   ["in the middle", 9, "era 1", 12],
   ["at the end", 12, "era 1", 12],
-  ["in the middle, with a round of collection since", 9, "era 2", 9 + 12],
-  ["at the end, with a round of collection since", 12, "era 2", 12 + 12],
+  ["in the middle, with a purge round since", 9, "era 2", 9 + 12],
+  ["at the end, with a purge round since", 12, "era 2", 12 + 12],
 ])("TR04: the receiver restarts %s", async (_, before, purpose, parts) => {
   const world = new World();
   world.loses = () => world.parts >= before && world.nowMs === 0;
