@@ -74,7 +74,7 @@ export class Crowd {
     for (const chunk of history.registrations) this.#holdings.hold(chunk);
   }
 
-  /** The first peer of the node's region: its seed, and its gateway unless the node is that itself. */
+  /** The first peer of the node's region: its bootstrap node, and its gateway unless the node is that itself. */
   get first(): Address {
     return (this.#hosts[0] as Host).identity.address;
   }

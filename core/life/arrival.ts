@@ -10,7 +10,7 @@ import { catchingUp, firstAfterMs, othersHaveMs, stuckMs, transientStates } from
 import { addressesOf } from "../members/member-view.ts";
 import type { AbsentMember } from "../node/event.ts";
 
-export interface Seeds {
+export interface BootstrapNodes {
   /** The bootstrap list without this node. A name that does not resolve stands for itself. */
   readonly others: readonly Address[];
   /** This node's place in that list. `unknown`: none of the names exists, so one may come to mean this node. */
@@ -18,8 +18,8 @@ export interface Seeds {
 }
 
 export interface ArrivalFacts {
-  readonly seeds: Seeds;
-  /** The seeds and members that are not alive, and that no operator has forgotten. */
+  readonly bootstrapNodes: BootstrapNodes;
+  /** The bootstrap nodes and members that are not alive, and that no operator has forgotten. */
   readonly absent: readonly Address[];
   readonly unlisted: readonly AbsentMember[];
   /** Whether the node has been admitted to a cluster that has data. */
@@ -34,7 +34,7 @@ export interface ArrivalFacts {
   readonly idleMs: number;
 }
 
-/** How long silent seeds are waited for before a cluster that is said to be new is founded without them. */
+/** How long silent bootstrap nodes are waited for before a cluster that is said to be new is founded without them. */
 export const withoutSilentMs = 10_000;
 /** A headless service of Kubernetes has no name until its first pod is ready. */
 const withoutNamesMs = 30_000;
@@ -140,26 +140,35 @@ export class Arrival {
   }
 
   #mayFound(nowMs: number, facts: ArrivalFacts): boolean {
-    const { seeds, absent, hasLostDatabase, isNewCluster } = facts;
+    const { bootstrapNodes, absent, hasLostDatabase, isNewCluster } = facts;
     if (hasLostDatabase) return false;
     const { peerHoldings, membership } = this.#replica;
     const { reports } = peerHoldings;
     const waitedMs = nowMs - this.#beganMs;
     // A living member that has not reported may have the data.
     if (reports.size < Math.min(membership.aliveCount, reportsToFound)) return false;
-    if (seeds.place === "unknown") return isNewCluster && waitedMs >= withoutNamesMs;
-    const empty = seeds.others.flatMap((seed) => reports.get(seed) ?? []);
-    const isSeed = seeds.place !== "unlisted" || empty.some(({ listsAsker }) => listsAsker);
+    if (bootstrapNodes.place === "unknown") return isNewCluster && waitedMs >= withoutNamesMs;
+    const empty = bootstrapNodes.others.flatMap(
+      (bootstrapNode) => reports.get(bootstrapNode) ?? [],
+    );
+    const isBootstrapNode =
+      bootstrapNodes.place !== "unlisted" || empty.some(({ listsAsker }) => listsAsker);
     const unheard = absent.filter((one) => !reports.has(one));
-    // An empty seed may remember a member that this node does not know of, and that has the data.
+    // An empty bootstrap node may remember a member that this node does not know of, and that has the data.
     const isAllEmpty =
       unheard.length === 0 && (isNewCluster || !empty.some(({ awaits }) => awaits));
-    if (isAllEmpty) return isSeed && waitedMs >= firstAfterMs;
+    if (isAllEmpty) return isBootstrapNode && waitedMs >= firstAfterMs;
     // Silence says nothing about a node's disk, however long it lasts.
     if (!isNewCluster) return false;
-    const present = seeds.others.filter((seed) => !unheard.includes(seed));
-    const areMost = 2 * (present.length + 1) > seeds.others.length + 1;
-    return isSeed && (seeds.place === "first" || areMost) && waitedMs >= withoutSilentMs;
+    const present = bootstrapNodes.others.filter(
+      (bootstrapNode) => !unheard.includes(bootstrapNode),
+    );
+    const areMost = 2 * (present.length + 1) > bootstrapNodes.others.length + 1;
+    return (
+      isBootstrapNode &&
+      (bootstrapNodes.place === "first" || areMost) &&
+      waitedMs >= withoutSilentMs
+    );
   }
 }
 

@@ -39,7 +39,7 @@ export class Inquiry {
   }
 
   /** Peers that may have a complete database. */
-  forArrival({ holdings, members }: Group, seeds: readonly Address[]): Address[] {
+  forArrival({ holdings, members }: Group, bootstrapNodes: readonly Address[]): Address[] {
     const alive = addressesOf(members.filter(isRunning));
     const isCatchingUpWith = (peer: Address): boolean => {
       const report = holdings.reports.get(peer);
@@ -49,7 +49,7 @@ export class Inquiry {
     // A new report from such a peer would only move the goal.
     const others = alive.filter((peer) => !isCatchingUpWith(peer));
     if (alive.length - others.length >= askedAtOnce) return [];
-    const listed = others.filter((peer) => seeds.includes(peer));
+    const listed = others.filter((peer) => bootstrapNodes.includes(peer));
     const unheard = others.filter((peer) => !holdings.reports.has(peer));
     return [...this.#some(listed, 1), ...this.#some(unheard.length > 0 ? unheard : others, 2)];
   }

@@ -18,7 +18,7 @@ const regionHasMs = 5000;
 export class JoinWatch {
   readonly readiness: Readiness;
   /** The addresses through which the node may join, without its own. */
-  seeds: readonly Address[] = [];
+  bootstrapNodes: readonly Address[] = [];
   readonly #options: JoinWatchOptions;
   readonly #beganMs: number;
   /** If the node was ready while former members were unmet: how many peers had reported their holdings. */
@@ -90,7 +90,7 @@ export class JoinWatch {
     const isRegionSilent = regional !== null && regional.peers > 0 && regional.catchUp.peers === 0;
     return {
       peers: membership.aliveCount,
-      seeds: this.seeds,
+      bootstrapNodes: this.bootstrapNodes,
       isReseeded,
       told: isRegionSilent && nowMs - this.#beganMs < regionHasMs ? 0 : catchUp.peers,
       missing: catchUp.missing(canSend) + (regional?.catchUp.missing(canSend) ?? 0),

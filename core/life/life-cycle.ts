@@ -15,7 +15,7 @@ import type { Replica } from "../node/replica.ts";
 import { Whereabouts } from "../swim/whereabouts.ts";
 import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
 import { VersionSet } from "../sync/version-set.ts";
-import { Arrival, type Seeds, withoutSilentMs } from "./arrival.ts";
+import { Arrival, type BootstrapNodes, withoutSilentMs } from "./arrival.ts";
 import { copiesIn, type Group, groupsOf, unsharedIn } from "./copies.ts";
 import { Departure, type HandedOver } from "./departure.ts";
 import { Inquiry, pausesMs } from "./inquiry.ts";
@@ -57,7 +57,7 @@ export const starting: LifeState = {
 };
 const ready: Standing = { phase: "ready", why: null, hasData: true };
 
-/** How long a client's write waits for the node to become ready. A seed that founds a cluster alone is ready well within it. */
+/** How long a client's write waits for the node to become ready. A bootstrap node that founds a cluster alone is ready well within it. */
 export const holdWritesMs = withoutSilentMs + 5000;
 /** How long a read waits for a complete copy. It is brief, since the client may have other nodes to turn to. */
 export const holdReadsMs = 5000;
@@ -73,19 +73,19 @@ export class LifeCycle {
   state: LifeState;
   dueMs = 0;
   readonly join: JoinWatch;
-  seeds: Seeds = { others: [], place: "first" };
-  /** If the node has found no peer with the data in this run, and gone on: the seeds and members that were silent. */
+  bootstrapNodes: BootstrapNodes = { others: [], place: "first" };
+  /** If the node has found no peer with the data in this run, and gone on: the bootstrap nodes and members that were silent. */
   foundedWithout: readonly Address[] | null = null;
   /** The same, if the node went on from a backup. They may have joined the cluster since it was made (SQ12). */
   restoredWithout: readonly Address[] = [];
   /** See `Lineage.isBound`. */
   isBound = false;
   /**
-   * The database is in no cluster, and the seeds are not configured, but are members that the node
-   * remembers. So a cluster exists, and neither this node nor a seed of it may found another (RD07).
+   * The database is in no cluster, and the bootstrap nodes are not configured, but are members that the node
+   * remembers. So a cluster exists, and neither this node nor a bootstrap node of it may found another (RD07).
    */
   hasLostDatabase = false;
-  /** Set by the host: an operator has said that no node has data, so silent seeds need not be waited for (RD07). */
+  /** Set by the host: an operator has said that no node has data, so silent bootstrap nodes need not be waited for (RD07). */
   isNewCluster = false;
   /** Set by the host: why the node must be rebuilt from a snapshot, and why its certificate is not valid. */
   readonly faults: Record<"rebuild" | "certificate", string | null> = {
@@ -173,7 +173,7 @@ export class LifeCycle {
     return this.state.hasData && this.join.isCurrent(nowMs);
   }
 
-  /** Call before each step. @param hasOnlyContacts whether remembered members stand in for configured seeds */
+  /** Call before each step. @param hasOnlyContacts whether remembered members stand in for configured bootstrap nodes */
   noteLineage({ isBound, isInCluster }: Lineage, hasOnlyContacts: boolean): void {
     this.isBound = isBound;
     this.hasLostDatabase = hasOnlyContacts && !isInCluster;
@@ -253,7 +253,7 @@ export class LifeCycle {
       this.#awaits = absent.length > 0;
       const { ahead } = peerHoldings;
       const why = this.#arrival.look(nowMs, {
-        seeds: this.seeds,
+        bootstrapNodes: this.bootstrapNodes,
         absent,
         unlisted: members.unlisted(nowMs),
         isBound: this.isBound,
@@ -272,7 +272,10 @@ export class LifeCycle {
       if (peerHoldings.reports.values().some((one) => !one.isIncomplete)) membership.trustPeers();
     }
     // Nobody that the node could join through is coming back.
-    if (membership.joining && this.join.seeds.every((seed) => members.hasEnded(seed)))
+    if (
+      membership.joining &&
+      this.join.bootstrapNodes.every((bootstrapNode) => members.hasEnded(bootstrapNode))
+    )
       membership.trustPeers();
     const why = this.join.look(nowMs);
     // What the present members write from now on is load, however much it is.
@@ -333,7 +336,7 @@ export class LifeCycle {
       readiness.reached();
       return certificate;
     }
-    const others = [...new Set([...this.join.seeds, ...addressesOf(members.others())])];
+    const others = [...new Set([...this.join.bootstrapNodes, ...addressesOf(members.others())])];
     const refusals = this.join.refusals(others);
     if (certificate !== null && others.length > 0) return certificate;
     return refusals.length >= refusalsToShutOut ? (refusals[0] as string) : null;
@@ -343,14 +346,14 @@ export class LifeCycle {
     const { membership, members } = this.#replica;
     const alive = new Set(membership.aliveAddresses());
     const whereabouts = new Whereabouts(membership.members());
-    // A seed that has moved is awaited as a member, at its new address.
-    const seeds = this.seeds.others.filter((seed) => {
-      const member = membership.memberOf(seed);
-      return member === undefined || whereabouts.of(seed, member) === seed;
+    // A bootstrap node that has moved is awaited as a member, at its new address.
+    const bootstrapNodes = this.bootstrapNodes.others.filter((bootstrapNode) => {
+      const member = membership.memberOf(bootstrapNode);
+      return member === undefined || whereabouts.of(bootstrapNode, member) === bootstrapNode;
     });
     this.#yieldedTo = this.#yieldedTo.filter((peer) => membership.memberOf(peer) === undefined);
     const all = [
-      ...seeds,
+      ...bootstrapNodes,
       ...this.#yieldedTo,
       ...members.unmet(nowMs),
       ...addressesOf(members.others()),
@@ -366,7 +369,7 @@ export class LifeCycle {
       isIncomplete: !this.isComplete,
       isLeaving: this.#departure !== null,
       awaits: this.#awaits,
-      listsAsker: !this.hasLostDatabase && this.seeds.others.includes(asker),
+      listsAsker: !this.hasLostDatabase && this.bootstrapNodes.others.includes(asker),
     };
   }
 
@@ -375,7 +378,7 @@ export class LifeCycle {
     if (this.#departure !== null)
       return this.handedOver === null ? inquiry.forDeparture(this.#departure.takers) : [];
     return groupsOf(this.#replica).flatMap((group) => {
-      if (!this.isComplete) return inquiry.forArrival(group, this.seeds.others);
+      if (!this.isComplete) return inquiry.forArrival(group, this.bootstrapNodes.others);
       return this.#unshared(group) > 0 ? inquiry.forConfirmation(group) : [];
     });
   }

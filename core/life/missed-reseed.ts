@@ -11,14 +11,14 @@ export interface ReseedNotice {
   readonly id: number;
 }
 
-/** `member`: the node has known the peer in its present cluster. `seed`: it is alone, and looks for its cluster there or has just founded one. */
-export type Relation = "member" | "seed" | "stranger";
+/** `member`: the node has known the peer in its present cluster. `bootstrap`: it is alone, and looks for its cluster there or has just founded one. */
+export type Relation = "member" | "bootstrap" | "stranger";
 
 export class MissedReseed {
   /** A member's notice. The host stores it, since the reseeded nodes may be out of reach after a restart. */
   ofMember: ReseedNotice | null;
-  /** A seed's notice. The seed may be listed by mistake, so this one lasts only while the node is alone. */
-  #ofSeed: ReseedNotice | null = null;
+  /** A bootstrap node's notice. The bootstrap node may be listed by mistake, so this one lasts only while the node is alone. */
+  #ofBootstrapNode: ReseedNotice | null = null;
   readonly #own: number | null;
 
   /** @param own the id of the last reseed that the node has taken part in @param saved `ofMember` in its last run */
@@ -29,7 +29,7 @@ export class MissedReseed {
 
   /** Why the node must not serve; null if it has missed no reseed. */
   get why(): string | null {
-    const notice = this.ofMember ?? this.#ofSeed;
+    const notice = this.ofMember ?? this.#ofBootstrapNode;
     if (notice === null) return null;
     const { peer, id } = notice;
     const otherwise =
@@ -44,12 +44,12 @@ export class MissedReseed {
     if (!isLaterReseed(notice.id, this.#own)) return;
     // A stranger may be a test cluster, made from this one's backup and configuration.
     if (relation === "member") this.ofMember = notice;
-    else if (relation === "seed" && this.#own === null) this.#ofSeed = notice;
+    else if (relation === "bootstrap" && this.#own === null) this.#ofBootstrapNode = notice;
   }
 
   /** Call when the node has admitted a peer, which is therefore in its cluster. */
   admitted(peer: Address): void {
-    this.#ofSeed = null;
+    this.#ofBootstrapNode = null;
     if (this.ofMember?.peer === peer) this.ofMember = null;
   }
 

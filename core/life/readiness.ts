@@ -1,6 +1,6 @@
 /**
  * Decides when a node with a complete database has rejoined its cluster after a start: it holds what its peers held when
- * it came back. If it is alone and no seed has refused it, it serves what it has.
+ * it came back. If it is alone and no bootstrap node has refused it, it serves what it has.
  */
 import type { Address } from "../base/ids.ts";
 
@@ -16,7 +16,7 @@ export interface Surroundings {
   /** How many other members are alive. */
   readonly peers: number;
   /** The addresses through which the node may join, without its own. */
-  readonly seeds: readonly Address[];
+  readonly bootstrapNodes: readonly Address[];
   /** Whether the cluster was restored from a snapshot. Nodes from before the reseed may still be up. */
   readonly isReseeded: boolean;
   /** `told`: peers that have reported what they hold. `missing` of `total` versions are still to be fetched. */
@@ -26,9 +26,9 @@ export interface Surroundings {
   readonly staged?: number;
 }
 
-/** If every seed refuses the connection, a node that may be the first starts after this long. */
+/** If every bootstrap node refuses the connection, a node that may be the first starts after this long. */
 export const firstAfterMs = 2000;
-/** If no seed answers, as in a partition, a node with data starts serving it after this long. */
+/** If no bootstrap node answers, as in a partition, a node with data starts serving it after this long. */
 const aloneWithDataMs = 5000;
 /** Wait for reports from this many peers, if there are as many: a single one may be new and just as empty. */
 const peersHeard = 3;
@@ -37,7 +37,7 @@ export const othersHaveMs = 5000;
 /** Stop waiting after this long without progress: the peers report nothing, or do not send what they reported. */
 export const stuckMs = 60_000;
 
-/** Why a seed was not reached. `closed`: nobody listens there. `silent`: there was no answer. */
+/** Why a bootstrap node was not reached. `closed`: nobody listens there. `silent`: there was no answer. */
 export type Unreached =
   | { readonly kind: "closed" | "silent" }
   | { readonly kind: "refused" | "otherCluster"; readonly why: string };
@@ -70,9 +70,9 @@ export class Readiness {
     return this.#settled;
   }
 
-  /** Records why a seed could not be reached. */
-  unreached(seed: Address, why: Unreached): void {
-    this.#unreached.set(seed, why);
+  /** Records why a bootstrap node could not be reached. */
+  unreached(bootstrapNode: Address, why: Unreached): void {
+    this.#unreached.set(bootstrapNode, why);
   }
 
   /** Call while a peer is alive: earlier failures say nothing about the next ones. */
@@ -104,14 +104,16 @@ export class Readiness {
   }
 
   #checkAlone(nowMs: number, around: Surroundings): string | null {
-    const { seeds, isReseeded } = around;
-    const [refusal] = this.refusals(seeds, isReseeded);
+    const { bootstrapNodes, isReseeded } = around;
+    const [refusal] = this.refusals(bootstrapNodes, isReseeded);
     if (refusal !== undefined) return refusal;
     const waitedMs = nowMs - this.#beganMs;
-    const patienceMs = seeds.every((seed) => this.isClosed(seed)) ? firstAfterMs : aloneWithDataMs;
-    if (seeds.length > 0 && waitedMs < patienceMs) {
+    const patienceMs = bootstrapNodes.every((bootstrapNode) => this.isClosed(bootstrapNode))
+      ? firstAfterMs
+      : aloneWithDataMs;
+    if (bootstrapNodes.length > 0 && waitedMs < patienceMs) {
       const leftSec = Math.ceil((patienceMs - waitedMs) / 1000);
-      return `${transientStates.joining}: none of its ${seeds.length} bootstrap nodes has answered; it will start alone in ${leftSec} s`;
+      return `${transientStates.joining}: none of its ${bootstrapNodes.length} bootstrap nodes has answered; it will start alone in ${leftSec} s`;
     }
     this.#settled = true;
     return null;

@@ -16,11 +16,11 @@ export function historyWith(hasRows: boolean, { used, granted }: Ranges): Histor
 }
 
 /**
- * What the sender expects at the receiver's address. `metSeed`: a seed that has been a member. `unmetSeed`: a seed
+ * What the sender expects at the receiver's address. `metBootstrapNode`: a bootstrap node that has been a member. `unmetBootstrapNode`: a bootstrap node
  * without which the sender founded its cluster. `merge`: a cluster that an operator wants merged.
  */
 export type Expectation = (typeof expectations)[number];
-const expectations = ["nothing", "metSeed", "unmetSeed", "merge"] as const;
+const expectations = ["nothing", "metBootstrapNode", "unmetBootstrapNode", "merge"] as const;
 
 /** `founder`: the node founded its cluster at its present address. `moved`: at another, and it has never met a peer. */
 const roles = ["joiner", "founder", "moved"] as const;
@@ -63,9 +63,9 @@ export function mayJoin(one: Greeting, other: Greeting): boolean {
   switch (one.expects) {
     case "nothing":
       return false;
-    case "metSeed":
+    case "metBootstrapNode":
       return other.role === "founder" && other.history !== "exclusive";
-    case "unmetSeed":
+    case "unmetBootstrapNode":
       return other.role !== "moved";
   }
 }

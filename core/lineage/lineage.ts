@@ -33,13 +33,13 @@ export const newLineage: SavedLineage = {
 export interface LineageHost {
   readonly self: Address;
   readonly nodeId: NodeId;
-  /** The configured list of seeds, which may include this node. */
+  /** The configured list of bootstrap nodes, which may include this node. */
   readonly bootstrap: readonly string[];
   readonly mergeWith: readonly string[];
   /** The members of the node's last run. */
   readonly former: readonly { readonly nodeId: NodeId }[];
   /** The other nodes of `bootstrap`, by name and by address. */
-  seeds(): readonly Address[];
+  bootstrapNodes(): readonly Address[];
   /** Whether a member has or recently had this address. */
   knows(address: Address): boolean;
   /** The actors of which the node holds a version, sorted. */
@@ -63,7 +63,7 @@ const maxMarks = 16;
 
 export class Lineage {
   readonly #host: LineageHost;
-  /** Nodes that found a cluster with the same list of seeds have this mark in common without having met. */
+  /** Nodes that found a cluster with the same list of bootstrap nodes have this mark in common without having met. */
   readonly #listMark: string;
   #saved: SavedLineage;
   /** The marks by which the last peers were recognized. A peer with an old database may know no others. */
@@ -120,12 +120,12 @@ export class Lineage {
   ready(): void {
     if (this.#saved.stage !== "new") return;
     const { self, nodeId } = this.#host;
-    const seeds = this.#host.seeds();
+    const bootstrapNodes = this.#host.bootstrapNodes();
     this.#update({
       stage: "alone",
-      marks: seeds.length > 0 ? [nodeId, this.#listMark] : [nodeId],
+      marks: bootstrapNodes.length > 0 ? [nodeId, this.#listMark] : [nodeId],
       origins: [nodeId],
-      unmetSeeds: seeds,
+      unmetSeeds: bootstrapNodes,
       foundedAt: self,
     });
   }
@@ -154,11 +154,11 @@ export class Lineage {
   #expects(at: Address): Expectation {
     const { stage, marks, unmetSeeds } = this.#saved;
     if (this.#host.mergeWith.includes(at)) return "merge";
-    if (unmetSeeds.includes(at)) return "unmetSeed";
-    if (!this.#host.seeds().includes(at)) return "nothing";
+    if (unmetSeeds.includes(at)) return "unmetBootstrapNode";
+    if (!this.#host.bootstrapNodes().includes(at)) return "nothing";
     // A name in the list may have come to resolve to this address since the founding.
-    if (stage === "alone" && marks.includes(this.#listMark)) return "unmetSeed";
-    return this.#host.knows(at) ? "metSeed" : "nothing";
+    if (stage === "alone" && marks.includes(this.#listMark)) return "unmetBootstrapNode";
+    return this.#host.knows(at) ? "metBootstrapNode" : "nothing";
   }
 
   /**
@@ -174,7 +174,7 @@ export class Lineage {
       if (peer.marks.length > 0) this.#update(this.#following(peer, false));
       return true;
     }
-    const others = unmetSeeds.filter((seed) => seed !== from);
+    const others = unmetSeeds.filter((bootstrapNode) => bootstrapNode !== from);
     const own = this.greeting(from);
     if (peer.marks.length === 0) {
       this.#update({ stage: stageOf(own, peer), unmetSeeds: others });
@@ -243,7 +243,7 @@ export class Lineage {
   #yield(to: Address, own: Greeting, peer: Greeting, isRelated: boolean): void {
     assert(own.history !== "exclusive", "a node that may have given keys does not yield");
     const before = this.#saved;
-    // An empty node's marks and seeds must not admit a second cluster to the one that it enters.
+    // An empty node's marks and bootstrap nodes must not admit a second cluster to the one that it enters.
     const keepsPast = own.history === peer.history || own.history === "rows";
     this.#saved = this.#following(peer, keepsPast);
     this.#settled.clear();
@@ -278,7 +278,7 @@ function stageOf(own: Greeting, peer: Greeting): SavedLineage["stage"] {
   return own.history === "none" && peer.history === "none" ? "founding" : "member";
 }
 
-/** A hash of a list of seeds is written twice. It shows a common configuration, but no common past. */
+/** A hash of a list of bootstrap nodes is written twice. It shows a common configuration, but no common past. */
 function isListMark(mark: string): boolean {
   return mark.endsWith(mark.slice(0, mark.length / 2));
 }

@@ -31,8 +31,8 @@ const spareEpochs = 1000;
 export class MemberRecords {
   readonly patience: Patience;
   readonly ends = new Ends();
-  /** The seeds at the start, and the members that the node remembered then. */
-  seeds: readonly Address[] = [];
+  /** The bootstrap nodes at the start, and the members that the node remembered then. */
+  bootstrapNodes: readonly Address[] = [];
   known: readonly Address[] = [];
   former: NonNullable<Start["former"]> = [];
   startedMs = 0;
@@ -52,12 +52,12 @@ export class MemberRecords {
    * The time since the node was stopped does not count: one that was off for weeks must not conclude that all other
    * members are gone.
    */
-  start(now: Now, { seeds, known = [], absent = [], former = [] }: Start): void {
+  start(now: Now, { seeds: bootstrapNodes, known = [], absent = [], former = [] }: Start): void {
     const self = this.#membership.identity;
     this.startedMs = now.monoMs;
     this.hasStarted = true;
     this.former = former;
-    this.seeds = seeds.filter((address) => address !== self.address);
+    this.bootstrapNodes = bootstrapNodes.filter((address) => address !== self.address);
     this.known = known.filter((address) => address !== self.address);
     for (const { awayMs, hasMoved, ...one } of absent) {
       const state = hasMoved === true ? "moved" : one.state;

@@ -108,7 +108,7 @@ export class MemberView {
   }
 
   /**
-   * A seed or a remembered peer of which the node has no news at all. Stricter than `unmet`, since a purge would leave
+   * A bootstrap node or a remembered peer of which the node has no news at all. Stricter than `unmet`, since a purge would leave
    * it behind.
    */
   uncontacted(nowMs: number): Address | undefined {
@@ -117,12 +117,12 @@ export class MemberView {
     const known = records.absences().find((one) => one.state === "unmet");
     if (known !== undefined) return known.address;
     const listed = new Set(addressesOf(this.#membership.members()));
-    const seeds = records.seeds.filter(
+    const bootstrapNodes = records.bootstrapNodes.filter(
       (address) => !listed.has(address) && !records.accountsFor(address),
     );
-    // Members that are not seeds may be these seeds under other names.
-    const others = [...listed].filter((address) => !records.seeds.includes(address));
-    return seeds.length > others.length ? seeds[0] : undefined;
+    // Members that are not bootstrap nodes may be these bootstrap nodes under other names.
+    const others = [...listed].filter((address) => !records.bootstrapNodes.includes(address));
+    return bootstrapNodes.length > others.length ? bootstrapNodes[0] : undefined;
   }
 
   /** Whether the member at this address or placeholder is gone for good. */

@@ -47,7 +47,7 @@ export type Event =
       })[];
       readonly retired?: readonly RetiredMember[];
     }
-  /** The seeds' addresses have changed. This list replaces the earlier one. */
+  /** The bootstrap nodes' addresses have changed. This list replaces the earlier one. */
   | { readonly type: "seeds"; readonly seeds: readonly Address[] }
   | {
       readonly type: "message";

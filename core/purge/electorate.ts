@@ -92,7 +92,7 @@ export class Electorate {
 
   /** Why a node that is still joining begins no round, however long it has been trying. */
   whyAlone(): string {
-    const [other = "a member"] = [...this.#records.known, ...this.#records.seeds];
+    const [other = "a member"] = [...this.#records.known, ...this.#records.bootstrapNodes];
     return `no member has answered since this node started: waiting for ${other} or any other member`;
   }
 

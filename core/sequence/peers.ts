@@ -11,8 +11,8 @@ import type { Claim } from "./claims.ts";
 export interface AllocatorView {
   readonly self: Address;
   /** How many other nodes it was told to join through. */
-  readonly seeds: number;
-  /** Whether a seed has answered, or the node has none. The first view that says so must list the members it met. */
+  readonly bootstrapNodes: number;
+  /** Whether a bootstrap node has answered, or the node has none. The first view that says so must list the members it met. */
   readonly hasJoined: boolean;
   /** All entries of the member list, this node's too. Without them, a node that moves counts as another one. */
   readonly members?: readonly Listed[];
@@ -21,7 +21,7 @@ export interface AllocatorView {
   readonly stalled?: readonly Address[];
   readonly down: readonly Address[];
   readonly left: readonly Address[];
-  /** The seeds that were silent when the node went on from a backup. */
+  /** The bootstrap nodes that were silent when the node went on from a backup. */
   readonly unheard?: readonly Address[] | undefined;
   /** The nodes through which it would join if it restarted now. */
   readonly remembered?: readonly Address[];
@@ -97,8 +97,8 @@ export class Peers {
   /** Whether the roster leads to the cluster. */
   get hasJoined(): boolean {
     const { witnesses, granted, roster } = this.ranges;
-    // New nodes that share a list of seeds may first meet in separate groups.
-    const isFounded = !granted.isEmpty || 2 * roster.size >= this.view.seeds;
+    // New nodes that share a list of bootstrap nodes may first meet in separate groups.
+    const isFounded = !granted.isEmpty || 2 * roster.size >= this.view.bootstrapNodes;
     return witnesses.length > 0 || (this.view.hasJoined && isFounded);
   }
 

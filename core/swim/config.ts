@@ -59,7 +59,7 @@ export interface SwimConfig {
    * refused.
    */
   readonly maxMembers: number;
-  /** Seeds that do not answer are asked again after this long, doubled up to `joinRetryMaxMs`. */
+  /** BootstrapNodes that do not answer are asked again after this long, doubled up to `joinRetryMaxMs`. */
   readonly joinRetryMs: number;
   readonly joinRetryMaxMs: number;
   /** A member's budget for replies to joiners. Beyond it they get a sample and find the rest through digests. */

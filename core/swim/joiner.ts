@@ -1,7 +1,7 @@
 /**
- * Joining through seeds, and finding members again. A node asks all its seeds, and members that it knew before it was
- * stopped, for their lists until one answers. From time to time it pings a member that is down, or a seed that it has
- * not met or that has left. So a partition of any length ends by itself, and a seed that restarts with no seeds of its
+ * Joining through bootstrap nodes, and finding members again. A node asks all its bootstrap nodes, and members that it knew before it was
+ * stopped, for their lists until one answers. From time to time it pings a member that is down, or a bootstrap node that it has
+ * not met or that has left. So a partition of any length ends by itself, and a bootstrap node that restarts with no bootstrap nodes of its
  * own is found again. The rate is constant for the cluster as a whole.
  */
 import { Backoff } from "../base/backoff.ts";
@@ -16,8 +16,8 @@ import { type Context, timerJoin, timerReconnect } from "./context.ts";
 import type { Prober } from "./prober.ts";
 import type { MemberKey } from "./whereabouts.ts";
 
-/** Maximum seeds asked at once. If there are more, this many are picked at random. */
-const maxSeedsAsked = 5;
+/** Maximum bootstrap nodes asked at once. If there are more, this many are picked at random. */
+const maxBootstrapAsked = 5;
 
 /** How many members a joiner is sent when the reply budget is used up: enough for it to ask others. */
 const sampleMembers = 32;
@@ -31,18 +31,18 @@ const maxReconnectGapMs = 2000;
 const records = new Writer(4096);
 
 export class Joiner {
-  /** Whether the peers are known to be the cluster, although no seed has answered. */
+  /** Whether the peers are known to be the cluster, although no bootstrap node has answered. */
   trustsPeers = false;
   readonly #context: Context;
   readonly #claims: Claims;
   readonly #prober: Prober;
-  #seeds: Address[] = [];
+  #bootstrapNodes: Address[] = [];
   /** Members known before the last stop and not met since. */
   #known: Address[] = [];
   #knownUntilMs = 0;
   /** The stems of their node ids, by which they are recognized at other addresses. */
   #former: ReadonlySet<unknown> = new Set();
-  /** True until a seed has answered. */
+  /** True until a bootstrap node has answered. */
   #joining = false;
   readonly #backoff: Backoff;
   #replyBudget = 0;
@@ -61,34 +61,41 @@ export class Joiner {
 
   start(
     now: Now,
-    seeds: readonly Address[],
+    bootstrapNodes: readonly Address[],
     known: readonly Address[],
     former: readonly MemberKey[],
     out: Effect[],
   ): void {
     this.#former = new Set(former.map(({ nodeId }) => stemOf(nodeId)));
-    this.#seeds = this.#usable(seeds);
-    this.#known = this.#usable(known).filter((address) => !this.#seeds.includes(address));
+    this.#bootstrapNodes = this.#usable(bootstrapNodes);
+    this.#known = this.#usable(known).filter((address) => !this.#bootstrapNodes.includes(address));
     this.#knownUntilMs = now.monoMs + this.#context.config.downRetentionMs;
     this.#replyBudget = this.#context.config.joinReplyBytesPerSec;
     this.#replyBudgetMs = now.monoMs;
-    if (this.#seeds.length + this.#known.length > 0) this.#begin(now, out);
+    if (this.#bootstrapNodes.length + this.#known.length > 0) this.#begin(now, out);
   }
 
-  /** Replaces the seeds. A node that is alone joins through the new ones. */
-  reseed(now: Now, seeds: readonly Address[], out: Effect[]): void {
-    const before = new Set(this.#seeds);
-    this.#seeds = this.#usable(seeds);
+  /** Replaces the bootstrap nodes. A node that is alone joins through the new ones. */
+  reseed(now: Now, bootstrapNodes: readonly Address[], out: Effect[]): void {
+    const before = new Set(this.#bootstrapNodes);
+    this.#bootstrapNodes = this.#usable(bootstrapNodes);
     const { roster, leaving } = this.#context;
-    if (this.#seeds.length + this.#known.length === 0) this.#joining = false;
-    // A node that already has peers reaches new seeds with its reconnect pings.
-    if (this.#seeds.every((seed) => before.has(seed)) || roster.peers > 0 || leaving) return;
+    if (this.#bootstrapNodes.length + this.#known.length === 0) this.#joining = false;
+    // A node that already has peers reaches new bootstrap nodes with its reconnect pings.
+    if (
+      this.#bootstrapNodes.every((bootstrapNode) => before.has(bootstrapNode)) ||
+      roster.peers > 0 ||
+      leaving
+    )
+      return;
     this.#begin(now, out);
   }
 
-  #usable(seeds: readonly Address[]): Address[] {
+  #usable(bootstrapNodes: readonly Address[]): Address[] {
     const own = this.#context.self.address;
-    return [...new Set(seeds)].filter((seed) => seed !== own && seed.length > 0);
+    return [...new Set(bootstrapNodes)].filter(
+      (bootstrapNode) => bootstrapNode !== own && bootstrapNode.length > 0,
+    );
   }
 
   #begin(now: Now, out: Effect[]): void {
@@ -97,20 +104,24 @@ export class Joiner {
     this.ask(now, out);
   }
 
-  /** Asks the seeds, and again later while none has answered. */
+  /** Asks the bootstrap nodes, and again later while none has answered. */
   ask(now: Now, out: Effect[]): void {
     if (!this.#joining) return;
     const { timingRng, writer, roster } = this.#context;
-    const chosen = [...this.#some(this.#seeds), ...this.#some(this.#known)];
-    // A seed that has left never answers. The members that brought that news are of its cluster.
-    if (roster.peers > 0 && (this.trustsPeers || chosen.some((seed) => this.#hasLeft(seed))))
+    const chosen = [...this.#some(this.#bootstrapNodes), ...this.#some(this.#known)];
+    // A bootstrap node that has left never answers. The members that brought that news are of its cluster.
+    if (
+      roster.peers > 0 &&
+      (this.trustsPeers || chosen.some((bootstrapNode) => this.#hasLeft(bootstrapNode)))
+    )
       chosen.push(this.#context.directory.addressOf(roster.peerAt(timingRng.below(roster.peers))));
     chosen.push(...this.#some(this.#moved()));
     beginMessage(writer, "join");
     this.#context.force(roster.selfSlot, true);
     this.#context.writeUpdates(now, 1);
     const bytes = writer.finish();
-    for (const seed of chosen) this.#context.sendBytes(seed, "join", true, bytes, out);
+    for (const bootstrapNode of chosen)
+      this.#context.sendBytes(bootstrapNode, "join", true, bytes, out);
     const delay = this.#backoff.next() * this.#context.pace.factor * (0.75 + timingRng.unit() / 2);
     this.#context.arm(timerJoin, now, delay, out);
   }
@@ -118,7 +129,7 @@ export class Joiner {
   /** Members of the last run that have found this node from new addresses. Any other peer may be a newcomer. */
   #moved(): Address[] {
     const { roster } = this.#context;
-    const asked = new Set([...this.#seeds, ...this.#known]);
+    const asked = new Set([...this.#bootstrapNodes, ...this.#known]);
     return Array.from({ length: roster.peers }, (_, i) => roster.memberAt(roster.peerAt(i)))
       .filter(({ address, nodeId }) => !asked.has(address) && this.#former.has(stemOf(nodeId)))
       .map(({ address }) => address);
@@ -126,7 +137,7 @@ export class Joiner {
 
   #some(addresses: readonly Address[]): Address[] {
     const chosen = addresses.slice();
-    while (chosen.length > maxSeedsAsked) {
+    while (chosen.length > maxBootstrapAsked) {
       chosen.splice(this.#context.timingRng.below(chosen.length), 1);
     }
     return chosen;
@@ -161,16 +172,16 @@ export class Joiner {
     this.#context.send(joiner, "joinReply", true, out);
   }
 
-  /** Handles a seed's member list. */
+  /** Handles a bootstrap node's member list. */
   replied(now: Now, m: SwimMessage, out: Effect[]): void {
     for (let i = 0; i < m.records.length; i++) this.#claims.judge(now, m.records, i, true, out);
     if (this.#context.roster.peers > 0) this.#joining = false;
   }
 
-  /** Sets the timer for the next ping of a member that is down or a seed that is away, if there is any. */
+  /** Sets the timer for the next ping of a member that is down or a bootstrap node that is away, if there is any. */
   ensureReconnect(now: Now, out: Effect[]): void {
     const { roster, timingRng } = this.#context;
-    if (roster.downs === 0 && this.#seeds.length + this.#known.length === 0) return;
+    if (roster.downs === 0 && this.#bootstrapNodes.length + this.#known.length === 0) return;
     if (this.#context.dueMs(timerReconnect) < Infinity || this.#context.leaving) return;
     if (roster.downs === 0 && (this.#joining || !this.#anyAway(now))) return;
     const gapMs = Math.min(this.#meanReconnectMs, maxReconnectGapMs);
@@ -184,41 +195,45 @@ export class Joiner {
     return (1000 * roster.size) / Math.min(most, config.reconnectsPerSec);
   }
 
-  /** Pings one down member or absent seed, picked at random. */
+  /** Pings one down member or absent bootstrap node, picked at random. */
   reconnect(now: Now, out: Effect[]): void {
     const { roster, timingRng, pace } = this.#context;
     const chance = maxReconnectGapMs / this.#meanReconnectMs;
     if (chance < 1 && timingRng.unit() >= chance) return;
-    const seeds = this.#joining ? [] : this.#away(now);
-    const candidates = roster.downs + seeds.length;
+    const bootstrapNodes = this.#joining ? [] : this.#away(now);
+    const candidates = roster.downs + bootstrapNodes.length;
     if (candidates === 0 || !pace.allows("reconnect")) return;
     const choice = timingRng.below(candidates);
-    if (choice >= roster.downs) this.#pingSeed(now, seeds[choice - roster.downs] as Address, out);
+    if (choice >= roster.downs)
+      this.#pingBootstrapNode(now, bootstrapNodes[choice - roster.downs] as Address, out);
     else if (!pace.isSlow(now, roster.downAt(choice)))
       this.#prober.pingOnce(now, roster.downAt(choice), out);
   }
 
   #anyAway(now: Now): boolean {
-    for (const seed of this.#seeds) if (this.#isAway(seed)) return true;
+    for (const bootstrapNode of this.#bootstrapNodes) if (this.#isAway(bootstrapNode)) return true;
     this.#forgetMet(now);
     return this.#known.length > 0;
   }
 
   #away(now: Now): readonly Address[] {
     this.#forgetMet(now);
-    return [...this.#seeds.filter((seed) => this.#isAway(seed)), ...this.#known];
+    return [
+      ...this.#bootstrapNodes.filter((bootstrapNode) => this.#isAway(bootstrapNode)),
+      ...this.#known,
+    ];
   }
 
-  /** Whether the seed was never met or has left. It may be back with no seeds of its own. */
-  #isAway(seed: Address): boolean {
+  /** Whether the bootstrap node was never met or has left. It may be back with no bootstrap nodes of its own. */
+  #isAway(bootstrapNode: Address): boolean {
     const { directory, roster } = this.#context;
-    const slot = directory.slotOf(seed);
+    const slot = directory.slotOf(bootstrapNode);
     return roster.entryAt(slot) < 0 || roster.stateAt(slot) === "left";
   }
 
-  #hasLeft(seed: Address): boolean {
+  #hasLeft(bootstrapNode: Address): boolean {
     const { directory, roster } = this.#context;
-    const slot = directory.slotOf(seed);
+    const slot = directory.slotOf(bootstrapNode);
     return roster.entryAt(slot) >= 0 && roster.stateAt(slot) === "left";
   }
 
@@ -230,14 +245,14 @@ export class Joiner {
   }
 
   /** The identity at this address is unknown, so the ping carries no valid tag. The answer will carry the identity. */
-  #pingSeed(now: Now, seed: Address, out: Effect[]): void {
+  #pingBootstrapNode(now: Now, bootstrapNode: Address, out: Effect[]): void {
     const { writer, roster, selfTag } = this.#context;
-    assert(seed !== this.#context.self.address, "no node pings itself");
+    assert(bootstrapNode !== this.#context.self.address, "no node pings itself");
     const seq = this.#prober.nextSeq();
     this.#context.pace.pinged(now, seq);
     beginPing(writer, 0, seq, selfTag, 0, roster.root);
     this.#context.force(roster.selfSlot, true);
     this.#context.writeUpdates(now, 1);
-    this.#context.send(seed, "ping", false, out);
+    this.#context.send(bootstrapNode, "ping", false, out);
   }
 }

@@ -117,12 +117,12 @@ export class Membership {
   }
 
   /**
-   * Starts probing, and joins through `seeds` and `known` (members remembered from the last run). With neither, this
+   * Starts probing, and joins through `bootstrapNodes` and `known` (members remembered from the last run). With neither, this
    * node is the first of its cluster.
    */
   start(
     now: Now,
-    seeds: readonly Address[],
+    bootstrapNodes: readonly Address[],
     out: Effect[],
     known: readonly Address[] = [],
     former: readonly MemberKey[] = [],
@@ -135,14 +135,14 @@ export class Membership {
     // A random offset, so that nodes started together do not probe at the same moment.
     context.arm(timerPeriod, now, context.timingRng.unit() * context.config.periodMs, out);
     this.#detector?.start(now, out);
-    this.#joiner.start(now, seeds, known, former, out);
+    this.#joiner.start(now, bootstrapNodes, known, former, out);
     this.#settle(now, out);
   }
 
-  /** Replaces the seeds. */
-  reseed(now: Now, seeds: readonly Address[], out: Effect[]): void {
+  /** Replaces the bootstrap nodes. */
+  reseed(now: Now, bootstrapNodes: readonly Address[], out: Effect[]): void {
     if (this.#phase === "left" || this.#phase === "new") return;
-    this.#joiner.reseed(now, seeds, out);
+    this.#joiner.reseed(now, bootstrapNodes, out);
     this.#settle(now, out);
   }
 
@@ -302,7 +302,7 @@ export class Membership {
     return this.#detector?.isOn === true;
   }
 
-  /** Whether the node is still waiting for a seed to answer. */
+  /** Whether the node is still waiting for a bootstrap node to answer. */
   get joining(): boolean {
     return this.#joiner.joining;
   }
@@ -318,7 +318,7 @@ export class Membership {
     return quietMs > overduePeriods * Math.max(this.#context.config.periodMs, 1000) ? quietMs : 0;
   }
 
-  /** Lets a joining node ask any living member. Call when it has got the cluster's data: all its seeds may be gone. */
+  /** Lets a joining node ask any living member. Call when it has got the cluster's data: all its bootstrap nodes may be gone. */
   trustPeers(): void {
     this.#joiner.trustsPeers = true;
   }

@@ -17,7 +17,7 @@ export const firstToken = { ofMove: 2 ** 40, ofReport: 2 ** 41 };
 /** The hash of an empty ledger. It differs from the peer's, so the peer lists all its holdings. */
 export const emptyBuckets = new Int32Array(2);
 
-/** The bits of a token, lowest first. `awaits`: it misses a seed or a member. `listsAsker`: as one of its seeds. */
+/** The bits of a token, lowest first. `awaits`: it misses a bootstrap node or a member. `listsAsker`: as one of its bootstrap nodes. */
 const flags = ["isIncomplete", "isLeaving", "awaits", "listsAsker"] as const;
 /** Leaves room for further flags. */
 const tokenStep = 256;

@@ -44,7 +44,7 @@ export class Reach {
     const { members, membership, records } = this.#replica;
     if (!records.hasStarted) return false;
     const others = members.statuses(nowMs);
-    // It has seeds but no record of any member, so the cluster may be of any size.
+    // It has bootstrap nodes but no record of any member, so the cluster may be of any size.
     if (others.length === 0 && membership.joining) return false;
     const self = membership.identity;
     const own: MemberStatus = {

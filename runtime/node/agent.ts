@@ -387,16 +387,16 @@ function netOptions(
   const { db, gossip, name, memoryBytes } = config;
   const { bootstrap } = gossip;
   const contacts = gossip.autoRenew === true ? new Contacts(db.path).addresses : [];
-  // The founder has no seeds. If it loses its database, it must not found a second cluster.
+  // The founder has no bootstrap nodes. If it loses its database, it must not found a second cluster.
   const bootstrapsByContacts = bootstrap.length === 0 && contacts.length > 0;
-  const seeds = bootstrapsByContacts ? contacts : bootstrap;
+  const bootstrapNodes = bootstrapsByContacts ? contacts : bootstrap;
   return {
     db: { ...db, pagesKiB: fitPages(memoryBytes), bufferBytes: fitPeerBuffers(memoryBytes) },
     name,
     gossip: {
       ...gossip,
       externalAddr,
-      bootstrap: [...new Set([...seeds, ...(gossip.mergeWith ?? [])])],
+      bootstrap: [...new Set([...bootstrapNodes, ...(gossip.mergeWith ?? [])])],
       contacts,
       bootstrapsByContacts,
       reseedId,

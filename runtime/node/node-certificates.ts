@@ -51,7 +51,7 @@ import { actorCount } from "./problems/actors.ts";
 import { refuseVoidKey } from "./left-mark.ts";
 
 /** Besides the issuer itself. */
-const seedCount = 3;
+const bootstrapCount = 3;
 /** Refusals are all counted, but anybody can cause them, so few are logged. */
 const refusalLogMs = 1000;
 
@@ -240,7 +240,7 @@ export class NodeCertificates implements MainCalls {
         role === "issuer"
           ? this.#authority().key.export({ type: "pkcs8", format: "pem" })
           : undefined,
-      seeds: [this.#address, ...this.#currentContacts().addresses.slice(0, seedCount)],
+      seeds: [this.#address, ...this.#currentContacts().addresses.slice(0, bootstrapCount)],
       schema: [...node.schema().statements],
       settings: Object.fromEntries(settings.map(({ key, value }) => [key, value as string])),
       reseedId: node.backupOrigin.cluster.reseedId ?? null,

@@ -28,7 +28,7 @@ export interface ActiveFault {
 
 /** A graceful leave that takes longer than this is cut short. */
 export const leaveWithinUs = 10_000_000;
-/** Up to this many other initial nodes, all are seeds. Above it, the seeds are the first three and two at random. */
+/** Up to this many other initial nodes, all are bootstrap nodes. Above it, the bootstrap nodes are the first three and two at random. */
 const smallCluster = 8;
 
 export class Faults {
@@ -365,10 +365,10 @@ export class Faults {
     const count = node.n < initial ? initial - 1 : initial;
     const other = (i: number): Address => (nodes[i < node.n ? i : i + 1] as SimNode).address;
     if (count <= smallCluster) return Array.from({ length: count }, (_, i) => other(i));
-    const seeds = new Set([other(0), other(1), other(2)]);
+    const bootstrapNodes = new Set([other(0), other(1), other(2)]);
     const rng = this.#rng.fork(`seeds/${node.n}/${node.boot}`);
-    while (seeds.size < 5) seeds.add(other(rng.below(count)));
-    return [...seeds];
+    while (bootstrapNodes.size < 5) bootstrapNodes.add(other(rng.below(count)));
+    return [...bootstrapNodes];
   }
 
   #begin(fault: Fault, lift: () => void): number {

@@ -22,7 +22,7 @@ export interface CarelessParts {
 const fates = ["stopped", "stopped", "killed", "wiped", "wiped", "copied"] as const;
 /** A supervisor restarts a host at once. */
 const soonMs = 100;
-/** By then seeds with `gossip.new_cluster` have founded a cluster without the host (RD07). */
+/** By then bootstrap nodes with `gossip.new_cluster` have founded a cluster without the host (RD07). */
 const lateMs = 15_000;
 const anyPauseMs = [soonMs, soonMs, 3000, lateMs];
 const wrongClocksMs = [-12 * 86_400_000, -60_000, 60_000, 12 * 86_400_000];
@@ -44,7 +44,7 @@ export class CarelessOperator implements Check {
   /** The origins of the sides to which clients have written. */
   readonly #written = new Set<string | undefined>();
   #refused: readonly SimNode[] = [];
-  /** If the hosts join by token: the one that has no seeds, and remembers some members when its database is lost. */
+  /** If the hosts join by token: the one that has no bootstrap nodes, and remembers some members when its database is lost. */
   #founder: SimNode | undefined;
 
   constructor(fleet: Fleet, faults: Faults, parts: CarelessParts, rng: Rng) {
@@ -82,18 +82,24 @@ export class CarelessOperator implements Check {
     }
   }
 
-  /** Gives all hosts one list of seeds: the first of them, some, or all. */
+  /** Gives all hosts one list of bootstrap nodes: the first of them, some, or all. */
   #install(): void {
     const { nodes } = this.#fleet.world;
-    const seeds = nodes.slice(0, pick(this.#rng, [1, 2, 3, nodes.length]));
-    this.#faults.bootstrap = new Set(seeds);
-    if (seeds.length === 1 && this.#rng.fork("founder").below(2) === 0) this.#founder = seeds[0];
+    const bootstrapNodes = nodes.slice(0, pick(this.#rng, [1, 2, 3, nodes.length]));
+    this.#faults.bootstrap = new Set(bootstrapNodes);
+    if (bootstrapNodes.length === 1 && this.#rng.fork("founder").below(2) === 0)
+      this.#founder = bootstrapNodes[0];
     // Without the setting, the hosts wait for each other. With it left in place, they found second clusters.
     const newCluster = this.#rng.fork("new cluster").below(3) === 0 ? "unset" : "forgotten";
     for (const node of nodes) {
       node.newCluster = newCluster;
       this.#fleet.hosts.add(node);
-      node.place = node === seeds[0] ? "first" : seeds.includes(node) ? "listed" : "unlisted";
+      node.place =
+        node === bootstrapNodes[0]
+          ? "first"
+          : bootstrapNodes.includes(node)
+            ? "listed"
+            : "unlisted";
       this.#kill(node, "lost");
       this.#start(node);
     }
@@ -156,8 +162,8 @@ export class CarelessOperator implements Check {
     const hasHandedOver = fate === "stopped" && (yield* this.#terminate(host));
     if (fate !== "stopped") this.#kill(host, keepsDisk ? "kept" : "lost");
     // `patina leave` is a complete hand-over, after which the host is forgotten and thrown away.
-    const isSeed = host.place !== "unlisted" || host === this.#founder;
-    if ((fate === "wiped" || hasHandedOver) && !isSeed && rng.below(3) === 0) {
+    const isBootstrapNode = host.place !== "unlisted" || host === this.#founder;
+    if ((fate === "wiped" || hasHandedOver) && !isBootstrapNode && rng.below(3) === 0) {
       if (hasHandedOver) this.#parts.rows.dying(host, "lost");
       this.#fleet.hosts.delete(host);
       this.#lost.add(host);

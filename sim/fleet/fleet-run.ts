@@ -40,7 +40,7 @@ export function runFleet(
     for (const node of world.scenario.start === "warm" ? world.nodes : [])
       handshakes.saved.set(node, { ...newLineage, stage: "member", marks: origins, origins });
     faults.bootstrap = fleet.hosts;
-    for (const node of world.nodes) node.seeds = faults.seedsOf(node);
+    for (const node of world.nodes) node.bootstrapNodes = faults.seedsOf(node);
     const clients = [writers.script(ratePerSec), numbers.script(), locks.client()];
     for (const script of [
       ...clients,

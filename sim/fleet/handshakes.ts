@@ -98,7 +98,7 @@ export class Handshakes implements Check {
   }
 
   #start(node: SimNode): Process {
-    const { address: self, nodeId, seeds, formerMembers: former, replica, waits } = node;
+    const { address: self, nodeId, bootstrapNodes, formerMembers: former, replica, waits } = node;
     const { world } = this.#fleet;
     const histories = this.#histories();
     const connected = new Set<Process>();
@@ -107,9 +107,9 @@ export class Handshakes implements Check {
       nodeId,
       former,
       actors: () => replica?.ledger.holdings().map(({ actor }) => actor) ?? [],
-      bootstrap: node.place === "unlisted" ? seeds : [self, ...seeds],
+      bootstrap: node.place === "unlisted" ? bootstrapNodes : [self, ...bootstrapNodes],
       mergeWith: this.mergeWith(node),
-      seeds: () => seeds,
+      bootstrapNodes: () => bootstrapNodes,
       knows: (address) =>
         replica?.membership.memberOf(address) !== undefined ||
         former.some((one) => one.address === address),

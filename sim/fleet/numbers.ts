@@ -221,14 +221,15 @@ export class Numbers implements Check, Histories {
 }
 
 function viewOf(node: SimNode, away: readonly Address[]): AllocatorView {
-  const { address: self, seeds, contacts, waits } = node;
+  const { address: self, bootstrapNodes, contacts, waits } = node;
   const replica = node.replica as Replica;
-  const seedCount = contacts !== undefined && waits?.life.isComplete === true ? 0 : seeds.length;
+  const bootstrapCount =
+    contacts !== undefined && waits?.life.isComplete === true ? 0 : bootstrapNodes.length;
   const { membership } = replica;
   return {
     self,
-    seeds: seedCount,
-    hasJoined: seedCount === 0 || (!membership.joining && membership.size > 1),
+    bootstrapNodes: bootstrapCount,
+    hasJoined: bootstrapCount === 0 || (!membership.joining && membership.size > 1),
     ...replica.members.addressLists(away),
     unheard: waits?.life.restoredWithout,
   };

@@ -98,7 +98,7 @@ export class Operator {
       fleet.world.addresses.reused.push(gone);
     const backups = old.map(() => (this.#isUnlucky(5) ? this.#backup : null));
     const added = backups.map((backup) => this.#add(backup));
-    // Longer than a node with data waits for its seeds (RD02).
+    // Longer than a node with data waits for its bootstrap nodes (RD02).
     const leastMs = backups.some((backup) => backup !== null) ? 7000 : 0;
     if (this.#isUnlucky(4)) this.#cut(added, leastMs + rng.below(3000));
     yield rng.below(500);
@@ -223,7 +223,7 @@ export class Operator {
 
   /**
    * Hosts may ask to have an address forgotten from which another has moved. Without a complete peer, a new host waits for
-   * such a seed (RD06). After the loss of most witnesses, a claim waits for one that an old roster has brought back (SQ03).
+   * such a bootstrap node (RD06). After the loss of most witnesses, a claim waits for one that an old roster has brought back (SQ03).
    */
   #forgetVacated(running: readonly SimNode[]): void {
     const vacated = new Set([...this.#movedFrom.values()].flat());
@@ -231,7 +231,7 @@ export class Operator {
     for (const host of running) {
       const awaited = running.some(isReady)
         ? this.#parts.numbers.unknownAwaited(host)
-        : (host.waits?.life.awaited ?? []).filter((one) => host.seeds.includes(one));
+        : (host.waits?.life.awaited ?? []).filter((one) => host.bootstrapNodes.includes(one));
       for (const one of awaited)
         if (vacated.has(one)) host.signal({ type: "retire", address: one });
     }
@@ -297,7 +297,7 @@ export class Operator {
     }
   }
 
-  /** A node that has been a cluster of its own is restarted with this fleet's seeds. */
+  /** A node that has been a cluster of its own is restarted with this fleet's bootstrap nodes. */
   *#stranger(): Script {
     const [fleet, faults] = [this.#fleet, this.#faults];
     faults.bootstrap = new Set();

@@ -19,7 +19,7 @@ import { writeAgain } from "../../core/node/write-again.ts";
 import { sampleMembers } from "../../core/swim/remembered-members.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { RareEvents } from "../../core/trace/rare-events.ts";
-import type { Seeds } from "../../core/life/arrival.ts";
+import type { BootstrapNodes } from "../../core/life/arrival.ts";
 import type { FormerMember } from "../../core/members/record.ts";
 import { evCheckpoint } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
@@ -75,10 +75,10 @@ export class SimNode extends Host {
   /** Members that the node knew when it went down; stands for the list saved on its disk. */
   #remembered: readonly Address[] = [];
   /** The bootstrap addresses of the last start. */
-  seeds: readonly Address[] = [];
+  bootstrapNodes: readonly Address[] = [];
   /** Its place in that list, if not the one that the scenario implies. */
-  place?: Seeds["place"];
-  /** The members that a founder without seeds remembers beside its database, and uses as seeds. */
+  place?: BootstrapNodes["place"];
+  /** The members that a founder without bootstrap nodes remembers beside its database, and uses as bootstrap nodes. */
   contacts?: readonly Address[];
   /** The rest of what a host of a fleet saves with its known peers. */
   #away: Pick<Extract<Event, { type: "start" }>, "absent" | "retired"> = {};
@@ -201,23 +201,29 @@ export class SimNode extends Host {
     }
   }
 
-  /** Starts the replica. `known`: members it knows from the start; `seeds`: bootstrap addresses. */
-  begin(seeds: readonly Address[], known: readonly Identity[]): void {
-    this.seeds = seeds;
+  /** Starts the replica. `known`: members it knows from the start; `bootstrapNodes`: bootstrap addresses. */
+  begin(bootstrapNodes: readonly Address[], known: readonly Identity[]): void {
+    this.bootstrapNodes = bootstrapNodes;
     if (this.#world.hasClients) {
       const rng = this.#rng.fork(`waits/${this.boot}`);
       if (this.store?.holdings().length === 0) this.isComplete = known.length > 0;
       if (this.doubt === "moved" && this.isComplete)
         [this.isComplete, this.isRestored] = [false, true];
       this.waits = new NodeWaits(this.#world, this, rng);
-      this.waits.start(seeds, this.#remembered, known.length > 0);
+      this.waits.start(bootstrapNodes, this.#remembered, known.length > 0);
     }
     if (known.length > 0) {
       const { membership } = this.#replicaRunning();
       this.act((at, out) => membership.seedMembers(at, known, out));
     }
     this.handle(
-      { type: "start", seeds, known: this.#remembered, former: this.formerMembers, ...this.#away },
+      {
+        type: "start",
+        seeds: bootstrapNodes,
+        known: this.#remembered,
+        former: this.formerMembers,
+        ...this.#away,
+      },
       cost.timerUs,
     );
     this.loop.drain();

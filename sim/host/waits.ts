@@ -5,7 +5,7 @@
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { Replica } from "../../core/node/replica.ts";
-import type { Seeds } from "../../core/life/arrival.ts";
+import type { BootstrapNodes } from "../../core/life/arrival.ts";
 import { LifeCycle } from "../../core/life/life-cycle.ts";
 import { noRolls } from "../../core/turn/electors.ts";
 import { Reach } from "../../core/turn/reach.ts";
@@ -83,18 +83,18 @@ export class NodeWaits {
 
   /** @param isWarm the node is assumed to have been running with the others */
   start(others: readonly Address[], remembered: readonly Address[], isWarm: boolean): void {
-    this.life.seeds = {
+    this.life.bootstrapNodes = {
       others,
       place: others.length === 0 ? "first" : (this.#node.place ?? this.#place),
     };
-    this.life.join.seeds = [...others, ...remembered];
+    this.life.join.bootstrapNodes = [...others, ...remembered];
     if (isWarm) this.life.join.end();
   }
 
-  /** The scenario's seeds, or else its initial nodes, share one bootstrap list. */
-  get #place(): Seeds["place"] {
-    const { seeds, nodes = [] } = this.#world.scenario ?? {};
-    const at = seeds?.indexOf(this.#node.n) ?? this.#node.n;
+  /** The scenario's bootstrap nodes, or else its initial nodes, share one bootstrap list. */
+  get #place(): BootstrapNodes["place"] {
+    const { seeds: bootstrapNodes, nodes = [] } = this.#world.scenario ?? {};
+    const at = bootstrapNodes?.indexOf(this.#node.n) ?? this.#node.n;
     return at === 0 ? "first" : at > 0 && at < nodes.length ? "listed" : "unlisted";
   }
 

@@ -39,7 +39,7 @@ import { checkOptions, runOptionKeys } from "./run-options.ts";
 import { assemble, type RunParts } from "./run-parts.ts";
 import { resultOf, stateHashOf } from "./run-result.ts";
 
-/** The options of a simulated run. Only `seed` is required. */
+/** The options of a simulated run. Only `bootstrap` is required. */
 export interface RunOptions {
   /** The random seed. A number is equivalent to the string of its digits. */
   readonly seed: string | number;
@@ -264,7 +264,7 @@ export class Run {
       ),
       ...this.#parts.module?.header(),
     });
-    // A warm start uses no seeds: otherwise ten thousand nodes would each fetch a list of ten thousand members.
+    // A warm start uses no bootstrap nodes: otherwise ten thousand nodes would each fetch a list of ten thousand members.
     const warm = scenario.start === "warm";
     const known: Identity[] = warm ? world.nodes.map((node) => node.identity) : [];
     this.#parts.module?.prepare();

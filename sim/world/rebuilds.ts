@@ -92,7 +92,11 @@ export class Rebuilds {
     world.trace.write({ t, k: "restart", n: node.n, actor: node.actor });
     // The rebuild is a repair, whose time counts towards convergence.
     const { disturbedUs } = world;
-    world.begin(node, world.scenario.fleet === undefined ? [peer.address] : node.seeds, []);
+    world.begin(
+      node,
+      world.scenario.fleet === undefined ? [peer.address] : node.bootstrapNodes,
+      [],
+    );
     world.disturbedUs = disturbedUs;
     // The snapshot may have brought all that the node will ever get, and then no other event would say what it holds.
     world.summaries.tellSoon(node);

@@ -254,12 +254,12 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     for (const check of this.checks) check.booted?.(node);
   }
 
-  begin(node: SimNode, seeds: readonly Address[], known: readonly Identity[]): void {
+  begin(node: SimNode, bootstrapNodes: readonly Address[], known: readonly Identity[]): void {
     this.disturbed();
     if (!node.up) return;
     // A node that lost its disk while moving to another region starts in the new region.
     this.#tellRegion(node);
-    node.begin(seeds, known);
+    node.begin(bootstrapNodes, known);
   }
 
   /** Writes a node's `move` line, if its region differs from the last one in the trace. */

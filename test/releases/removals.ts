@@ -25,4 +25,5 @@ export const removals: readonly RegExp[] = [
   /^Run\.world\.(reusedAddresses|readdress|numberByNodeId|snapshotDue|imageOf|rebuildFrom|tellState|lookedOver) is gone$/,
   // Members of classes that the package does not export, which no reference page shows.
   /^Replica\.regional\.author is gone$/,
+  /^Replica\.records\.seeds is gone$/,
 ];

@@ -16,12 +16,13 @@ import others, { bugs as otherBugs } from "../search/zoo/others.ts";
 import { scenarioOf } from "../search/zoo/scenario.ts";
 
 const page = readFileSync(new URL("../../docs/simulate/finding-bugs.md", import.meta.url), "utf8");
-const seedOf = (bug: string): string => `1/${new RegExp(`\`${bug}\` \\| (\\d+)`).exec(page)?.[1]}`;
+const bootstrapAddressOf = (bug: string): string =>
+  `1/${new RegExp(`\`${bug}\` \\| (\\d+)`).exec(page)?.[1]}`;
 
 test.each([...Object.keys(bugs), ...otherBugs])(
   "FB07: %s fails with a seed that the correct protocol passes",
   async (planted) => {
-    const seed = seedOf(planted);
+    const seed = bootstrapAddressOf(planted);
     const use = planted in bugs ? zoo : others;
     const checksOf = (bug?: string) =>
       allowAwait(() =>

@@ -148,7 +148,7 @@ export async function joinCluster(
     isChosen: given.has("name"),
   } as const;
   const welcome = await askIssuer({ addresses, pins: [pin], issuer }, own, request, welcomeSchema);
-  const { ca, cert, authorityKey, seeds, reseedId } = welcome;
+  const { ca, cert, authorityKey, seeds: bootstrapNodes, reseedId } = welcome;
   checkClock(cert);
   if (restored !== null && reseedIdOf(db.path) !== reseedId)
     throw new ConfigError(
@@ -171,13 +171,13 @@ export async function joinCluster(
   write({ [pathOf("schema", db.path)]: schema.map((sql) => `${sql}\n;\n`).join("") });
   if (reseedId !== null && restored === null) await makeEmpty(db.path, reseedId);
   const { name, cluster } = readCertificate(cert);
-  const isV6 = isIP(parseHostPort(seeds[0] ?? "")?.host ?? "") === 6;
+  const isV6 = isIP(parseHostPort(bootstrapNodes[0] ?? "")?.host ?? "") === 6;
   finish(
     loaded,
     { ...shared, "gossip.addr": isV6 ? "[::]:8787" : "0.0.0.0:8787" },
     {
       name,
-      "gossip.bootstrap": [...new Set([...addresses, ...seeds, ...gossip.bootstrap])],
+      "gossip.bootstrap": [...new Set([...addresses, ...bootstrapNodes, ...gossip.bootstrap])],
       ...(authorityKey === undefined ? ofMember : ofIssuer),
     },
   );

@@ -94,7 +94,7 @@ async function prepareFolder<Flags extends StartFlags>(
   command: StartCommand,
   terminal: Terminal,
 ): Promise<Prepared<Flags>> {
-  const seeds = given.join?.split(",").map(seedOf) ?? [];
+  const bootstrapNodes = given.join?.split(",").map(bootstrapAddressOf) ?? [];
   const token = tokenSource(given);
   const tokenFile = resolve(given.tokenFile ?? join(given.dir ?? ".", "join.token"));
   if (given.tokenUses !== undefined && given.init !== true)
@@ -109,7 +109,7 @@ async function prepareFolder<Flags extends StartFlags>(
   const set = [...(given.set ?? []), ...(given.name === undefined ? [] : [`name=${given.name}`])];
   const flags = { ...given, set };
   let firstToken: string | null = null;
-  if (given.init === true || seeds.length > 0) {
+  if (given.init === true || bootstrapNodes.length > 0) {
     const sources = { ...sourcesOf(flags), usualFiles };
     if (gatherConfig(sources, new ConfigErrors()).config.gossip.tls === null) {
       const { foundCluster, joinCluster } = await import("./first-start.ts");
@@ -122,12 +122,12 @@ async function prepareFolder<Flags extends StartFlags>(
         );
       else
         await repeat(joinPatienceMs, terminal, () =>
-          joinCluster(sources, seeds, token(), terminal),
+          joinCluster(sources, bootstrapNodes, token(), terminal),
         );
     }
-    if (seeds.length > 0)
+    if (bootstrapNodes.length > 0)
       set.push(
-        `gossip.bootstrap=${[...new Set([...seeds, ...configOf(flags).config.gossip.bootstrap])].join()}`,
+        `gossip.bootstrap=${[...new Set([...bootstrapNodes, ...configOf(flags).config.gossip.bootstrap])].join()}`,
       );
   }
   const loaded = configOf(flags);
@@ -139,11 +139,13 @@ async function prepareFolder<Flags extends StartFlags>(
       "this database was restored from a cluster with certificates, but the node starts without them and without that cluster's API tokens; to recover the cluster, stop the node and add --init or --join",
     );
   await checkCertificate(config, given, token, terminal);
-  const foreign = seeds.length > 0 ? whyTokenIsForeign(config, token) : null;
+  const foreign = bootstrapNodes.length > 0 ? whyTokenIsForeign(config, token) : null;
   if (foreign !== null) {
     // After the authority is replaced, a member's command line may still hold its first token.
     const { bootstrap } = configOf(given).config.gossip;
-    const isRepeated = command === "agent" || seeds.every((seed) => bootstrap.includes(seed));
+    const isRepeated =
+      command === "agent" ||
+      bootstrapNodes.every((bootstrapNode) => bootstrap.includes(bootstrapNode));
     if (!isRepeated) throw new TakenFolderError(foreign);
     terminal.complain(`the join token is ignored: ${foreign}; ${takenFolderRemedies[command]}`);
   }
@@ -285,8 +287,13 @@ async function repeat(
 }
 
 /** Reads the token on demand, since a member starts without one. */
-function tokenSource({ token, tokenFile, join: seeds, init }: StartFlags): () => JoinToken {
-  if ((token ?? tokenFile) !== undefined && seeds === undefined && init !== true)
+function tokenSource({
+  token,
+  tokenFile,
+  join: bootstrapNodes,
+  init,
+}: StartFlags): () => JoinToken {
+  if ((token ?? tokenFile) !== undefined && bootstrapNodes === undefined && init !== true)
     throw usageError("a token needs --join ADDRESS");
   if (tokenFile?.startsWith("patina_join_"))
     throw usageError("--token-file takes a file; use --token");
@@ -303,11 +310,11 @@ function tokenSource({ token, tokenFile, join: seeds, init }: StartFlags): () =>
   };
 }
 
-function seedOf(text: string): string {
+function bootstrapAddressOf(text: string): string {
   const bare = isIP(text) === 6 ? formatHostPort(text, defaultPort) : `${text}:${defaultPort}`;
-  const seed = [text, bare].find((one) => parseHostPort(one) !== null);
+  const bootstrapNode = [text, bare].find((one) => parseHostPort(one) !== null);
   // The text is not shown, since it may be a misplaced token.
-  if (seed === undefined || text.startsWith("patina_"))
+  if (bootstrapNode === undefined || text.startsWith("patina_"))
     throw usageError("--join takes HOST or HOST:PORT, such as 10.0.0.1:8787");
-  return seed;
+  return bootstrapNode;
 }

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 import { address } from "../../../core/base/ids.ts";
-import { resolveSeeds } from "../../engine/replication/thread/peers/seed-watch.ts";
+import { resolveBootstrap } from "../../engine/replication/thread/peers/bootstrap-watch.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { parseHostPort } from "../../engine/transport/address.ts";
 import { decodeAnswer, encodeProbe } from "../../engine/transport/quic/path-probe.ts";
@@ -32,39 +32,42 @@ export async function checkPeers({ gossip }: NodeConfig): Promise<Finding[]> {
     ];
   }
   const self = address(gossip.externalAddr ?? gossip.addr);
-  const seeds = await resolveSeeds(gossip.bootstrap, self);
-  const failed = seeds.failed.map(({ name, why }) =>
+  const bootstrapNodes = await resolveBootstrap(gossip.bootstrap, self);
+  const failed = bootstrapNodes.failed.map(({ name, why }) =>
     finding("peers", "problem", `could not resolve ${name}: ${why}`),
   );
-  const found = [...new Set([...seeds.found.values()].flat())];
-  return [...failed, ...(await Promise.all(found.map((seed) => peerFinding(seed, gossip))))];
+  const found = [...new Set([...bootstrapNodes.found.values()].flat())];
+  return [
+    ...failed,
+    ...(await Promise.all(found.map((bootstrapNode) => peerFinding(bootstrapNode, gossip)))),
+  ];
 }
 
 async function peerFinding(
-  seed: string,
+  bootstrapNode: string,
   { tls, transport }: NodeConfig["gossip"],
 ): Promise<Finding> {
-  const place = parseHostPort(seed);
-  if (place === null) return finding("peers", "warning", `${seed}: invalid address`);
+  const place = parseHostPort(bootstrapNode);
+  if (place === null) return finding("peers", "warning", `${bootstrapNode}: invalid address`);
   const tcp = (): Promise<WhyNot> => probeTcp(place.host, place.port);
   if (tls === null || transport === "tcp") {
     const why = await tcp();
     return why === null
-      ? finding("peers", "ok", `${seed}: reachable over TCP`)
-      : finding("peers", "warning", `${seed}: ${why}`);
+      ? finding("peers", "ok", `${bootstrapNode}: reachable over TCP`)
+      : finding("peers", "warning", `${bootstrapNode}: ${why}`);
   }
   const why = await probeUdp(place.host, place.port);
   if (why === null)
-    return finding("peers", "ok", `${seed}: reachable over UDP, in both directions`);
+    return finding("peers", "ok", `${bootstrapNode}: reachable over UDP, in both directions`);
   const whyNoTcp = transport === "quic" ? why : await tcp();
   if (whyNoTcp === null) {
     const what = `reachable over TCP but not UDP (${why}): open the port for UDP; TCP is used until then`;
-    return finding("peers", "warning", `${seed}: ${what}`);
+    return finding("peers", "warning", `${bootstrapNode}: ${what}`);
   }
   const both = why === whyNoTcp ? why : `UDP: ${why}; TCP: ${whyNoTcp}`;
   const remedy =
     both === nobody ? "" : "; check that the peer is running and that no firewall blocks the port";
-  return finding("peers", "warning", `${seed}: ${both}${remedy}`);
+  return finding("peers", "warning", `${bootstrapNode}: ${both}${remedy}`);
 }
 
 /** Uses a path probe (`path-probe.ts`), because a node answers those from any sender. */

@@ -27,7 +27,7 @@ export interface NodeConfig {
     readonly bootstrap: readonly string[];
     /** Whether a bootstrap node may found the cluster although others do not answer. */
     readonly newCluster?: boolean | undefined;
-    /** Seeds in another cluster, whose rows are to be merged with this one's. */
+    /** BootstrapNodes in another cluster, whose rows are to be merged with this one's. */
     readonly mergeWith?: readonly string[] | undefined;
     /** The id that signatures cover. It never changes. */
     readonly clusterId: number;

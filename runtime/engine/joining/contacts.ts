@@ -30,7 +30,7 @@ export class Contacts {
       const { issuers, others } = v.parse(fileSchema, JSON.parse(readFileSync(this.#path, "utf8")));
       [this.#issuers, this.#others] = [new Map(issuers), others];
     } catch {
-      // The seeds remain.
+      // The bootstrap nodes remain.
     }
   }
 

@@ -34,7 +34,7 @@ export interface NetOptions {
   readonly gossip: NodeConfig["gossip"] & {
     /** Where a node that renews its certificate last saw other members. */
     readonly contacts?: readonly string[];
-    /** Whether `bootstrap` consists of the contacts, because no seeds are configured. */
+    /** Whether `bootstrap` consists of the contacts, because no bootstrap nodes are configured. */
     readonly bootstrapsByContacts?: boolean;
   };
   readonly tls: TransportTls | null;

@@ -82,7 +82,7 @@ export class NodeMachine {
       uint32: () => rng.below(2 ** 32),
     };
     const world = this.#cluster();
-    // The graphs of a simulated run with this seed.
+    // The graphs of a simulated run with this bootstrap node.
     const graphs = createRng(options.seed).fork("module").fork("topology");
     let reported: unknown;
     const run: ProtocolRun = {

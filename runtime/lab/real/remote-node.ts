@@ -46,12 +46,12 @@ export class RemoteNode extends OwnNode {
     this.launch({ handle() {} });
   }
 
-  override begin(seeds: readonly Address[]): void {
+  override begin(bootstrapNodes: readonly Address[]): void {
     this.#toldCuts = "";
     this.tellCuts();
     this.#link.order({
       type: "start",
-      bootstrap: seeds.map((seed) => this.#run.world.numberOf(seed)),
+      bootstrap: bootstrapNodes.map((seed) => this.#run.world.numberOf(seed)),
     });
   }
 

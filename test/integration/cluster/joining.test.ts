@@ -1,4 +1,4 @@
-/** A real node that its seeds refuse. */
+/** A real node that its bootstrap nodes refuse. */
 import { expect, test } from "vitest";
 import type { NodeProcess } from "../../../runtime/lab/cluster/node-process.ts";
 import { plannedCluster } from "../../support/node-process.ts";
@@ -11,7 +11,7 @@ async function readyz(node: NodeProcess): Promise<{ status: number; why: string 
   return { status: answer.status, why };
 }
 
-test("a node that every seed turns away is not ready, and says why", async () => {
+test("a node that every bootstrap node turns away is not ready, and says why", async () => {
   const cluster = await plannedCluster();
   await cluster.start(0);
   const stranger = await cluster.start(1, ["--set", "gossip.cluster_id=99"]);

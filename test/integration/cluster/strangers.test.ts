@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { plannedCluster } from "../../support/node-process.ts";
 
-test("LN03: founders with a sequence and different lists of seeds become one cluster", async () => {
+test("LN03: founders with a sequence and different lists of bootstrap nodes become one cluster", async () => {
   const cluster = await plannedCluster({
     nodes: 2,
     schema: "CREATE TABLE t (id SERIAL PRIMARY KEY);",

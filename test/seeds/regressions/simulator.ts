@@ -57,7 +57,7 @@ export const simulator: readonly Regression[] = [
     mutant: {
       name: "operator-keeps-vacated-addresses",
       file: "sim/fleet/operator.ts",
-      find: "host.seeds.includes(one)",
+      find: "host.bootstrapNodes.includes(one)",
       replace: "false",
     },
     symptom: /is not ready after the faults/,

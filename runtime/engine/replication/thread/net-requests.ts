@@ -555,7 +555,9 @@ export class NetRequests {
     const life = this.#parts.lifeHost?.life;
     const isAlone = life?.isComplete === false || host.replica.membership.joining;
     const awaited =
-      life && isAlone ? [...life.seeds.others, ...life.join.seeds, ...life.awaited] : [];
+      life && isAlone
+        ? [...life.bootstrapNodes.others, ...life.join.bootstrapNodes, ...life.awaited]
+        : [];
     if (named.length === 0 && awaited.includes(wanted as Address)) absent.add(wanted as Address);
     const isNews = absent.values().some((address) => !host.replica.members.hasEnded(address));
     if (

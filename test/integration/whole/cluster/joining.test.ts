@@ -20,7 +20,7 @@ async function untilReady(node: RunningNode): Promise<void> {
 const fill = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2000)
   INSERT INTO kv SELECT ? || i, 'row' FROM s`;
 
-test("the only seed finds its peers after a clean restart, and a new node has all rows when it is ready", () =>
+test("the only bootstrap node finds its peers after a clean restart, and a new node has all rows when it is ready", () =>
   simulated(async () => {
     const cluster = await plannedCluster({ plaintext: true });
     const seed = ["--set", `gossip.bootstrap=${cluster.plan(0).gossip}`];

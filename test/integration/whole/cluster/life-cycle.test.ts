@@ -86,7 +86,7 @@ test("RD15: an emptied node turns every reader away, clients move on, and a live
     await following;
   }));
 
-test("RD07: an emptied first seed founds no cluster while the others are silent, unless it is told to", () =>
+test("RD07: an emptied first bootstrap node founds no cluster while the others are silent, unless it is told to", () =>
   simulated(async () => {
     const cluster = await startedCluster({ nodes: 2 });
     await cluster.node(0).commit(["INSERT INTO kv VALUES ('a', '')"]);
@@ -101,7 +101,7 @@ test("RD07: an emptied first seed founds no cluster while the others are silent,
     await poll(async () => (await told.status()).ready).toBe(true);
   }));
 
-test("RD16: an emptied node without seeds does not serve a cluster of its own beside its reseeded peer", () =>
+test("RD16: an emptied node without bootstrap nodes does not serve a cluster of its own beside its reseeded peer", () =>
   simulated(async () => {
     const cluster = await plannedCluster({ nodes: 2 });
     cluster.argsOf = (i) => (i === 0 ? ["--set", "gossip.bootstrap="] : []);
@@ -150,7 +150,7 @@ test("RD07: an emptied node is unhealthy, and its advice for lost peers works as
 test("RD16: hosts that miss a reseed stop serving, also after a restart, and do not stop the reseeded side", () =>
   simulated(async () => {
     const cluster = await plannedCluster({ nodes: 3 });
-    // Node 1 has no seeds, so it learns of the reseed only by being dialled.
+    // Node 1 has no bootstrap nodes, so it learns of the reseed only by being dialled.
     cluster.argsOf = (i) =>
       i === 1 && cluster.log(1) === "" ? ["--set", "gossip.bootstrap="] : [];
     await cluster.startAll();

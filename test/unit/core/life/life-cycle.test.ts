@@ -40,8 +40,8 @@ class Fleet extends Cluster {
     const life = this.attach(n, false);
     const others = list.filter((seed) => seed !== n).map(at);
     const place = (list[0] ?? n) === n ? "first" : list.includes(n) ? "listed" : "unlisted";
-    life.seeds = { others, place };
-    life.join.seeds = others;
+    life.bootstrapNodes = { others, place };
+    life.join.bootstrapNodes = others;
     life.isNewCluster = this.isNew;
     this.node(n).down = false;
     this.handle(n, { type: "start", seeds: others });
@@ -78,7 +78,7 @@ class Fleet extends Cluster {
 }
 
 describe("arrival", () => {
-  test("RD06: empty nodes do not vouch for each other, however long their seed is away", () => {
+  test("RD06: empty nodes do not vouch for each other, however long their bootstrap node is away", () => {
     const fleet = new Fleet(1);
     fleet.cut([0], [1, 2, 3]);
     fleet.arrive(1, [0]);
@@ -103,22 +103,22 @@ describe("arrival", () => {
   });
 
   test.each([
-    ["waits for silent seeds", "unlisted", "silent", "joining"],
-    ["waits although it is the first seed", "first", "silent", "joining"],
+    ["waits for silent bootstrap nodes", "unlisted", "silent", "joining"],
+    ["waits although it is the first bootstrap node", "first", "silent", "joining"],
     [
-      "serves its backup if it is the first seed of a new cluster",
+      "serves its backup if it is the first bootstrap node of a new cluster",
       "first",
       "silent",
       "joining ready",
     ],
-    ["waits although nobody listens at its seeds", "unlisted", "closed", "joining"],
+    ["waits although nobody listens at its bootstrap nodes", "unlisted", "closed", "joining"],
   ] as const)("RD12: a restored node %s", (title, place, kind, phases) => {
     const fleet = new Fleet(2);
     fleet.cut([0], [1]);
     fleet.write(0, 1).pass(60_000);
     const life = fleet.attach(1, false, 0, true);
     fleet.node(1).replica.peerHoldings.forgetReports();
-    life.seeds = { others: [at(0)], place };
+    life.bootstrapNodes = { others: [at(0)], place };
     life.isNewCluster = title.endsWith("new cluster");
     life.join.readiness.unreached(at(0), { kind });
     expect(fleet.pass(30_000)[1]).toBe(phases);
@@ -127,7 +127,7 @@ describe("arrival", () => {
     expect(fleet.pass(120_000)[1]).toMatch(/ready$/);
   });
 
-  test("RD07: a seed that has been admitted to a cluster with data does not found another", () => {
+  test("RD07: a bootstrap node that has been admitted to a cluster with data does not found another", () => {
     const fleet = new Fleet(0);
     fleet.isNew = true;
     fleet.arrive(0, [0, 1]).isBound = true;
@@ -148,7 +148,7 @@ describe("arrival", () => {
 
   test("SW20: a node whose former peers are all forgotten joins through a new one", () => {
     const fleet = new Fleet(0);
-    fleet.attach(0, true).join.seeds = [at(2)];
+    fleet.attach(0, true).join.bootstrapNodes = [at(2)];
     fleet.node(0).down = false;
     fleet.handle(0, { type: "start", seeds: [], known: [at(2)] });
     fleet.arrive(1, [0]);
@@ -161,7 +161,7 @@ describe("arrival", () => {
   });
 
   test.each([
-    ["no seeds", "", 0],
+    ["no bootstrap nodes", "", 0],
     ["a common list", "012 012 012", 2],
     ["lists of the others", "12 02 01", 2],
     ["a ring", "1 2 0", 2],
@@ -204,7 +204,7 @@ describe("arrival", () => {
     }
   });
 
-  test("RD07: a seed does not found a cluster while another empty seed waits for a node", () => {
+  test("RD07: a bootstrap node does not found a cluster while another empty bootstrap node waits for a node", () => {
     const fleet = new Fleet(1);
     fleet.cut([0], [1, 2]);
     fleet.arrive(1, [1, 2]);
@@ -212,7 +212,7 @@ describe("arrival", () => {
     expect(fleet.pass(60_000)).toEqual(["ready", "joining", "joining"]);
   });
 
-  test("RD04: a first seed that starts alone is ready seconds before it would refuse a held write", () => {
+  test("RD04: a first bootstrap node that starts alone is ready seconds before it would refuse a held write", () => {
     const fleet = new Fleet(0);
     fleet.isNew = true;
     fleet.arrive(0, [0, 1, 2]);

@@ -38,12 +38,12 @@ test("RD16: a member's notice lasts until that member is back or forgotten", () 
   expect(missed.why).toBeNull();
 });
 
-test("RD16: a stranger stops nobody, and a seed only a lone node that has had no reseed", () => {
+test("RD16: a stranger stops nobody, and a bootstrap node only a lone node that has had no reseed", () => {
   const [plain, reseeded] = [new MissedReseed(null, null), new MissedReseed(minReseedId, null)];
   plain.hear(notice, "stranger");
-  reseeded.hear(notice, "seed");
+  reseeded.hear(notice, "bootstrap");
   expect([plain.why, reseeded.why]).toEqual([null, null]);
-  plain.hear(notice, "seed");
+  plain.hear(notice, "bootstrap");
   expect([plain.why, plain.ofMember]).toEqual([expect.stringContaining("bootstrap"), null]);
   plain.admitted(other);
   expect(plain.why).toBeNull();

@@ -8,7 +8,7 @@ import type { Cause } from "../../../../runtime/engine/transport/transport.ts";
 const [a, b] = ["10.0.0.1:1", "10.0.0.2:1"] as Address[] as [Address, Address];
 const alone: Surroundings = {
   peers: 0,
-  seeds: [a, b],
+  bootstrapNodes: [a, b],
   isReseeded: false,
   told: 0,
   missing: 0,
@@ -32,11 +32,11 @@ function readyAt(
 const gone = { [a]: "closed", [b]: "closed" } as const;
 
 describe("alone", () => {
-  test("RD02: a node without seeds is the first, and ready at once", () => {
-    expect(readyAt({ ...alone, seeds: [] })).toBe(0);
+  test("RD02: a node without bootstrap nodes is the first, and ready at once", () => {
+    expect(readyAt({ ...alone, bootstrapNodes: [] })).toBe(0);
   });
 
-  test("RD02: a node with data serves it soon if all seeds refuse the connection, and later if none answers", () => {
+  test("RD02: a node with data serves it soon if all bootstrap nodes refuse the connection, and later if none answers", () => {
     expect(readyAt(alone, gone)).toBe(2);
     expect(readyAt(alone)).toBe(5);
   });

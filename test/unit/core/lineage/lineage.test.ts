@@ -7,7 +7,7 @@ import type { Claim } from "../../../../core/sequence/claims.ts";
 
 let ids = 0;
 
-/** A node at a one-letter address. Its seeds are a string of such letters. */
+/** A node at a one-letter address. Its bootstrap nodes are a string of such letters. */
 class Node {
   readonly nodeId = String(1e9 - ++ids).padStart(32, "0") as NodeId;
   readonly peers = new Set<Node>();
@@ -20,19 +20,19 @@ class Node {
   isComplete = true;
   lineage!: Lineage;
 
-  constructor(self: string, seeds = "") {
+  constructor(self: string, bootstrapNodes = "") {
     this.self = address(self);
-    this.restart(seeds);
+    this.restart(bootstrapNodes);
   }
 
-  restart(seeds: string, mergeWith = ""): this {
+  restart(bootstrapNodes: string, mergeWith = ""): this {
     const host: LineageHost = {
       self: this.self,
       nodeId: this.nodeId,
-      bootstrap: seeds.split(""),
+      bootstrap: bootstrapNodes.split(""),
       mergeWith: mergeWith.split(""),
       former: [...this.peers],
-      seeds: () => seeds.replace(this.self, "").split("").map(address),
+      bootstrapNodes: () => bootstrapNodes.replace(this.self, "").split("").map(address),
       knows: (at: Address) => [...this.peers].some(({ self }) => self === at),
       actors: () => [...this.actors].sort(),
       history: () => this.history,
@@ -76,7 +76,7 @@ class Node {
 
 const meet = (a: Node, b: Node): boolean => a.dial(b) || b.dial(a);
 
-test("LN01: seeds that were added after the first write admit nobody", () => {
+test("LN01: bootstrap nodes that were added after the first write admit nobody", () => {
   const [a, x] = [new Node("a").write(), new Node("x").write()];
   expect(meet(a.restart("ax"), x.restart("ax"))).toBe(false);
 });
@@ -87,14 +87,14 @@ test("LN01: another cluster is refused at the address of a former member", () =>
   expect(meet(a, new Node("b", "x").pull(new Node("x").write()))).toBe(false);
 });
 
-test("LN02: an empty node with seeds of two clusters joins one, even before data arrives", () => {
+test("LN02: an empty node with bootstrap nodes of two clusters joins one, even before data arrives", () => {
   const e = new Node("e", "aex");
   e.lineage.ready();
   expect(e.dial(new Node("a").write())).toBe(true);
   expect(meet(e.restart("aex"), new Node("x").write())).toBe(false);
 });
 
-test("LN03: a founder admits its seed, unless that has moved or both have given numbers", () => {
+test("LN03: a founder admits its bootstrap node, unless that has moved or both have given numbers", () => {
   const founder = () => new Node("b", "ab").write("exclusive");
   expect(founder().dial(new Node("a").write())).toBe(true);
   expect(new Node("a").write().dial(founder())).toBe(true);
@@ -107,7 +107,7 @@ test.each([
   ["this release", (node: Node) => node],
   ["an earlier release", (node: Node) => Object.assign(node, { saved: null }).restart("abc")],
 ])(
-  "LN03: emptied seeds that have given keys refuse a survivor of %s with the same list",
+  "LN03: emptied bootstrap nodes that have given keys refuse a survivor of %s with the same list",
   (_title, start) => {
     const survivor = start(new Node("c", "abc").write("exclusive"));
     expect(meet(new Node("a", "abc").write("exclusive"), survivor)).toBe(false);

@@ -45,8 +45,13 @@ export class Fleet extends Cluster {
     return (seed, ends = []) => {
       node.replica = node.boot(this.now.wallMs);
       node.down = false;
-      const seeds = [this.node(seed).identity.address];
-      this.handle(n, { type: "start", seeds, ...saved, retired: [...own, ...ends] });
+      const bootstrapNodes = [this.node(seed).identity.address];
+      this.handle(n, {
+        type: "start",
+        seeds: bootstrapNodes,
+        ...saved,
+        retired: [...own, ...ends],
+      });
     };
   }
 

@@ -8,7 +8,7 @@ import { createRng } from "../../../../sim/kernel/rng.ts";
 import { identityOf, startMs } from "../node/cluster.ts";
 import { Fleet, forgetAfterMs, listedMs, strangers } from "./fleet.ts";
 
-const seeds = Number(process.env["RECORD_SEEDS"] ?? 12);
+const bootstrapNodes = Number(process.env["RECORD_SEEDS"] ?? 12);
 
 function withLost(nodes: number, ...lost: number[]): Fleet {
   const fleet = new Fleet({ nodes });
@@ -221,9 +221,9 @@ test("MR05: a member is superseded by a later host of its name, if the name has 
 });
 
 test("MR01, MR02: after any history of stops, cuts and removals, all nodes wait for just the hosts that nobody has removed", {
-  timeout: seeds * 10_000,
+  timeout: bootstrapNodes * 10_000,
 }, () => {
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (let seed = 1; seed <= bootstrapNodes; seed++) {
     const rng = createRng(`records/${seed}`);
     const fleet = new Fleet({ nodes: 6, seed: String(seed) });
     const stopped = new Map<number, (seed: number) => void>();

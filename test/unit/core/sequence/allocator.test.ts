@@ -28,7 +28,7 @@ test("SQ08: hosts that are lost one by one never add up to a majority", () => {
   expect(cluster.claims("ab", { down: list("cdefg") })).toBe(true);
 });
 
-test("SQ08: a lost host that is still listed as running delays no renewal (search:churn, seed 1)", () => {
+test("SQ08: a lost host that is still listed as running delays no renewal (search:churn, bootstrap node 1)", () => {
   const cluster = new Cluster("abc");
   cluster.unanswering = "c";
   cluster.run("abcd", {}, 2000);
@@ -50,10 +50,10 @@ test("SQ08: any two of three members can claim, whichever was down before", () =
   expect(cluster.claims("ac", { down: list("b") })).toBe(true);
 });
 
-test("SQ02: the first claim needs a seed's answer, and most of the seeds", () => {
+test("SQ02: the first claim needs a bootstrap node's answer, and most of the bootstrap nodes", () => {
   expect(new Cluster().claims("ab", { hasJoined: false })).toBe(false);
-  expect(new Cluster().claims("ab", { seeds: 3 })).toBe(false);
-  expect(new Cluster().claims("abc", { seeds: 3 })).toBe(true);
+  expect(new Cluster().claims("ab", { bootstrapNodes: 3 })).toBe(false);
+  expect(new Cluster().claims("abc", { bootstrapNodes: 3 })).toBe(true);
 });
 
 test("SQ02: of two claims to one range, a voter grants only the first", () => {
@@ -120,7 +120,7 @@ test("SQ03: a minority claims once all absent members are forgotten", () => {
   expect(new Cluster("abcde").claims("ab", { forgotten: list("cde") })).toBe(true);
 });
 
-test("SQ12: a restored node claims nothing until a silent seed has voted or is forgotten", () => {
+test("SQ12: a restored node claims nothing until a silent bootstrap node has voted or is forgotten", () => {
   const unheard = list("c");
   expect(new Cluster().claims("ab", { unheard })).toBe(false);
   expect(new Cluster().claims("abc", { unheard })).toBe(true);

@@ -45,7 +45,7 @@ export class Cluster {
         const up = side.filter((one) => one !== self);
         const view = {
           self,
-          seeds: 0,
+          bootstrapNodes: 0,
           hasJoined: true,
           up,
           down: [],

@@ -51,7 +51,7 @@ class Fleet {
       const up = heard.filter((peer) => !stalledPeers.has(peer)).map(at);
       const stalled = heard.filter((peer) => stalledPeers.has(peer)).map(at);
       const others = { up, stalled, down: [], left: [], forgotten: [] };
-      return { self: at(n), seeds: 0, hasJoined, isLeaving, ...others };
+      return { self: at(n), bootstrapNodes: 0, hasJoined, isLeaving, ...others };
     };
     const begin = () => new Allocator(ranges, createRng(String(rng.unit())), view());
     let allocator = begin();

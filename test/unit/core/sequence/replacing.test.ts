@@ -7,7 +7,7 @@ import { Allocator, type AllocatorInput } from "../../../../core/sequence/alloca
 import { Ranges, type SavedRanges } from "../../../../core/sequence/ranges.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 
-const seeds = Number(process.env["SEQUENCE_SEEDS"] ?? 20);
+const bootstrapNodes = Number(process.env["SEQUENCE_SEEDS"] ?? 20);
 const max = 2 ** 40;
 const tickMs = 50;
 
@@ -81,7 +81,7 @@ class Fleet {
     };
     const view = {
       self: host.self,
-      seeds: 0,
+      bootstrapNodes: 0,
       hasJoined: true,
       isLeaving: host.state === "leaving",
       ...members,
@@ -103,9 +103,9 @@ class Fleet {
 }
 
 test("SQ01, SQ08, SQ09: a fleet whose hosts are replaced again and again claims unique numbers", {
-  timeout: seeds * 15_000,
+  timeout: bootstrapNodes * 15_000,
 }, () => {
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (let seed = 1; seed <= bootstrapNodes; seed++) {
     const rng = createRng(String(seed));
     const fleet = new Fleet(rng);
     const size = 1 + (seed % 5);

@@ -8,7 +8,7 @@ import type { RangeMessage } from "../../../../core/wire/range-messages.ts";
 import { createRng, pick } from "../../../../sim/kernel/rng.ts";
 import { actor, Cluster, list, max } from "./cluster.ts";
 
-const seeds = Number(process.env["SEQUENCE_SEEDS"] ?? 20);
+const bootstrapNodes = Number(process.env["SEQUENCE_SEEDS"] ?? 20);
 /** Long enough for a few tries. */
 const claimMs = 5000;
 
@@ -20,7 +20,7 @@ function afterRivalClaims(names: string, rng: Rng, left: readonly Address[] = []
     const isLeader = "ab".includes(self);
     const down = isLeader ? list("ab".replace(self, "")) : [];
     const up = list(names).filter((one) => one !== self && !down.includes(one));
-    const view = { self, seeds: 0, hasJoined: true, up, down, left, forgotten: [] };
+    const view = { self, bootstrapNodes: 0, hasJoined: true, up, down, left, forgotten: [] };
     if (!isLeader && message.kind === "won" && rng.below(2) === 0) {
       const stored = new Ranges(actor, cluster.ranges(self).toSave());
       cluster.nodes.set(self, new Allocator(stored, rng, view));
@@ -43,9 +43,9 @@ function afterRivalClaims(names: string, rng: Rng, left: readonly Address[] = []
 }
 
 test("SQ03, SQ14: after rival claims, at most one side of a partition can claim", {
-  timeout: seeds * 5000,
+  timeout: bootstrapNodes * 5000,
 }, () => {
-  for (let seed = 1; seed <= 25 * seeds; seed++) {
+  for (let seed = 1; seed <= 25 * bootstrapNodes; seed++) {
     const rng = createRng(String(seed));
     const voters = pick(rng, ["cd", "cd", "cde", "cdef"]).split("");
     const cluster = afterRivalClaims(`ab${voters.join("")}`, rng);
@@ -58,9 +58,9 @@ test("SQ03, SQ14: after rival claims, at most one side of a partition can claim"
 });
 
 test("SQ14: after rival claims, enough witnesses remain to leave out a node (seed sweep/7512)", {
-  timeout: seeds * 5000,
+  timeout: bootstrapNodes * 5000,
 }, () => {
-  for (let seed = 1; seed <= 3 * seeds; seed++) {
+  for (let seed = 1; seed <= 3 * bootstrapNodes; seed++) {
     const left = list("z");
     const cluster = afterRivalClaims("abcdefg", createRng(String(seed)), left);
     expect(cluster.claims("abcdefg", { left }, claimMs), `seed ${seed}`).toBe(true);

@@ -7,7 +7,7 @@ const c = identity("c");
 const hourMs = 3_600_000;
 
 describe("joining", () => {
-  test("SW20: it asks all its seeds over the reliable path, but not itself", () => {
+  test("SW20: it asks all its bootstrap nodes over the reliable path, but not itself", () => {
     const solo = new Solo().start(["s1", "s2", "self", "s1"]);
     const joins = solo.take("join");
     expect(joins.map(({ to, reliable }) => [to, reliable])).toEqual([
@@ -40,13 +40,13 @@ describe("joining", () => {
     expect(solo.membership.memberOf(a.address)?.incarnation).toBe(2);
   });
 
-  test("SW20: of many seeds it asks five at a time", () => {
+  test("SW20: of many bootstrap nodes it asks five at a time", () => {
     const seeds = Array.from({ length: 40 }, (_, i) => `s${i}`);
     const solo = new Solo().start(seeds);
     expect(new Set(solo.take("join").map(({ to }) => to)).size).toBe(5);
   });
 
-  test("SW20: new seeds replace the old ones, and a node that is alone asks them at once", () => {
+  test("SW20: new bootstrap nodes replace the old ones, and a node that is alone asks them at once", () => {
     const solo = new Solo().start(["gone"]);
     solo.advance(3000);
     solo.take();
@@ -66,7 +66,7 @@ describe("joining", () => {
     expect(solo.membership.joining).toBe(false);
   });
 
-  test("SW20: a node without seeds or peers joins through seeds that it is given later", () => {
+  test("SW20: a node without bootstrap nodes or peers joins through bootstrap nodes that it is given later", () => {
     const first = new Solo().start().reseed(["s1"]);
     expect(first.take("join").map(({ to }) => to)).toEqual(["s1"]);
     expect(first.membership.joining).toBe(true);
@@ -78,7 +78,7 @@ describe("joining", () => {
     expect(lonely.take("join").map(({ to }) => to)).toEqual(["s1"]);
   });
 
-  test("SW20, SW21: a node with peers pings new seeds until it meets them", () => {
+  test("SW20, SW21: a node with peers pings new bootstrap nodes until it meets them", () => {
     const solo = new Solo().among(a, b).reseed(["s1"]);
     expect(solo.take("join")).toEqual([]);
     expect(solo.membership.joining).toBe(false);
@@ -99,7 +99,7 @@ describe("joining", () => {
     expect(solo.reseed(["s1"]).take("join")).toEqual([]);
   });
 
-  test("SW20: a seed sends its whole list, including departed members with their age", () => {
+  test("SW20: a bootstrap node sends its whole list, including departed members with their age", () => {
     const solo = new Solo().among(a, b);
     solo.hear(a, record(b, "left", 0));
     solo.advance(5000);
@@ -113,7 +113,7 @@ describe("joining", () => {
     expect(solo.stateOf(c)).toBe("alive");
   });
 
-  test("SW20: past its budget a seed sends a sample", () => {
+  test("SW20: past its budget a bootstrap node sends a sample", () => {
     const many = Array.from({ length: 500 }, (_, i) => identity(`n${i}`));
     const solo = new Solo({ config: { joinReplyBytesPerSec: 60_000 } }).among(...many);
     const sizes: number[] = [];
@@ -165,7 +165,7 @@ describe("those out of sight", () => {
     expect(Solo.about(knock, a)).toMatchObject({ state: "down", incarnation: 3 });
   });
 
-  test("SW21: a seed that was never met is pinged even after another has answered", () => {
+  test("SW21: a bootstrap node that was never met is pinged even after another has answered", () => {
     const solo = new Solo().start(["s1", "s2"]);
     const s1 = identity("s1");
     const records = [record(s1, "alive", 0, { full: true })];

@@ -33,7 +33,7 @@ class Process {
       isReseeded: false,
       activity: () => 0,
     });
-    this.join.seeds = [at(9)];
+    this.join.bootstrapNodes = [at(9)];
     if (!hasRestarted) this.join.end();
     const rng = createRng(`${n}/${replica.membership.identity.epoch}`);
     this.waits = new Waits({

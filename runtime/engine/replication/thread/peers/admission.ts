@@ -20,7 +20,7 @@ import { replaceFile } from "../../../store/file/sync.ts";
 
 const retryMs = 1000;
 const drainPollMs = 10;
-/** How long a refusal is reported. Seeds are dialled again well within this time. */
+/** How long a refusal is reported. BootstrapNodes are dialled again well within this time. */
 const reportedMs = 300_000;
 /** Anybody can fail a handshake. Overflow policy: further hosts are not recorded, since one is enough for the report. */
 const maxUntrusted = 1024;
@@ -69,7 +69,7 @@ export class Admission {
   start(
     replica: Replica,
     stored: SavedLineage | null,
-    peers: Pick<LineageHost, "former" | "seeds" | "knows" | "joinAgain">,
+    peers: Pick<LineageHost, "former" | "bootstrapNodes" | "knows" | "joinAgain">,
   ): void {
     const { bootstrap, mergeWith = [], reseedId } = this.#gossip;
     const { address: self, nodeId } = replica.membership.identity;

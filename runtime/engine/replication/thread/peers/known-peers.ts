@@ -1,6 +1,6 @@
 /**
  * The peers that this node knew, in a file beside its database. It contacts them after a restart, so that even the node
- * that all others name as their seed can find the cluster. The file is optional: if anything is wrong with it, the node
+ * that all others name as their bootstrap node can find the cluster. The file is optional: if anything is wrong with it, the node
  * starts without it. It also holds the records of members (`core/members`), the electors of migrations (`core/turn`), and
  * whether the members refuse this node, or have been reseeded without it.
  */
@@ -171,7 +171,7 @@ export class KnownPeers {
   /** Call when a member joins or leaves. Schedules a save. */
   changed(): void {
     if (this.#timer !== null) return;
-    // Without any peer in the file, a node that has no seeds would restart as a cluster of its own.
+    // Without any peer in the file, a node that has no bootstrap nodes would restart as a cluster of its own.
     const delayMs = this.#seen.size === 0 ? 0 : settleMs;
     this.#timer = setTimeout(() => {
       this.#timer = null;

@@ -1,4 +1,4 @@
-/** Hosts the node's life cycle: gives it the seeds, the peers of earlier runs and the time, and reports its state. */
+/** Hosts the node's life cycle: gives it the bootstrap nodes, the peers of earlier runs and the time, and reports its state. */
 import { Alarm } from "../../../../base/process/alarm.ts";
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { AllocatorView } from "../../../../../core/sequence/peers.ts";
@@ -11,7 +11,7 @@ import { KnownPeers } from "./known-peers.ts";
 import { differingIds, unreachedOf } from "./other-cluster.ts";
 import type { ReplicaHost } from "../replica-host.ts";
 import type { Reports } from "../reports.ts";
-import { SeedWatch } from "./seed-watch.ts";
+import { BootstrapWatch } from "./bootstrap-watch.ts";
 import type { Cause } from "../../../transport/transport.ts";
 import { assert } from "../../../../../core/base/assert.ts";
 import type { DecreeHost } from "./decree-host.ts";
@@ -56,11 +56,11 @@ export class LifeHost {
   readonly life: LifeCycle;
   readonly known: KnownPeers;
   readonly #options: LifeHostOptions;
-  readonly #watch: SeedWatch;
+  readonly #watch: BootstrapWatch;
   readonly #missedReseed: MissedReseed;
   readonly #beganMs = performance.now();
   /** The other nodes of `gossip.bootstrap`, by name and by address. */
-  #seeds: readonly Address[];
+  #bootstrapNodes: readonly Address[];
   #settledMs = Infinity;
   #leftEarlier: readonly Address[] | undefined;
   #reported: LifeState | undefined;
@@ -96,7 +96,7 @@ export class LifeHost {
     options.exclusion?.recall(this.known.excluded);
     this.#missedReseed = new MissedReseed(net.gossip.reseedId, this.known.reseed);
     const gone = new Set(retired.map(({ address }) => address));
-    // The known peers are moved away with the database, as for a restore, and the seeds may be gone by then.
+    // The known peers are moved away with the database, as for a restore, and the bootstrap nodes may be gone by then.
     const { addresses } = this.known;
     const lastSeen = addresses.length > 0 ? addresses : ((net.gossip.contacts ?? []) as Address[]);
     const known = lastSeen.filter((address) => address !== self && !gone.has(address));
@@ -112,13 +112,15 @@ export class LifeHost {
     });
     this.life.isNewCluster = net.gossip.newCluster === true;
     if (this.life.isNewCluster && options.isComplete) reports.log("warn", newClusterMessage);
-    // Readers of a node that has its data need not wait until the seeds' names are resolved.
+    // Readers of a node that has its data need not wait until the bootstrap nodes' names are resolved.
     this.#send(this.life.state);
-    const names = net.gossip.bootstrap.filter((seed) => seed !== self) as Address[];
-    this.#seeds = names;
+    const names = net.gossip.bootstrap.filter(
+      (bootstrapNode) => bootstrapNode !== self,
+    ) as Address[];
+    this.#bootstrapNodes = names;
     options.admission.start(host.replica, options.lineage, {
       former: this.known.members,
-      seeds: () => this.#seeds,
+      bootstrapNodes: () => this.#bootstrapNodes,
       knows: (address) => this.#knows(address),
       joinAgain: (peer) => {
         this.life.joinAgain(performance.now(), peer);
@@ -126,20 +128,22 @@ export class LifeHost {
       },
     });
     let begun = false;
-    this.#watch = new SeedWatch({
+    this.#watch = new BootstrapWatch({
       bootstrap: net.gossip.bootstrap,
       self,
       knows: (address) => membership.memberOf(address) !== undefined,
       alone: () => membership.size === 1,
-      onSeeds: (seeds) => {
-        this.#seeds = this.#watch.isEmpty ? [] : [...new Set([...names, ...seeds])];
-        this.life.join.seeds = [...new Set([...seeds, ...known])];
+      onBootstrap: (bootstrapNodes) => {
+        this.#bootstrapNodes = this.#watch.isEmpty
+          ? []
+          : [...new Set([...names, ...bootstrapNodes])];
+        this.life.join.bootstrapNodes = [...new Set([...bootstrapNodes, ...known])];
         host.handle(
           begun
-            ? { type: "seeds", seeds }
-            : { type: "start", seeds, known, absent, former, retired },
+            ? { type: "seeds", seeds: bootstrapNodes }
+            : { type: "start", seeds: bootstrapNodes, known, absent, former, retired },
         );
-        if (begun) reports.log("info", "the bootstrap addresses have changed", { seeds });
+        if (begun) reports.log("info", "the bootstrap addresses have changed", { bootstrapNodes });
         begun = true;
       },
       failing: (name, why) => {
@@ -187,25 +191,29 @@ export class LifeHost {
     // The first view is taken when the schema has a sequence. Members that left before that own no numbers.
     const isLater = performance.now() > this.#settledMs + schemaKnownMs;
     const leftEarlier = (this.#leftEarlier ??= isLater ? listed.left : []);
-    // Contacts stand in for seeds only until the database is complete: they may all be gone for good.
-    const hasNoSeeds =
+    // Contacts stand in for bootstrap nodes only until the database is complete: they may all be gone for good.
+    const hasNoBootstrap =
       this.#watch.isEmpty || (net.gossip.bootstrapsByContacts === true && this.life.isComplete);
     return {
       self,
-      seeds: hasNoSeeds ? 0 : net.gossip.bootstrap.filter((seed) => seed !== self).length,
-      hasJoined: hasNoSeeds || (hasPeers && admission.lineage?.isInCluster === true),
+      bootstrapNodes: hasNoBootstrap
+        ? 0
+        : net.gossip.bootstrap.filter((bootstrapNode) => bootstrapNode !== self).length,
+      hasJoined: hasNoBootstrap || (hasPeers && admission.lineage?.isInCluster === true),
       claims: admission.lineage?.claims ?? [],
       ...listed,
       down: [...listed.down, ...members.unmet(performance.now())],
       left: listed.left.filter((address) => !leftEarlier.includes(address)),
-      remembered: [...this.#seeds, ...this.known.saved],
+      remembered: [...this.#bootstrapNodes, ...this.known.saved],
       unheard: this.life.restoredWithout,
     };
   }
 
   unreached(to: Address, why: string, cause: Cause): void {
-    // A stranger among a member's peers must not keep it from serving. Only a node with no seed of its own cluster is astray.
-    const isAtHome = !this.#seeds.includes(to) || this.#seeds.some((seed) => this.#knows(seed));
+    // A stranger among a member's peers must not keep it from serving. Only a node with no bootstrap node of its own cluster is astray.
+    const isAtHome =
+      !this.#bootstrapNodes.includes(to) ||
+      this.#bootstrapNodes.some((bootstrapNode) => this.#knows(bootstrapNode));
     const isIgnored = isAtHome && isStrangerReason(why);
     this.life.join.readiness.unreached(to, unreachedOf(why, isIgnored ? "closed" : cause));
     const ids = differingIds(why, cause);
@@ -236,9 +244,9 @@ export class LifeHost {
     if (this.#knows(peer)) return "member";
     // An empty node has missed nothing, and the refusal tells it how to join.
     const isAlone = membership.aliveCount === 0 && this.life.isComplete;
-    // One that has just founded a cluster may be an emptied seed, which the reseeded members still dial.
-    const mayBeOwn = this.#seeds.includes(peer) || this.life.foundedWithout !== null;
-    return isAlone && mayBeOwn ? "seed" : "stranger";
+    // One that has just founded a cluster may be an emptied bootstrap node, which the reseeded members still dial.
+    const mayBeOwn = this.#bootstrapNodes.includes(peer) || this.life.foundedWithout !== null;
+    return isAlone && mayBeOwn ? "bootstrap" : "stranger";
   }
 
   #knows(address: Address): boolean {
@@ -265,7 +273,7 @@ export class LifeHost {
     const { life } = this;
     const { net, host, expiresMs, admission } = this.#options;
     const nowMs = performance.now();
-    life.seeds = this.#watch.list(net.gossip.addr);
+    life.bootstrapNodes = this.#watch.list(net.gossip.addr);
     if (admission.lineage !== null)
       life.noteLineage(admission.lineage, net.gossip.bootstrapsByContacts === true);
     life.faults.certificate =

@@ -10,7 +10,7 @@ import {
   quantile,
   samplesShared,
 } from "../../../../../../runtime/engine/replication/thread/monitoring/lag-window.ts";
-import { resolveSeeds } from "../../../../../../runtime/engine/replication/thread/peers/seed-watch.ts";
+import { resolveBootstrap } from "../../../../../../runtime/engine/replication/thread/peers/bootstrap-watch.ts";
 
 const actor = "ab".repeat(16) as ActorId;
 
@@ -98,15 +98,15 @@ describe("host messages", () => {
   });
 });
 
-test("seeds: addresses as they are, names looked up, each once, without the node itself", async () => {
+test("bootstrap nodes: addresses as they are, names looked up, each once, without the node itself", async () => {
   const self = "127.0.0.1:1" as Address;
-  const seeds = await resolveSeeds(
+  const bootstrapNodes = await resolveBootstrap(
     ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:2", "[::1]:3", "no-such-name.invalid:4"],
     self,
   );
-  expect([...seeds.found]).toEqual([
+  expect([...bootstrapNodes.found]).toEqual([
     ["127.0.0.1:2", ["127.0.0.1:2"]],
     ["[::1]:3", ["[::1]:3"]],
   ]);
-  expect(seeds.failed.map(({ name }) => name)).toEqual(["no-such-name.invalid:4"]);
+  expect(bootstrapNodes.failed.map(({ name }) => name)).toEqual(["no-such-name.invalid:4"]);
 });

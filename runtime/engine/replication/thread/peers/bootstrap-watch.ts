@@ -1,17 +1,17 @@
 /**
- * Keeps a node's seeds current. Names in `gossip.bootstrap` are resolved at startup, and again while one fails to
+ * Keeps a node's bootstrap nodes current. Names in `gossip.bootstrap` are resolved at startup, and again while one fails to
  * resolve or the node is alone. So a cluster is still found after all its machines change address. IP addresses need no
- * lookup and are reported once. A name that a member uses as its own address stays unresolved as a seed: its IP
+ * lookup and are reported once. A name that a member uses as its own address stays unresolved as a bootstrap node: its IP
  * addresses would look like unknown nodes and be dialled forever.
  */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { Backoff } from "../../../../../core/base/backoff.ts";
 import { address, type Address } from "../../../../../core/base/ids.ts";
-import type { Seeds as SeedList } from "../../../../../core/life/arrival.ts";
+import type { BootstrapNodes as BootstrapList } from "../../../../../core/life/arrival.ts";
 import { formatHostPort, parseHostPort } from "../../../transport/address.ts";
 
-export interface SeedWatchOptions {
+export interface BootstrapWatchOptions {
   readonly bootstrap: readonly string[];
   /** The address at which peers dial this node. */
   readonly self: Address;
@@ -19,15 +19,15 @@ export interface SeedWatchOptions {
   knows(address: Address): boolean;
   /** Whether no other member is known to be alive. */
   alone(): boolean;
-  /** Receives all seeds after the first lookup, and whenever they change. */
-  onSeeds(seeds: readonly Address[]): void;
+  /** Receives all bootstrap nodes after the first lookup, and whenever they change. */
+  onBootstrap(bootstrapNodes: readonly Address[]): void;
   /** Called once when a name fails to resolve, and with null when it resolves again. */
   failing(name: string, why: string | null): void;
   readonly find?: FindAddresses;
-  readonly times?: Partial<SeedTimes>;
+  readonly times?: Partial<BootstrapTimes>;
 }
 
-export interface SeedTimes {
+export interface BootstrapTimes {
   /** The first retry delay for a name that does not resolve. It doubles up to `aloneMs`. */
   readonly retryMs: number;
   /** The time between lookups while the node is alone. */
@@ -37,11 +37,11 @@ export interface SeedTimes {
 }
 
 /** Names of containers and instances change within seconds, and resolvers answer within one. */
-const usual: SeedTimes = { retryMs: 1000, aloneMs: 10_000, companyMs: 60_000 };
+const usual: BootstrapTimes = { retryMs: 1000, aloneMs: 10_000, companyMs: 60_000 };
 
-export class SeedWatch {
-  readonly #options: SeedWatchOptions;
-  readonly #times: SeedTimes;
+export class BootstrapWatch {
+  readonly #options: BootstrapWatchOptions;
+  readonly #times: BootstrapTimes;
   /** The last known addresses of each configured name or address. */
   readonly #found = new Map<Address, readonly Address[]>();
   readonly #failing = new Set<string>();
@@ -54,34 +54,34 @@ export class SeedWatch {
   #timer: NodeJS.Timeout | null = null;
   #stopped = false;
 
-  constructor(options: SeedWatchOptions) {
+  constructor(options: BootstrapWatchOptions) {
     this.#options = options;
     this.#times = { ...usual, ...options.times };
     this.#backoff = new Backoff(this.#times.retryMs, this.#times.aloneMs);
   }
 
-  /** Resolves when the seeds have been looked up and reported for the first time. */
+  /** Resolves when the bootstrap nodes have been looked up and reported for the first time. */
   async start(): Promise<void> {
     const { bootstrap, self, find } = this.#options;
     if (bootstrap.length > 0 && !bootstrap.includes(self))
-      this.#aliases = (await resolveSeeds([self], "" as Address, find)).found.get(self) ?? [];
+      this.#aliases = (await resolveBootstrap([self], "" as Address, find)).found.get(self) ?? [];
     await this.#resolve();
   }
 
-  /** Whether it is certain that the node has no seed but itself. */
+  /** Whether it is certain that the node has no bootstrap node but itself. */
   get isEmpty(): boolean {
     return this.#reported?.length === 0 && this.#failing.size === 0;
   }
 
   /** @param listening the address that the node has bound, which may stand for it in the list too */
-  list(listening: string): SeedList {
+  list(listening: string): BootstrapList {
     const options = this.#options;
     const own = new Set([options.self, listening, ...this.#aliases]);
     const all = options.bootstrap.map(address).flatMap((name) => {
       return options.knows(name) ? name : (this.#found.get(name)?.toSorted() ?? name);
     });
-    const others = [...new Set(all)].filter((seed) => !own.has(seed));
-    const at = all.findIndex((seed) => own.has(seed));
+    const others = [...new Set(all)].filter((bootstrapNode) => !own.has(bootstrapNode));
+    const at = all.findIndex((bootstrapNode) => own.has(bootstrapNode));
     if (at === 0 || all.length === 0) return { others, place: "first" };
     return { others, place: at > 0 ? "listed" : this.#hasNoName ? "unknown" : "unlisted" };
   }
@@ -93,33 +93,33 @@ export class SeedWatch {
 
   async #resolve(): Promise<void> {
     const { bootstrap, self, find } = this.#options;
-    const seeds = await resolveSeeds(bootstrap, self, find);
+    const bootstrapNodes = await resolveBootstrap(bootstrap, self, find);
     if (this.#stopped) return;
     this.#resolvedMs = performance.now();
-    this.#reportFailures(seeds.failed);
+    this.#reportFailures(bootstrapNodes.failed);
     // A name that fails to resolve keeps its old addresses, which may still be right.
-    for (const [name, addresses] of seeds.found) this.#found.set(name, addresses);
+    for (const [name, addresses] of bootstrapNodes.found) this.#found.set(name, addresses);
     this.#hasNoName =
-      this.#found.size === 0 && seeds.failed.every(({ why }) => why === "ENOTFOUND");
-    this.#reportSeeds();
+      this.#found.size === 0 && bootstrapNodes.failed.every(({ why }) => why === "ENOTFOUND");
+    this.#reportBootstrap();
     if (hasNames(bootstrap)) this.#schedule();
   }
 
-  #reportSeeds(): void {
+  #reportBootstrap(): void {
     const options = this.#options;
-    const seeds = new Set<Address>();
+    const bootstrapNodes = new Set<Address>();
     for (const [name, addresses] of this.#found) {
-      if (options.knows(name)) seeds.add(name);
-      else for (const address of addresses) seeds.add(address);
+      if (options.knows(name)) bootstrapNodes.add(name);
+      else for (const address of addresses) bootstrapNodes.add(address);
     }
-    seeds.delete(options.self);
-    const sorted = [...seeds].sort();
+    bootstrapNodes.delete(options.self);
+    const sorted = [...bootstrapNodes].sort();
     if (this.#reported !== null && equal(sorted, this.#reported)) return;
     this.#reported = sorted;
-    options.onSeeds(sorted);
+    options.onBootstrap(sorted);
   }
 
-  #reportFailures(failed: Seeds["failed"]): void {
+  #reportFailures(failed: BootstrapNodes["failed"]): void {
     const now = new Set(failed.map(({ name }) => name));
     for (const { name, why } of failed) {
       if (!this.#failing.has(name)) this.#options.failing(name, why);
@@ -148,7 +148,7 @@ export class SeedWatch {
       void this.#resolve();
       return;
     }
-    this.#reportSeeds();
+    this.#reportBootstrap();
     this.#schedule();
   }
 }
@@ -157,7 +157,7 @@ function equal(a: readonly Address[], b: readonly Address[]): boolean {
   return a.length === b.length && a.every((one, i) => one === b[i]);
 }
 
-export interface Seeds {
+export interface BootstrapNodes {
   /** The addresses of each name that resolved. An IP address maps to itself. */
   readonly found: ReadonlyMap<Address, readonly Address[]>;
   /** Names that could not be looked up, and why. */
@@ -171,11 +171,11 @@ const bySystem: FindAddresses = async (host) =>
   (await lookup(host, { all: true })).map((found) => found.address);
 
 /** Resolves every name except `self` to all its addresses. */
-export async function resolveSeeds(
+export async function resolveBootstrap(
   names: readonly string[],
   self: Address,
   find: FindAddresses = bySystem,
-): Promise<Seeds> {
+): Promise<BootstrapNodes> {
   const found = new Map<Address, readonly Address[]>();
   const failed: { name: string; why: string }[] = [];
   await Promise.all(

@@ -1,10 +1,10 @@
 /** Bootstrap names are looked up until they are known, and again while the node is alone. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Address } from "../../../../../../../core/base/ids.ts";
-import { SeedWatch } from "../../../../../../../runtime/engine/replication/thread/peers/seed-watch.ts";
+import { BootstrapWatch } from "../../../../../../../runtime/engine/replication/thread/peers/bootstrap-watch.ts";
 
 function watched(bootstrap: readonly string[]): {
-  readonly watch: SeedWatch;
+  readonly watch: BootstrapWatch;
   readonly told: (readonly string[])[];
   readonly failing: string[];
   /** Host to addresses; what is not in it is not known. */
@@ -22,12 +22,12 @@ function watched(bootstrap: readonly string[]): {
     alone: true,
     lookups: 0,
   };
-  const watch = new SeedWatch({
+  const watch = new BootstrapWatch({
     bootstrap,
     self: "10.0.0.1:1" as Address,
     alone: () => state.alone,
     knows: (address) => state.known.has(address),
-    onSeeds: (seeds) => state.told.push(seeds),
+    onBootstrap: (bootstrapNodes) => state.told.push(bootstrapNodes),
     failing: (name, why) => state.failing.push(why === null ? `${name} known` : `${name} ${why}`),
     find: async (host) => {
       state.lookups++;
@@ -67,7 +67,7 @@ test("names are resolved again while the node is alone, but not once it has peer
   expect(state.told).toHaveLength(2);
 });
 
-test("addresses stay seeds while their name does not resolve, also with peers", async () => {
+test("addresses stay bootstrap nodes while their name does not resolve, also with peers", async () => {
   const state = watched(["seed:1"]);
   state.names.set("seed", ["10.0.0.3"]);
   await state.watch.start();
@@ -91,7 +91,7 @@ test("nothing is resolved without names, and a stopped watch reports nothing", a
   expect(stopped.told).toEqual([[]]);
 });
 
-test("a name that a member advertises replaces its addresses as seed; the node's own name is no seed", async () => {
+test("a name that a member advertises replaces its addresses as bootstrap node; the node's own name is no bootstrap node", async () => {
   const state = watched(["seed:1", "other:1", "10.0.0.1:1"]);
   state.names.set("seed", ["10.0.0.3", "10.0.0.4"]);
   state.names.set("other", ["10.0.0.5"]);

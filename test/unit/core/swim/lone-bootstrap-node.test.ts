@@ -1,4 +1,4 @@
-/** A cluster whose nodes all name one seed, as people do: whoever leaves finds the others when it is back. */
+/** A cluster whose nodes all name one bootstrap node, as people do: whoever leaves finds the others when it is back. */
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import { maxRemembered, sampleMembers } from "../../../../core/swim/remembered-members.ts";
@@ -15,9 +15,9 @@ const subsets = range(1, 1 << nodes).map((bits) =>
 interface Story {
   /** Those that return know whom they knew. */
   readonly memory: boolean;
-  /** Those that stay do not look for a seed that has left, as programs before this rule. */
+  /** Those that stay do not look for a bootstrap node that has left, as programs before this rule. */
   readonly oldStayers: boolean;
-  /** The seed is the last to return. */
+  /** The bootstrap node is the last to return. */
   readonly seedLast: boolean;
 }
 
@@ -43,9 +43,9 @@ function leaveAndReturn(leavers: readonly number[], story: Story): void {
   expectSafe(lab);
 }
 
-describe("a cluster of which all name one seed", () => {
+describe("a cluster of which all name one bootstrap node", () => {
   for (const seedLast of [false, true]) {
-    const order = seedLast ? "the seed last" : "the seed first";
+    const order = seedLast ? "the bootstrap node last" : "the bootstrap node first";
     test(`SW29: any of them leave and return, ${order}, and are one cluster again`, () => {
       for (const leavers of subsets) {
         leaveAndReturn(leavers, { memory: true, oldStayers: false, seedLast });
@@ -65,7 +65,7 @@ describe("a cluster of which all name one seed", () => {
     });
   }
 
-  test("SW21: a seed that has left is pinged only by the nodes that list it as a seed", () => {
+  test("SW21: a bootstrap node that has left is pinged only by the nodes that list it as a bootstrap node", () => {
     const [a, b] = [identity("a"), identity("b")];
     for (const seeds of [["a"], []]) {
       const solo = new Solo().start(seeds);
@@ -85,7 +85,7 @@ describe("a cluster of which all name one seed", () => {
     }
   });
 
-  test("SW29: members from the last run are asked along with the seeds, and eventually forgotten", () => {
+  test("SW29: members from the last run are asked along with the bootstrap nodes, and eventually forgotten", () => {
     const solo = new Solo({ config: { downRetentionMs: 60_000 } }).start(
       ["s1"],
       ["k1", "k2", "self", "s1"],
