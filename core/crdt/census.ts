@@ -1,18 +1,18 @@
 /**
- * A census says which of the lives that were born in some versions are still alive (CT25). It stands for deletes whose
- * keys its actor has purged. A node that applies it ends all other lives of those versions, whether it has them already
+ * A census says which of the generations that were born in some versions are still alive (CT25). It stands for deletes whose
+ * keys its actor has purged. A node that applies it ends all other generations of those versions, whether it has them already
  * or gets them later.
  */
 import { KnownVersions } from "../sync/receipts.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { decodeCensus } from "../wire/census.ts";
-import type { Life, VersionName } from "../wire/changes.ts";
+import type { Generation, VersionName } from "../wire/changes.ts";
 import { encodeKeyText } from "./key.ts";
-import { birthOf, endOf, lifeText } from "./life.ts";
+import { birthOf, endOf, generationText } from "./generation.ts";
 import type { PreparedChange } from "./merge.ts";
 import type { Origin } from "./origin.ts";
 import { originsOf, type Row } from "./row.ts";
-import { livesOf } from "./slots.ts";
+import { generationsOf } from "./slots.ts";
 import type { TableRules } from "./table-rules.ts";
 
 export class Census {
@@ -24,20 +24,22 @@ export class Census {
     for (const payload of payloads) {
       const { versions, survivors } = decodeCensus(payload);
       for (const range of versions) this.versions.add(range);
-      for (const life of survivors)
-        this.#survivors.add(lifeText(life.table, encodeKeyText(life.key), life));
+      for (const generation of survivors)
+        this.#survivors.add(
+          generationText(generation.table, encodeKeyText(generation.key), generation),
+        );
     }
   }
 
-  /** Whether this life is over. @param table the table's id */
-  ends(table: string, keyText: string, life: Life): boolean {
-    const birth = life.causalLength % 2 === 1 ? birthOf(life) : null;
+  /** Whether this generation is over. @param table the table's id */
+  ends(table: string, keyText: string, generation: Generation): boolean {
+    const birth = generation.causalLength % 2 === 1 ? birthOf(generation) : null;
     if (birth === null || !this.versions.has(birth.actor, birth.version)) return false;
-    return !this.#survivors.has(lifeText(table, keyText, life));
+    return !this.#survivors.has(generationText(table, keyText, generation));
   }
 
   /**
-   * The deletes that the census stands for in this row. A life may have replaced an earlier one, which the census does not
+   * The deletes that the census stands for in this row. A generation may have replaced an earlier one, which the census does not
    * name. So its tombstone takes the origin of one of its writes, and keeps that version for the members that lack it.
    * @returns with each delete that origin; undefined if every member has those writes
    */
@@ -48,9 +50,12 @@ export class Census {
   ): [PreparedChange, Origin | undefined][] {
     const mayBeLacked = (origin: Origin): boolean =>
       origin.version > 0 && !stable.has(origin.actor, origin.version);
-    return livesOf(row)
-      .filter((life) => this.ends(rules.id, row.keyText, life))
-      .map((life) => [deleteOf(rules, row, life), originsOf(life).find(mayBeLacked)]);
+    return generationsOf(row)
+      .filter((generation) => this.ends(rules.id, row.keyText, generation))
+      .map((generation) => [
+        deleteOf(rules, row, generation),
+        originsOf(generation).find(mayBeLacked),
+      ]);
   }
 
   /**
@@ -64,7 +69,11 @@ export class Census {
   }
 }
 
-/** The change that ends one life of a row. */
-export function deleteOf(rules: TableRules, { key, keyText }: Row, life: Life): PreparedChange {
-  return { rules, key, keyText, ...endOf(life), columns: [], values: [], totals: null };
+/** The change that ends one generation of a row. */
+export function deleteOf(
+  rules: TableRules,
+  { key, keyText }: Row,
+  generation: Generation,
+): PreparedChange {
+  return { rules, key, keyText, ...endOf(generation), columns: [], values: [], totals: null };
 }

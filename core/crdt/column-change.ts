@@ -45,7 +45,7 @@ export class ColumnChange {
 
   /**
    * The row in the new table. It takes the place of `row` in the digest and in the reference counts.
-   * @param row is not modified. If it has several lives, it needs all its values.
+   * @param row is not modified. If it has several generations, it needs all its values.
    */
   apply(row: Row, sum: StateSum): Row {
     const next = new Row(this.#to, row.keyText, row.key);

@@ -1,5 +1,5 @@
 /**
- * An update goes to one life of a row (CR38), so the others keep the values that it has overwritten. A purge replaces
+ * An update goes to one generation of a row (CR38), so the others keep the values that it has overwritten. A purge replaces
  * these hidden cells with the value that the row shows (CR41).
  */
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
@@ -7,45 +7,47 @@ import { overwriteCounter } from "./copy-stamp.ts";
 import { sameState } from "./custom-policy.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
 import { type Row, siblingsOf } from "./row.ts";
-import { livesOf } from "./slots.ts";
+import { generationsOf } from "./slots.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 
-/** The lives that need the value which the row shows in one data column. */
+/** The generations that need the value which the row shows in one data column. */
 export interface Overwrite {
   readonly rules: TableRules;
   readonly row: Row;
   readonly column: number;
-  readonly lives: readonly Row[];
+  readonly generations: readonly Row[];
   /** Null if any stamp might beat a client's write. */
   readonly stamp: Hlc | null;
 }
 
-/** A counter is left alone: the bases and totals of all lives may count. */
+/** A counter is left alone: the bases and totals of all generations may count. */
 export function overwritesOf(
   rules: TableRules,
   row: Row,
   isStable: (origin: Origin) => boolean,
   wallMs: number,
 ): Overwrite[] {
-  const all = livesOf(row);
+  const all = generationsOf(row);
   if (all.length < 2) return [];
   return rules.dataColumns.flatMap((schema, column) => {
     if (schema.policy === "counter") return [];
-    const hiddenIn = (life: Row): Origin[] =>
-      siblingsOf(life, column)
+    const hiddenIn = (generation: Row): Origin[] =>
+      siblingsOf(generation, column)
         .filter(({ total }) => !sameState(schema, total, row.values[column] as Value))
         .map(({ origin }) => origin);
-    const lives = all.filter((life) => hiddenIn(life).some(isStable));
-    if (lives.length === 0) return [];
+    const generations = all.filter((generation) => hiddenIn(generation).some(isStable));
+    if (generations.length === 0) return [];
     const shown = row.origins[column] as Origin;
-    const earlier = lives.flatMap(hiddenIn).filter((origin) => compareOrigins(origin, shown) < 0);
+    const earlier = generations
+      .flatMap(hiddenIn)
+      .filter((origin) => compareOrigins(origin, shown) < 0);
     const stamps = earlier.map(({ hlc }) => hlc);
     // Where values decide, the new one shows wherever it is applied. So a canary table must hold it back with the shown write.
     if (schema.policy !== "lww" || schema.customPolicy !== undefined)
       stamps.push({ ms: shown.hlc.ms - 1, counter: 0 });
     const stamp = stampBetween(stamps.sort(compareHlc).at(-1) ?? shown.hlc, shown.hlc, wallMs);
-    return { rules, row, column, lives, stamp };
+    return { rules, row, column, generations, stamp };
   });
 }
 

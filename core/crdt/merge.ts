@@ -1,21 +1,21 @@
 /**
  * Merges one row change into its slot of a row: causal length first (after the causal length sets of Yu and Rostad, PaPoC 2020),
- * then cell by cell within a life. A life lasts from an insert to the next delete. The merge is commutative,
+ * then cell by cell within a generation. A generation lasts from an insert to the next delete. The merge is commutative,
  * associative and idempotent in values and in metadata: the state of a row is the join of the changes merged.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
 import { wins } from "./policies.ts";
-import { beginLife, type Row, setCell, setSentinel, setTally, tallyOf } from "./row.ts";
+import { beginGeneration, type Row, setCell, setSentinel, setTally, tallyOf } from "./row.ts";
 import { changeSlot } from "./slots.ts";
-import type { Life } from "../wire/changes.ts";
+import type { Generation } from "../wire/changes.ts";
 import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Value } from "./value.ts";
 import { mergeSibling } from "./joined-cell.ts";
 
 /** How an incoming causal length relates to the row's. */
-export type LifeDecision =
+export type GenerationDecision =
   /** Lower than the row's: the change is discarded. */
   | "stale"
   /** Equal to the row's: the change is merged cell by cell. */
@@ -25,14 +25,14 @@ export type LifeDecision =
   /** A later delete. */
   | "ends";
 
-export function decideLife(held: number, incoming: number): LifeDecision {
+export function decideGeneration(held: number, incoming: number): GenerationDecision {
   if (incoming < held) return "stale";
   if (incoming === held) return "same";
   return incoming % 2 === 1 ? "begins" : "ends";
 }
 
 /** A row change resolved against a table: columns by position, values normalised. */
-export interface PreparedChange extends Life {
+export interface PreparedChange extends Generation {
   readonly rules: TableRules;
   readonly keyText: string;
   readonly key: readonly Value[];
@@ -68,22 +68,27 @@ export function mergeChange(
 
 function mergeIntoSlot(row: Row, change: PreparedChange, origin: Origin, sum: StateSum): number {
   const { rules, causalLength } = change;
-  const decision = decideLife(row.causalLength, causalLength);
+  const decision = decideGeneration(row.causalLength, causalLength);
   switch (decision) {
     case "stale":
       return 0;
     case "begins":
     case "ends":
-      beginLife(rules, row, causalLength, sum);
-      return mergeIntoLife(row, change, origin, sum);
+      beginGeneration(rules, row, causalLength, sum);
+      return mergeIntoGeneration(row, change, origin, sum);
     case "same":
-      return mergeIntoLife(row, change, origin, sum);
+      return mergeIntoGeneration(row, change, origin, sum);
     default:
       return unreachable(decision);
   }
 }
 
-function mergeIntoLife(row: Row, change: PreparedChange, origin: Origin, sum: StateSum): number {
+function mergeIntoGeneration(
+  row: Row,
+  change: PreparedChange,
+  origin: Origin,
+  sum: StateSum,
+): number {
   const { rules, columns, values, totals } = change;
   const hasGone = rules.gone.size > 0 && row.alive;
   if (columns.length === 0) {

@@ -1,14 +1,14 @@
 /**
  * The net effect of a local transaction on one row: what goes into its version (CR19). An assignment is a write even
  * if the row has that value, since another node may have written another. Inserting a row and deleting it again has no
- * effect. A delete ends every life that the row has here, and an update goes to its main life (CR38).
+ * effect. A delete ends every generation that the row has here, and an update goes to its main generation (CR38).
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
-import type { CellWrite, Life, RowChange, VersionName } from "../wire/changes.ts";
-import { endOf, lifeBornIn, nameOfLife } from "./life.ts";
-import { mainLifeOf } from "./main-life.ts";
+import type { CellWrite, Generation, RowChange, VersionName } from "../wire/changes.ts";
+import { endOf, generationBornIn, nameOfGeneration } from "./generation.ts";
+import { mainGenerationOf } from "./main-generation.ts";
 import type { PreparedChange } from "./merge.ts";
 import type { Origin } from "./origin.ts";
 import { OpError } from "./op-values.ts";
@@ -16,7 +16,7 @@ import { exactCount, isCount, type Tally } from "./policies.ts";
 import { maxCausalLength } from "./prepare.ts";
 import { type Row, tallyOf, siblingsOf } from "./row.ts";
 import { idOf, type ColumnSchema } from "./schema.ts";
-import { livesOf } from "./slots.ts";
+import { generationsOf } from "./slots.ts";
 import type { TableRules } from "./table-rules.ts";
 import { integerValue, isInt64, type Value, valuesEqual } from "./value.ts";
 import { afterWrite, checkIncludes } from "./joined-cell.ts";
@@ -42,7 +42,7 @@ export interface RowOutcome {
 }
 
 export interface NetChange {
-  /** One for each life that the transaction begins, writes or ends. At least one. */
+  /** One for each generation that the transaction begins, writes or ends. At least one. */
   readonly changes: readonly PreparedChange[];
   /** The same in wire form, where a change has two parts if it both sets a counter and adds to it. */
   readonly sent: readonly RowChange[];
@@ -51,7 +51,7 @@ export interface NetChange {
 }
 
 /**
- * @param named the transaction's version, if its inserts begin named lives; null if they use the common slot
+ * @param named the transaction's version, if its inserts begin named generations; null if they use the common slot
  * @returns null when nothing is written.
  * @throws OpError when a counter or a causal length would overflow.
  */
@@ -62,56 +62,61 @@ export function netChange(
   actor: ActorId,
   named: VersionName | null,
 ): NetChange | null {
-  const lives = before === undefined ? [] : livesOf(before);
-  const main = mainLifeOf(lives);
+  const generations = before === undefined ? [] : generationsOf(before);
+  const main = mainGenerationOf(generations);
   if (before !== undefined && main !== undefined && after.alive && !after.born) {
     const cells = changedCells(rules, before, main, after, actor);
     if (cells.columns.length === 0) return null;
-    const others = lives.filter((life) => life !== main);
-    const writes = [...resetsOf(rules, others, main, after), { life: nameOfLife(main), cells }];
+    const others = generations.filter((generation) => generation !== main);
+    const writes = [
+      ...resetsOf(rules, others, main, after),
+      { generation: nameOfGeneration(main), cells },
+    ];
     return change(rules, after, writes, latestStamp(before, cells.columns));
   }
   if (!after.alive && main === undefined) return null;
-  const born = after.alive ? newLife(before, named) : null;
-  // A new life replaces the one in its own slot by itself.
-  const ended = lives.filter(({ inserter }) => born === null || inserter !== born.inserter);
-  const writes = ended.map((life): Write => ({ life: endOf(life, named), cells: noCells }));
+  const born = after.alive ? newGeneration(before, named) : null;
+  // A new generation replaces the one in its own slot by itself.
+  const ended = generations.filter(({ inserter }) => born === null || inserter !== born.inserter);
+  const writes = ended.map(
+    (generation): Write => ({ generation: endOf(generation, named), cells: noCells }),
+  );
   if (born !== null) {
     const cells = rules.hasCounters ? countedCells(rules, after) : allCells(rules, after);
-    writes.push({ life: born, cells });
+    writes.push({ generation: born, cells });
   }
-  // A tombstone must not raise the stamp of a named life, or a purge would change which write is later.
+  // A tombstone must not raise the stamp of a named generation, or a purge would change which write is later.
   const overwrites = before !== undefined && (before.alive || named === null);
   return change(rules, after, writes, overwrites ? latestStamp(before, null) : null);
 }
 
-function newLife(before: Row | undefined, named: VersionName | null): Life {
-  if (named !== null) return lifeBornIn(named);
-  assert(before?.slots == null, "a store that has named lives names those that it begins");
+function newGeneration(before: Row | undefined, named: VersionName | null): Generation {
+  if (named !== null) return generationBornIn(named);
+  assert(before?.slots == null, "a store that has named generations names those that it begins");
   const held = before?.causalLength ?? 0;
   return { causalLength: held % 2 === 1 ? held + 2 : held + 1 };
 }
 
-/** What a transaction writes into one life. */
+/** What a transaction writes into one generation. */
 interface Write {
-  readonly life: Life;
+  readonly generation: Generation;
   readonly cells: Cells;
 }
 
-/** A reset of a counter also cancels the increments in the other lives, each in its own, so that it ends with them. */
+/** A reset of a counter also cancels the increments in the other generations, each in its own, so that it ends with them. */
 function resetsOf(
   rules: TableRules,
   others: readonly Row[],
   main: Row,
   { resets }: RowOutcome,
 ): Write[] {
-  return others.flatMap((life) => {
+  return others.flatMap((generation) => {
     const cells = new FoundCells();
     resets?.forEach((reset, i) => {
-      const base = baseFor(main, i, reset ?? null) === null ? null : baseFor(life, i, 0);
+      const base = baseFor(main, i, reset ?? null) === null ? null : baseFor(generation, i, 0);
       if (base !== null && base !== 0) cells.addBase(i, nameOf(rules, i), base);
     });
-    return cells.columns.length === 0 ? [] : { life: nameOfLife(life), cells };
+    return cells.columns.length === 0 ? [] : { generation: nameOfGeneration(generation), cells };
   });
 }
 
@@ -133,12 +138,12 @@ function change(
   overwrites: Hlc | null,
 ): NetChange {
   const sent: RowChange[] = [];
-  const changes = writes.map(({ life, cells }): PreparedChange => {
-    const { inserter, causalLength, isInsert } = life;
+  const changes = writes.map(({ generation, cells }): PreparedChange => {
+    const { inserter, causalLength, isInsert } = generation;
     if (causalLength > maxCausalLength) {
       throw new OpError("SQLITE_RANGE", `a row of ${rules.name} has been deleted too many times`);
     }
-    const row = { table: rules.id, key, ...life, cells: cells.sent };
+    const row = { table: rules.id, key, ...generation, cells: cells.sent };
     if (cells.sentApart !== undefined) sent.push({ ...row, cells: cells.sentApart });
     sent.push(row);
     const { columns, values, totals } = cells;
@@ -206,7 +211,7 @@ class FoundCells implements Cells {
   }
 }
 
-/** @param before what the row shows. @param main the life that takes the cells */
+/** @param before what the row shows. @param main the generation that takes the cells */
 function changedCells(
   rules: TableRules,
   before: Row,

@@ -1,12 +1,12 @@
 /**
- * What a store knows about lives that have left no tombstone. Every member has applied the *stable* versions. So if a
- * stable version inserted a life that the store lacks, that life was deleted and purged (CT23).
+ * What a store knows about generations that have left no tombstone. Every member has applied the *stable* versions. So if a
+ * stable version inserted a generation that the store lacks, that generation was deleted and purged (CT23).
  */
 import { VersionSet } from "../sync/version-set.ts";
-import type { Life } from "../wire/changes.ts";
+import type { Generation } from "../wire/changes.ts";
 import { type Census, deleteOf } from "./census.ts";
 import type { PreparedChange } from "./merge.ts";
-import { birthOf } from "./life.ts";
+import { birthOf } from "./generation.ts";
 import type { Row } from "./row.ts";
 import { dropSlots, slotOf } from "./slots.ts";
 import type { StateSum } from "./state-hash.ts";
@@ -22,19 +22,19 @@ export class Purged {
     return !alive && sentinel !== null && this.stable.has(sentinel.actor, sentinel.version);
   }
 
-  /** Whether every member has applied the insert of this life. */
-  isSettled(life: Life): boolean {
-    const birth = birthOf(life);
+  /** Whether every member has applied the insert of this generation. */
+  isSettled(generation: Generation): boolean {
+    const birth = birthOf(generation);
     return birth !== null && this.stable.has(birth.actor, birth.version);
   }
 
-  /** Whether a census has ended this life. @param table the table's id */
-  isEnded(table: string, keyText: string, life: Life): boolean {
-    return this.censuses.some((census) => census.ends(table, keyText, life));
+  /** Whether a census has ended this generation. @param table the table's id */
+  isEnded(table: string, keyText: string, generation: Generation): boolean {
+    return this.censuses.some((census) => census.ends(table, keyText, generation));
   }
 
   /**
-   * What to merge of a change; null if nothing. A change of a life that is over still ends the earlier life in its slot,
+   * What to merge of a change; null if nothing. A change of a generation that is over still ends the earlier generation in its slot,
    * as it would have done before the census.
    */
   toMerge(row: Row, change: PreparedChange): PreparedChange | null {
@@ -44,7 +44,7 @@ export class Purged {
     return supersedes ? deleteOf(change.rules, row, change) : null;
   }
 
-  #isOver({ id }: TableRules, row: Row, change: Life): boolean {
+  #isOver({ id }: TableRules, row: Row, change: Generation): boolean {
     const { inserter, causalLength, isInsert } = change;
     if (inserter === undefined || causalLength % 2 === 0) return false;
     if (this.isEnded(id, row.keyText, change)) return true;
@@ -53,10 +53,10 @@ export class Purged {
   }
 
   /**
-   * Whether a slot that came by repair is merged. It may restore a life that the store has lost, but not a tombstone.
+   * Whether a slot that came by repair is merged. It may restore a generation that the store has lost, but not a tombstone.
    * @param hasPurged whether a round has covered the table
    */
-  repairs({ id }: TableRules, row: Row, slot: Life, hasPurged: boolean): boolean {
+  repairs({ id }: TableRules, row: Row, slot: Generation, hasPurged: boolean): boolean {
     if (slot.causalLength % 2 === 1) return !this.isEnded(id, row.keyText, slot);
     return !hasPurged || slotOf(row, slot.inserter) !== undefined;
   }
@@ -66,7 +66,7 @@ export class Purged {
    * gives way to a change that it would discard (CT02).
    * @returns the causal length of the tombstone that was dropped; 0 if none was
    */
-  makeWay(rules: TableRules, row: Row, change: Life, sum: StateSum): number {
+  makeWay(rules: TableRules, row: Row, change: Generation, sum: StateSum): number {
     const slot = change.inserter === undefined ? slotOf(row, undefined) : undefined;
     if (slot === undefined || change.causalLength > slot.causalLength) return 0;
     if (!this.isForgettable(slot)) return 0;

@@ -14,7 +14,7 @@ import { WireError } from "../wire/wire-error.ts";
 import { normalise } from "./affinity.ts";
 import { decodeKey, encodeKeyText, keyBytes, keyText } from "./key.ts";
 import {
-  decideLife,
+  decideGeneration,
   forgetSentinel,
   isWritten,
   mergeCell,
@@ -25,7 +25,15 @@ import { compareOrigins, type Origin } from "./origin.ts";
 import { countOf, isCount } from "./policies.ts";
 import { maxCausalLength } from "./prepare.ts";
 import type { Purged } from "./purged.ts";
-import { beginLife, counterBase, type Row, setCell, setTally, tallyOf, siblingsOf } from "./row.ts";
+import {
+  beginGeneration,
+  counterBase,
+  type Row,
+  setCell,
+  setTally,
+  tallyOf,
+  siblingsOf,
+} from "./row.ts";
 import { idOf, type ColumnSchema } from "./schema.ts";
 import { changeSlot, slotsOf } from "./slots.ts";
 import type { StateSum } from "./state-hash.ts";
@@ -160,10 +168,10 @@ function mergeSlotState(
   originOf: OriginOf,
   sum: StateSum,
 ): boolean {
-  const decision = decideLife(row.causalLength, causalLength);
+  const decision = decideGeneration(row.causalLength, causalLength);
   if (decision === "stale") return false;
   let changed = decision !== "same";
-  if (changed) beginLife(rules, row, causalLength, sum);
+  if (changed) beginGeneration(rules, row, causalLength, sum);
   if (sentinel !== null && mergeSentinel(row, originOf(sentinel), sum)) changed = true;
   for (const { i, cell } of known) {
     if (mergeCellState(rules, row, i, cell, originOf, sum)) changed = true;

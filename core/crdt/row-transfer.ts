@@ -3,7 +3,7 @@ import { normalise } from "./affinity.ts";
 import { forgetSentinel, isWritten, mergeSentinel } from "./merge.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
 import {
-  beginLife,
+  beginGeneration,
   counterBase,
   originsOf,
   type Row,
@@ -45,7 +45,7 @@ function transferSlot(
   sum: StateSum,
   sent: SentValue,
 ): void {
-  beginLife(rules, to, from.causalLength, sum);
+  beginGeneration(rules, to, from.causalLength, sum);
   if (from.sentinel !== null) setSentinel(to, from.sentinel, sum);
   if (!from.alive) return;
   let latest: Origin | null = null;

@@ -7,7 +7,7 @@
  */
 import { hashText } from "../base/hash.ts";
 import type { ActorId } from "../base/ids.ts";
-import type { Life } from "../wire/changes.ts";
+import type { Generation } from "../wire/changes.ts";
 import type { TableRules } from "./table-rules.ts";
 import type { Origin } from "./origin.ts";
 import { counterValue, type Counter, type Tally } from "./policies.ts";
@@ -28,7 +28,7 @@ export class Row {
   /** The hash of table and key, for the state hash. */
   readonly seedA: number;
   readonly seedB: number;
-  /** The actor of the life's insert; undefined for the common slot. */
+  /** The actor of the generation's insert; undefined for the common slot. */
   inserter: ActorId | undefined = undefined;
   /**
    * The slots, sorted by inserter, if there are several. The other fields are then for reading only: they show what the
@@ -76,11 +76,11 @@ const tallyMark = 0x74616c79;
 /** Consecutive rows mostly have the same inserter. */
 let lastInserter = { id: "", hash: 0 };
 
-/** What a life adds to a digest, without its cells. Valid until the next hash is computed. */
+/** What a generation adds to a digest, without its cells. Valid until the next hash is computed. */
 export function hashRowOf(
   seedA: number,
   seedB: number,
-  { inserter, causalLength }: Life,
+  { inserter, causalLength }: Generation,
   sentinel: Origin | null,
 ): Hasher {
   hasher.begin(seedA, seedB);
@@ -136,7 +136,12 @@ function hashTally(row: Row, columnSeed: number, tally: Tally): Hasher {
 }
 
 /** Discards the row's state and restarts it at `causalLength`, alive or deleted, with nothing written. */
-export function beginLife(rules: TableRules, row: Row, causalLength: number, sum: StateSum): void {
+export function beginGeneration(
+  rules: TableRules,
+  row: Row,
+  causalLength: number,
+  sum: StateSum,
+): void {
   if (row.sentinel !== null) row.sentinel.release();
   if (row.causalLength % 2 === 1) {
     sum.remove(hashRow(row));
@@ -291,10 +296,10 @@ export function setTally(
 /** Adds what the live row `row` contributes to a state hash, for sums over a range. */
 export function addRow(rules: TableRules, row: Row, sum: StateSum): void {
   sum.rows++;
-  for (const slot of row.slots ?? [row]) if (slot.alive) addLife(rules, slot, sum);
+  for (const slot of row.slots ?? [row]) if (slot.alive) addGeneration(rules, slot, sum);
 }
 
-function addLife(rules: TableRules, row: Row, sum: StateSum): void {
+function addGeneration(rules: TableRules, row: Row, sum: StateSum): void {
   sum.add(hashRow(row));
   for (let i = 0; i < row.origins.length; i++) {
     const seed = rules.columnSeeds[i] as number;

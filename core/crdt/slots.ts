@@ -1,10 +1,10 @@
 /** Finds, changes and removes the slots of a row, and keeps what the row shows up to date (CR36). */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
-import { beginLife, Row } from "./row.ts";
+import { beginGeneration, Row } from "./row.ts";
 import type { StateSum } from "./state-hash.ts";
 import type { TableRules } from "./table-rules.ts";
-import { showLives } from "./visible-row.ts";
+import { showGenerations } from "./visible-row.ts";
 
 /** The row's slots, living or dead, sorted by inserter. The common slot is first. */
 export function slotsOf(row: Row): readonly Row[] {
@@ -12,7 +12,7 @@ export function slotsOf(row: Row): readonly Row[] {
 }
 
 /** The living slots, sorted by inserter. */
-export function livesOf(row: Row): Row[] {
+export function generationsOf(row: Row): Row[] {
   return slotsOf(row).filter((slot) => slot.alive);
 }
 
@@ -59,7 +59,7 @@ export function dropSlots(
   const dropped = slotsOf(row).filter(isDropped);
   if (dropped.length === 0) return false;
   const otherRows = sum.rows - Number(row.alive);
-  for (const slot of dropped) beginLife(rules, slot, 0, sum);
+  for (const slot of dropped) beginGeneration(rules, slot, 0, sum);
   if (row.slots !== null) setSlots(rules, row, row.slots);
   sum.rows = otherRows + Number(row.alive);
   return true;
@@ -69,10 +69,10 @@ export function dropSlots(
 export function setSlots(rules: TableRules, row: Row, all: readonly Row[]): void {
   assert(!all.includes(row), "a row with several slots is not one of them");
   const slots = all.filter((slot) => slot.causalLength > 0);
-  const lives = slots.filter((slot) => slot.alive);
-  copyState(lives.at(-1) ?? slots.at(-1) ?? new Row(rules, row.keyText, row.key), row);
+  const generations = slots.filter((slot) => slot.alive);
+  copyState(generations.at(-1) ?? slots.at(-1) ?? new Row(rules, row.keyText, row.key), row);
   row.slots = slots.length > 1 ? slots : null;
-  if (lives.length > 1) showLives(rules, lives, row);
+  if (generations.length > 1) showGenerations(rules, generations, row);
 }
 
 function copyState(from: Row, to: Row): Row {

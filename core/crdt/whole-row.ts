@@ -3,7 +3,7 @@
  * last-writer-wins. They update digests and the origins' reference counts exactly as `mergeChange` would, without
  * building a `Row`.
  */
-import type { Life } from "../wire/changes.ts";
+import type { Generation } from "../wire/changes.ts";
 import type { Origin } from "./origin.ts";
 import { hashCellOf, hashRowOf, rowSeed } from "./row.ts";
 import type { StateSum } from "./state-hash.ts";
@@ -14,14 +14,14 @@ import type { Value } from "./value.ts";
 export function addWholeRow(
   rules: TableRules,
   key: readonly Value[],
-  life: Life,
+  generation: Generation,
   values: readonly Value[],
   origin: Origin,
   sum: StateSum,
 ): void {
   const { a, b } = rowSeed(rules, key);
   const columns = values.length;
-  sum.add(hashRowOf(a, b, life, columns === 0 && rules.hashesSentinels ? origin : null));
+  sum.add(hashRowOf(a, b, generation, columns === 0 && rules.hashesSentinels ? origin : null));
   sum.rows++;
   for (let i = 0; i < columns; i++) {
     sum.add(hashCellOf(a, b, rules.columnSeeds[i] as number, values[i] as Value, origin));
@@ -33,7 +33,7 @@ export function addWholeRow(
 export function removeWholeRow(
   rules: TableRules,
   key: readonly Value[],
-  life: Life,
+  generation: Generation,
   values: readonly Value[],
   origin: Origin,
   by: Origin,
@@ -41,7 +41,7 @@ export function removeWholeRow(
 ): void {
   const { a, b } = rowSeed(rules, key);
   const columns = values.length;
-  sum.remove(hashRowOf(a, b, life, columns === 0 && rules.hashesSentinels ? origin : null));
+  sum.remove(hashRowOf(a, b, generation, columns === 0 && rules.hashesSentinels ? origin : null));
   sum.rows--;
   for (let i = 0; i < columns; i++) {
     sum.remove(hashCellOf(a, b, rules.columnSeeds[i] as number, values[i] as Value, origin));
@@ -57,14 +57,14 @@ export function removeWholeRow(
 export function removeRow(
   rules: TableRules,
   key: readonly Value[],
-  life: Life,
+  generation: Generation,
   values: readonly Value[],
   origins: readonly (Origin | null)[],
   by: Origin,
   sum: StateSum,
 ): void {
   const { a, b } = rowSeed(rules, key);
-  sum.remove(hashRowOf(a, b, life, null));
+  sum.remove(hashRowOf(a, b, generation, null));
   sum.rows--;
   for (let i = 0; i < values.length; i++) {
     const origin = origins[i] ?? null;

@@ -32,7 +32,7 @@ export function endable(
  */
 export function isSuperseded(
   { members }: Node,
-  { name, nodeId, life }: Absence,
+  { name, nodeId, fullIncarnation }: Absence,
   hasOneKey: (name: string) => boolean,
 ): boolean {
   if (name === undefined || nodeId === null || !hasOneKey(name)) return false;
@@ -42,6 +42,6 @@ export function isSuperseded(
       (one) =>
         one.name === name &&
         stemOf(one.nodeId) !== stemOf(nodeId) &&
-        one.epoch > (life?.epoch ?? 0),
+        one.epoch > (fullIncarnation?.epoch ?? 0),
     );
 }

@@ -17,7 +17,7 @@ import {
   identityKeyOf,
   isLater,
   type Known,
-  type Life,
+  type FullIncarnation,
   releaseOf,
 } from "./record.ts";
 
@@ -67,7 +67,7 @@ export class MemberRecords {
     for (const { address, nodeId, name, region = "", epoch = 0, ...rest } of former) {
       const absence = this.#absences.get(address) ?? { ...unmet, address, region, nodeId: null };
       const who = absence.nodeId === null ? { nodeId, name, ...releaseOf(rest) } : {};
-      const when = epoch > 0 ? { life: { epoch, incarnation: 0 } } : {};
+      const when = epoch > 0 ? { fullIncarnation: { epoch, incarnation: 0 } } : {};
       this.#absences.set(address, { ...absence, ...who, ...when, isFormer: true });
     }
     // A warm start lists members without any notice.
@@ -171,7 +171,7 @@ export class MemberRecords {
       state,
       sinceMs,
       era,
-      life: { epoch, incarnation },
+      fullIncarnation: { epoch, incarnation },
       ...releaseOf(identity ?? {}),
     });
     // Bounds the records if nodes keep joining and leaving under new addresses.
@@ -212,7 +212,7 @@ export class MemberRecords {
     this.followMoves();
     const atMs = Math.max(0, Math.floor(now.wallMs));
     const absence = this.#absences.get(address);
-    const { epoch = epochAfter(absence?.life, atMs), incarnation = 0 } = member ?? {};
+    const { epoch = epochAfter(absence?.fullIncarnation, atMs), incarnation = 0 } = member ?? {};
     const known = member ?? absence;
     const nodeId = absence?.state === "moved" ? undefined : (known?.nodeId ?? undefined);
     return { address, epoch, incarnation, atMs, name: known?.name, nodeId };
@@ -226,20 +226,23 @@ export class MemberRecords {
     if (news.length === 0) return [];
     for (const member of this.#membership.members()) this.#checkEnds(member, member);
     for (const absence of this.#absences.values()) {
-      if (this.#checkEnds(absence, absence.life)) this.#absences.delete(absence.address);
+      if (this.#checkEnds(absence, absence.fullIncarnation)) this.#absences.delete(absence.address);
     }
     this.ends.expire(now.wallMs);
     return news.filter((end) => this.ends.holds(end));
   }
 
   /** Drops the ends that this member has outlived. @returns whether one holds */
-  #checkEnds(known: Known & { readonly state: string }, life: Life | undefined): boolean {
-    if (life !== undefined) this.ends.vacate(known);
+  #checkEnds(
+    known: Known & { readonly state: string },
+    fullIncarnation: FullIncarnation | undefined,
+  ): boolean {
+    if (fullIncarnation !== undefined) this.ends.vacate(known);
     let hasEnded = false;
     for (const end of this.ends.of(known)) {
       const isHere = lastAddressOf(end.address) === lastAddressOf(known.address);
-      const isAnotherRun = known.state === "alive" && life?.epoch !== end.epoch;
-      if (life !== undefined && (isLater(life, end) || isAnotherRun)) {
+      const isAnotherRun = known.state === "alive" && fullIncarnation?.epoch !== end.epoch;
+      if (fullIncarnation !== undefined && (isLater(fullIncarnation, end) || isAnotherRun)) {
         if (isHere) this.ends.delete(end);
         else this.ends.disown(end);
         continue;
@@ -263,10 +266,10 @@ export class MemberRecords {
 }
 
 /**
- * An epoch that covers every life of a member that is not listed any more. An epoch is the time of a start, so the present
+ * An epoch that covers every full incarnation of a member that is not listed any more. An epoch is the time of a start, so the present
  * will do, unless one of the two clocks was wrong.
  */
-function epochAfter(last: Life | undefined, wallMs: number): number {
+function epochAfter(last: FullIncarnation | undefined, wallMs: number): number {
   return last === undefined || last.epoch < wallMs ? wallMs : last.epoch + spareEpochs;
 }
 

@@ -4,7 +4,7 @@ import { type Address, type NodeId, stemOf } from "../base/ids.ts";
 import type { AbsentMember, RetiredMember } from "../node/event.ts";
 
 /** One run of a member, as far as its refutations have got. */
-export type Life = Pick<RetiredMember, "epoch" | "incarnation">;
+export type FullIncarnation = Pick<RetiredMember, "epoch" | "incarnation">;
 
 /** Whom a record or an entry of the member list is about. The files of earlier releases hold only parts of it. */
 export interface Known {
@@ -20,8 +20,8 @@ export interface Absence extends Known, Pick<AbsentMember, "region" | "era" | "p
    */
   readonly state: "down" | "left" | "unmet" | "moved";
   readonly sinceMs: number;
-  /** The life in which it was last listed; absent if that is not known. */
-  readonly life?: Life;
+  /** The full incarnation in which it was last listed; absent if that is not known. */
+  readonly fullIncarnation?: FullIncarnation;
   /** Whether it was listed as running or down when the node stopped, and has not been listed since. */
   readonly isFormer?: boolean;
 }
@@ -52,6 +52,6 @@ export function electorOf(member: Known): number | undefined {
   return identity === undefined ? undefined : hashText(identity).hi >>> 0;
 }
 
-export function isLater(a: Life, b: Life): boolean {
+export function isLater(a: FullIncarnation, b: FullIncarnation): boolean {
   return a.epoch === b.epoch ? a.incarnation > b.incarnation : a.epoch > b.epoch;
 }

@@ -188,12 +188,12 @@ export class ActorWatch {
   #whyMoved(): string | null {
     if (this.#doubt !== "moved") return null;
     const { identity } = this.#others;
-    const lives = this.#others
+    const entries = this.#others
       .members()
       .filter(({ actor, address }) => actor === this.#actor && address !== identity.address);
-    const running = lives.find(({ state }) => state !== "left");
+    const running = entries.find(({ state }) => state !== "left");
     if (running !== undefined) return `this node may be a copy of the one at ${running.address}`;
-    if (lives.length > 0 && this.#compared) return null;
+    if (entries.length > 0 && this.#compared) return null;
     return "its machine and address have changed, so it may be a copy: no other node has seen the original leave";
   }
 

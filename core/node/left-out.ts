@@ -3,7 +3,7 @@ import { formatHlc } from "../clock/hlc.ts";
 import { counterValue } from "../crdt/policies.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import { integerValue, type Value } from "../crdt/value.ts";
-import type { CellWrite, Life, RowChange } from "../wire/changes.ts";
+import type { CellWrite, Generation, RowChange } from "../wire/changes.ts";
 import type { CellState, SlotState, Stamp } from "../wire/row-state.ts";
 import type { UnseenVersion } from "../rejoin/unseen-versions.ts";
 
@@ -68,7 +68,7 @@ export function idIn({ columns }: Pick<LeftOutSource, "columns">, name: string):
 export interface Increments {
   readonly column: string;
   readonly actor: string;
-  /** The row's life, to which the actor's running total belongs. */
+  /** The row's generation, to which the actor's running total belongs. */
   readonly life: string;
   /** The stamp of the last increment that the cluster had: "" if it had none, null if this is one increment by itself. */
   readonly after: string | null;
@@ -78,7 +78,7 @@ export interface Increments {
   readonly total: string;
 }
 
-export function lifeOf({ inserter, causalLength }: Life): string {
+export function generationOf({ inserter, causalLength }: Generation): string {
   return `${inserter ?? ""}/${causalLength}`;
 }
 
@@ -216,7 +216,7 @@ export class LeftOutList {
         const increments = {
           column: cell.column,
           actor,
-          life: lifeOf(change),
+          life: generationOf(change),
           after: counted === undefined ? "" : formatHlc(counted.stamp.hlc),
           upTo: stamp,
           amount: String(total - known),

@@ -221,7 +221,7 @@ export interface RowState {
   readonly table: string;
   /** Canonical key bytes (`core/crdt/key.ts`). */
   readonly key: Uint8Array;
-  /** Odd if the row is alive. Of a row with several lives, that of the main one. */
+  /** Odd if the row is alive. Of a row with several generations, that of the main one. */
   readonly causalLength: number;
   /** Encoded cells with values and stamps (`core/wire/row-state.ts`). */
   readonly cells: Uint8Array;
@@ -302,7 +302,7 @@ export interface Store {
    */
   checkpoint(): void;
 
-  /** Whoever has applied these versions has had every life without a name that this store has had (CR39). */
+  /** Whoever has applied these versions has had every generation without a name that this store has had (CR39). */
   readonly baseline: readonly VersionRange[];
   /** Call after versions were copied from another store: in a copy, an update may come before its insert, and pass for one. */
   setBaseline(versions: readonly VersionRange[]): void;

@@ -63,7 +63,7 @@ function writtenSince(store: Store, actor: ActorId, sinceMs: number): Chunk[][] 
   return [...versions].sort(([a], [b]) => a - b).map(([, chunks]) => chunks);
 }
 
-/** The lives keep their names, so that they are the same as in the original, which some members may hold. */
+/** The generations keep their names, so that they are the same as in the original, which some members may hold. */
 function renumbered(chunk: Chunk, actor: ActorId, version: number): Chunk {
   const { index, count, hlc } = chunk;
   const rows = decodeChanges(chunk.payload, chunk);

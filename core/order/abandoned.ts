@@ -9,7 +9,7 @@ import {
   type LeftOut,
   LeftOutList,
   type LeftOutSource,
-  lifeOf,
+  generationOf,
   type NamedValues,
 } from "../node/left-out.ts";
 import type { Chunk } from "../node/store.ts";
@@ -40,7 +40,7 @@ export function abandonedWrites(tables: TableView, chunk: Chunk, wallMs: number)
   });
 }
 
-/** A transaction that ends several lives of a row, or ends some and begins another, is one write to an operator. */
+/** A transaction that ends several generations of a row, or ends some and begins another, is one write to an operator. */
 function withoutReplaced(changes: readonly RowChange[]): RowChange[] {
   const texts = changes.map(({ table, key }) =>
     key.includes(null) ? "" : table + encodeKeyText(key),
@@ -88,7 +88,7 @@ function sourceOf(
     return {
       column: cell.column,
       actor,
-      life: lifeOf(change),
+      life: generationOf(change),
       after: null,
       upTo: stamp,
       amount,

@@ -1,9 +1,9 @@
 /** Tells changes that can create their row from those that need it (OR02). */
 import { encodeKeyText } from "../crdt/key.ts";
-import { lifeText } from "../crdt/life.ts";
+import { generationText } from "../crdt/generation.ts";
 import type { TableRules } from "../crdt/table-rules.ts";
 import type { Value } from "../crdt/value.ts";
-import type { Life, RowChange } from "../wire/changes.ts";
+import type { Generation, RowChange } from "../wire/changes.ts";
 import type { TableView } from "./port.ts";
 import { prepareKey } from "../crdt/prepare.ts";
 
@@ -27,7 +27,7 @@ export function isPartial(rules: TableRules, change: RowChange): boolean {
   return written < rules.dataColumns.length;
 }
 
-/** Those of the changes to one table whose life the store has not seen begin. @throws WireError */
+/** Those of the changes to one table whose generation the store has not seen begin. @throws WireError */
 export function withoutRow(
   tables: TableView,
   rules: TableRules,
@@ -48,7 +48,7 @@ export function withoutRow(
 }
 
 /** Rows of one table. Their keys lie end to end, since an object for each row would burden the garbage collector. */
-interface BornRows extends Life {
+interface BornRows extends Generation {
   readonly table: string;
   readonly keyColumns: number;
   readonly keys: Value[];
@@ -110,5 +110,5 @@ export class Births {
 type RowName = Omit<RowChange, "cells">;
 
 function nameOf(row: RowName): string {
-  return lifeText(row.table, encodeKeyText(row.key), row);
+  return generationText(row.table, encodeKeyText(row.key), row);
 }

@@ -4,7 +4,7 @@
  */
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
-import { birthOf } from "../crdt/life.ts";
+import { birthOf } from "../crdt/generation.ts";
 import type { Chunk } from "../node/store.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
 import {
@@ -90,7 +90,7 @@ function obstacleTo(table: HeldTable, update: RowChange, stamp: Hlc): Obstacle |
 export interface Footprint {
   /** The tables that it holds back in quarantine. Never that of the schema, whose rows are what ends a quarantine. */
   readonly tables: readonly string[];
-  /** The versions that began the named lives which it updates: of each other actor, the last. */
+  /** The versions that began the named generations which it updates: of each other actor, the last. */
   readonly inserts: readonly VersionName[];
 }
 

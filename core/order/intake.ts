@@ -2,7 +2,7 @@
 import type { ActorId } from "../base/ids.ts";
 import type { Chunk, VersionRange } from "../node/store.ts";
 import { VersionSet } from "../sync/version-set.ts";
-import { namesLives } from "../wire/changes.ts";
+import { namesGenerations } from "../wire/changes.ts";
 import { WireError } from "../wire/wire-error.ts";
 import type { Arrivals } from "./arrivals.ts";
 import { isBracket } from "./brackets.ts";
@@ -71,7 +71,7 @@ export class Intake {
     const byActor = Map.groupBy(VersionSet.of(vouched).ranges(), ({ actor }) => actor);
     const chunks = inMergeOrder(
       byActor.values().map((ranges) => this.#stagedIn(ranges)),
-      (chunk) => (namesLives(chunk.payload) ? footprintOf([chunk]).inserts : []),
+      (chunk) => (namesGenerations(chunk.payload) ? footprintOf([chunk]).inserts : []),
     );
     const { value: first } = chunks.next();
     if (first === undefined) {

@@ -1,9 +1,9 @@
 /** Finds what an actor's next versions need from other actors: a row that they update, or a table that they write. */
-import { birthOf } from "../crdt/life.ts";
+import { birthOf } from "../crdt/generation.ts";
 import type { TableRules } from "../crdt/table-rules.ts";
 import type { Chunk } from "../node/store.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
-import { isAbridged, namesLives, outlineChanges, type RowChange } from "../wire/changes.ts";
+import { isAbridged, namesGenerations, outlineChanges, type RowChange } from "../wire/changes.ts";
 import { Births, isPartial, withoutRow } from "./births.ts";
 import type { MergeBatch } from "./merge-batch.ts";
 import type { OrderPort } from "./port.ts";
@@ -49,7 +49,7 @@ export class Inspection {
       const rules = this.#rulesFor(sent);
       const change = sent.causalLength % 2 === 1 ? sent : this.#awaitedByDelete(sent, chunk);
       if (rules === undefined || change === null) continue;
-      const isUnnamedUpdate = change.inserter === undefined && namesLives(chunk.payload);
+      const isUnnamedUpdate = change.inserter === undefined && namesGenerations(chunk.payload);
       if (!isUnnamedUpdate && !isPartial(rules, change)) {
         this.births.add(change);
         continue;
@@ -71,7 +71,7 @@ export class Inspection {
   }
 
   /**
-   * The life that a delete ends, if its insert is not held. Without this wait the tombstone could be purged before the
+   * The generation that a delete ends, if its insert is not held. Without this wait the tombstone could be purged before the
    * insert arrives.
    */
   #awaitedByDelete(change: RowChange, { actor }: Chunk): RowChange | null {

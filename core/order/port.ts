@@ -5,7 +5,7 @@ import type { Hlc } from "../clock/hlc.ts";
 import type { TableRules } from "../crdt/table-rules.ts";
 import type { Value } from "../crdt/value.ts";
 import type { Chunk, VersionRange } from "../node/store.ts";
-import type { Life } from "../wire/changes.ts";
+import type { Generation } from "../wire/changes.ts";
 
 /** The replicated tables as they are now. */
 export interface TableView {
@@ -13,16 +13,16 @@ export interface TableView {
   rulesOf(table: string): TableRules | undefined;
   isDropped(table: string): boolean;
   /**
-   * For each key, the causal length in the slot of the life at the same index; 0 if the store has neither a life there nor a
+   * For each key, the causal length in the slot of the generation at the same index; 0 if the store has neither a generation there nor a
    * tombstone that still counts (CT02).
    */
   lengthsOf(
     rules: TableRules,
     keys: readonly (readonly Value[])[],
-    lives: readonly Life[],
+    generations: readonly Generation[],
   ): readonly number[];
-  /** Whether every member has applied the insert of this life (CT23). */
-  isSettled(life: Life): boolean;
+  /** Whether every member has applied the insert of this generation (CT23). */
+  isSettled(generation: Generation): boolean;
 }
 
 export interface OrderPort extends TableView {

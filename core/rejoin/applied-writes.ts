@@ -83,8 +83,8 @@ export class AppliedWrites {
     };
     if (action === "add") {
       for (const increments of source.increments) {
-        const { column, actor, life, after, upTo, total } = increments;
-        const name = nameOf(entry, column, `${actor} ${life} ${after === null ? upTo : ""}`);
+        const { column, actor, life: generation, after, upTo, total } = increments;
+        const name = nameOf(entry, column, `${actor} ${generation} ${after === null ? upTo : ""}`);
         const amount = uncounted(increments, [this.#marks.get(name), counted(column, actor)]);
         if (amount === null) continue;
         marks.push([name, upTo, total]);

@@ -1,10 +1,10 @@
 /**
  * Brings the versions of a node that has missed a purge into the cluster unchanged, with their signatures and increments
- * (CT24). That is safe because they name their lives: each member drops by itself the updates of lives that it has purged.
+ * (CT24). That is safe because they name their generations: each member drops by itself the updates of generations that it has purged.
  * If the node has purged as well, it writes the deletes that it no longer has tombstones for.
  */
 import { isCopyStamp } from "../crdt/copy-stamp.ts";
-import { birthOf } from "../crdt/life.ts";
+import { birthOf } from "../crdt/generation.ts";
 import { idOf } from "../crdt/schema.ts";
 import { recreatesTables } from "../schema/schema-history.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
@@ -14,7 +14,7 @@ import { targetChunkBytes } from "../wire/limits.ts";
 import { allStable } from "../node/purge-state.ts";
 import { copyVersions } from "./copy-region.ts";
 import { LeftOutList } from "../node/left-out.ts";
-import { findPurgedLives } from "./purged-lives.ts";
+import { findPurgedGenerations } from "./purged-generations.ts";
 import { KnownVersions, mayBeReceipt, receiptFor, sharesHistory } from "../sync/receipts.ts";
 import type { Chunk } from "../node/store.ts";
 import type { CarriedOver, Seal, Unseen } from "./unseen.ts";
@@ -28,8 +28,8 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
   const { from, into, wallMs, missing, versions, fresh } = unseen;
   if (!mayCopy(unseen)) return null;
   const leftOut = new LeftOutList();
-  // First, so that no copied update begins its life again.
-  fresh.writeDeletes([...endUnnamedLives(unseen, leftOut), ...unseen.purgedUnnamed]);
+  // First, so that no copied update begins its generation again.
+  fresh.writeDeletes([...endUnnamedGenerations(unseen, leftOut), ...unseen.purgedUnnamed]);
   listSuspected(unseen, unseen.maybePurged, leftOut);
   const stable = VersionSet.of(allStable(from.collection));
   const isForeign =
@@ -50,7 +50,7 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
     );
   listDropped(unseen, leftOut);
   if (unseen.hasPurgedApart) {
-    fresh.writeDeletes(findPurgedLives(from, into, unseen.isRegional));
+    fresh.writeDeletes(findPurgedGenerations(from, into, unseen.isRegional));
     writeCensus(unseen);
   }
   return { versions: fresh.written, copied: versions.length, leftOut: leftOut.entries };
@@ -70,18 +70,18 @@ function mayCopy({ into, held, missing, versions, revoked, rows, sealOf }: Unsee
       const birth = birthOf(change);
       if (birth === null)
         return change.table === schemaTable || rows.get(change).verdict !== "newer row";
-      // Members cannot tell that a life is purged if it came to them in a version that was written again.
+      // Members cannot tell that a generation is purged if it came to them in a version that was written again.
       return !known.hasOnlyReceipt(birth) || rows.get(change).theirs !== null;
     });
   });
 }
 
 /**
- * Members cannot tell that a life without a name is purged, so a copied update would bring it back. Call before the
+ * Members cannot tell that a generation without a name is purged, so a copied update would bring it back. Call before the
  * versions are copied.
- * @returns the deletes that end such lives again
+ * @returns the deletes that end such generations again
  */
-function endUnnamedLives({ versions, rows }: Unseen, list: LeftOutList): RowChange[] {
+function endUnnamedGenerations({ versions, rows }: Unseen, list: LeftOutList): RowChange[] {
   const deletes = new Map<string, RowChange>();
   for (const version of versions) {
     for (const change of version.rows) {

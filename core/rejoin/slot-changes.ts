@@ -1,6 +1,6 @@
 /** Turns the state of a slot back into the changes that it came from, for versions whose content was dropped. */
 import { compareHlc } from "../clock/hlc.ts";
-import { nameOfLife } from "../crdt/life.ts";
+import { nameOfGeneration } from "../crdt/generation.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import type { CellWrite, RowChange } from "../wire/changes.ts";
 import type { SlotState, Stamp } from "../wire/row-state.ts";
@@ -34,7 +34,10 @@ export function changesIn(
         policy === undefined ? { column, add: total, total } : { column, value: total, policy },
       );
   }
-  return written.map(({ stamp, cells }) => [stamp, { table, key, ...nameOfLife(slot), cells }]);
+  return written.map(({ stamp, cells }) => [
+    stamp,
+    { table, key, ...nameOfGeneration(slot), cells },
+  ]);
 }
 
 function isSame(a: Stamp, b: Stamp): boolean {

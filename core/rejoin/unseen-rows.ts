@@ -1,17 +1,17 @@
 /**
  * Decides, for each slot that a store wrote while it was left behind, whether its latest state may be merged into a
- * snapshot. A life may, unless the snapshot's side has had its insert and no longer has the life.
+ * snapshot. A generation may, unless the snapshot's side has had its insert and no longer has the generation.
  */
 import { getOrAdd } from "../base/get-or-add.ts";
 import { encodeKeyText } from "../crdt/key.ts";
-import { birthOf } from "../crdt/life.ts";
+import { birthOf } from "../crdt/generation.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange, VersionName } from "../wire/changes.ts";
 import { type SlotState, stampsOf } from "../wire/row-state.ts";
 import type { LeftOutReason, RowSides } from "../node/left-out.ts";
 import { KnownVersions } from "../sync/receipts.ts";
 import type { Store } from "../node/store.ts";
-import type { UnnamedLives } from "./unnamed-lives.ts";
+import type { UnnamedGenerations } from "./unnamed-generations.ts";
 import { readSlot, tableOf, type UnseenVersion } from "./unseen-versions.ts";
 
 /** `new`: the snapshot never had the row. `merge`: the snapshot has it. `done`: both sides have deleted it, or this side has purged it. */
@@ -43,8 +43,8 @@ export interface Sides {
   readonly held: VersionSet;
   /** Whether that store has had a round without the snapshot's side. */
   readonly hasPurgedApart: boolean;
-  /** What the snapshot has had of that store's lives without a name, and the reverse. */
-  readonly unnamed: Readonly<Record<"ours" | "theirs", UnnamedLives>>;
+  /** What the snapshot has had of that store's generations without a name, and the reverse. */
+  readonly unnamed: Readonly<Record<"ours" | "theirs", UnnamedGenerations>>;
   /** The actors of void versions that it has applied. */
   readonly revoked: ReadonlySet<string>;
 }
@@ -82,7 +82,7 @@ export class UnseenRows {
     const isTainted = stored !== null && stampsOf(stored).some(({ actor }) => revoked.has(actor));
     const ours = isTainted ? null : stored;
     const all = this.#writes.get(name) ?? [];
-    // A purged delete is left to `findPurgedLives`, since its causal length might end a row inserted since.
+    // A purged delete is left to `findPurgedGenerations`, since its causal length might end a row inserted since.
     let causalLength = ours?.causalLength ?? 0;
     let longest = 0;
     for (const { version, change: one } of all) {

@@ -150,7 +150,7 @@ export function readSlots(store: Store, table: string, key: RowChange["key"]): S
   }
 }
 
-/** Like `readSlots`, for the slot of one life. */
+/** Like `readSlots`, for the slot of one generation. */
 export function readSlot(
   store: Store,
   { table, key, inserter }: Pick<RowChange, "table" | "key" | "inserter">,

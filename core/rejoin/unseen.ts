@@ -7,7 +7,7 @@ import type { LeftOut } from "../node/left-out.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { knownTo } from "../sync/receipts.ts";
-import { UnnamedLives } from "./unnamed-lives.ts";
+import { UnnamedGenerations } from "./unnamed-generations.ts";
 import type { Chunk, Store } from "../node/store.ts";
 import { type Sides, UnseenRows } from "./unseen-rows.ts";
 import { readUnseen, type UnseenVersion } from "./unseen-versions.ts";
@@ -44,7 +44,7 @@ export interface Unseen extends Sides {
   readonly missing: VersionSet;
   /** Those of them that rows still refer to, in stamp order. */
   readonly versions: readonly UnseenVersion[];
-  /** The deletes of the snapshot's lives without a name that the store has purged, and of those that it may have. */
+  /** The deletes of the snapshot's generations without a name that the store has purged, and of those that it may have. */
   readonly purgedUnnamed: readonly RowChange[];
   readonly maybePurged: readonly RowChange[];
   readonly rows: UnseenRows;
@@ -75,8 +75,8 @@ export function findUnseen(
     ({ actor }) => isOfRegion(actor, mark) === isRegional,
   );
   const unnamed = {
-    ours: new UnnamedLives(from, held, into, known),
-    theirs: new UnnamedLives(into, theirs, from, knownTo(from, into.holdings())),
+    ours: new UnnamedGenerations(from, held, into, known),
+    theirs: new UnnamedGenerations(into, theirs, from, knownTo(from, into.holdings())),
   };
   const lacked = hasPurgedApart ? unnamed.theirs.lackedBy(from, isRegional) : null;
   const sides = { held, hasPurgedApart, unnamed, revoked };

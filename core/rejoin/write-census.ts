@@ -1,11 +1,11 @@
-/** Writes the census with which a node that has purged apart ends the lives that it no longer knows by key (CT25). */
-import { birthOf } from "../crdt/life.ts";
+/** Writes the census with which a node that has purged apart ends the generations that it no longer knows by key (CT25). */
+import { birthOf } from "../crdt/generation.ts";
 import { allStable } from "../node/purge-state.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { encodeCensus } from "../wire/census.ts";
 import { isAbridged } from "../wire/changes.ts";
 import { targetChunkBytes } from "../wire/limits.ts";
-import { livesIn } from "./purged-lives.ts";
+import { generationsIn } from "./purged-generations.ts";
 import type { Unseen } from "./unseen.ts";
 import { servedBy } from "./unseen-versions.ts";
 
@@ -20,8 +20,8 @@ export function writeCensus({ from, missing, fresh }: Unseen): void {
       if (!isAbridged(payload)) versions.remove({ actor, from: version, to: version });
   }
   if (versions.count === 0) return;
-  const survivors = livesIn(from).filter((life) => {
-    const birth = birthOf(life);
+  const survivors = generationsIn(from).filter((generation) => {
+    const birth = birthOf(generation);
     return birth !== null && versions.has(birth.actor, birth.version);
   });
   const census = { versions: versions.ranges(), survivors: [...survivors] };

@@ -11,7 +11,7 @@ import { idOf } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange } from "../wire/changes.ts";
 import { LeftOutList, type LeftOutReason } from "../node/left-out.ts";
-import { findPurgedLives } from "./purged-lives.ts";
+import { findPurgedGenerations } from "./purged-generations.ts";
 import { mayBeReceipt, receiptFor } from "../sync/receipts.ts";
 import type { CarriedOver, Unseen } from "./unseen.ts";
 import { rowNameOf, type UnseenRow, type UnseenRows } from "./unseen-rows.ts";
@@ -52,7 +52,10 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
     write(hlc, kept);
   }
   if (unseen.hasPurgedApart) {
-    const deletes = [...unseen.purgedUnnamed, ...findPurgedLives(from, into, unseen.isRegional)];
+    const deletes = [
+      ...unseen.purgedUnnamed,
+      ...findPurgedGenerations(from, into, unseen.isRegional),
+    ];
     // A purged delete has no actor any more, and may be a revoked member's.
     const isSure = unseen.revoked.size === 0;
     if (isSure && deletes.length > 0) {
@@ -158,7 +161,7 @@ class Sorting {
     );
     // An insert creates its row even if none of its cells is kept.
     const isEmpty = cells.length === 0 && change.cells.length > 0 && verdict !== "new";
-    // The version that inserted a new life is not carried over, so its changes must not wait for it.
+    // The version that inserted a new generation is not carried over, so its changes must not wait for it.
     const isInsert = verdict === "new" && change.inserter !== undefined;
     return isEmpty ? [] : [{ ...change, cells, isInsert }];
   }

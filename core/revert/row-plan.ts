@@ -4,10 +4,10 @@
  */
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
-import { birthOf } from "../crdt/life.ts";
+import { birthOf } from "../crdt/generation.ts";
 import { counterBase, originsOf, type Row } from "../crdt/row.ts";
 import type { ColumnSchema } from "../crdt/schema.ts";
-import { livesOf, slotsOf } from "../crdt/slots.ts";
+import { generationsOf, slotsOf } from "../crdt/slots.ts";
 import type { TableRules } from "../crdt/table-rules.ts";
 import { type Value, valuesEqual } from "../crdt/value.ts";
 import {
@@ -49,7 +49,7 @@ export interface Kept {
 }
 
 export interface RowPlan {
-  /** The lives to end. */
+  /** The generations to end. */
   readonly ends: readonly Row[];
   /** The values with which a deleted row returns. */
   readonly insert: readonly Value[] | null;
@@ -123,7 +123,9 @@ class RowPlanner {
 
   plan(): RowPlan {
     const existence = replay(this.#writes);
-    const ends = livesOf(this.#row).filter((life) => this.#mayEnd(life, existence));
+    const ends = generationsOf(this.#row).filter((generation) =>
+      this.#mayEnd(generation, existence),
+    );
     const insert = this.#row.alive ? null : this.#deletedRow(existence);
     if (this.#row.alive && ends.length === 0) this.#livingRow(existence);
     const stamp = stampAfter(this.#writes.all.map((write) => write.stamp));
@@ -131,27 +133,28 @@ class RowPlanner {
     return { ends, insert, stamp, cells, increments, kept };
   }
 
-  #insertOf(life: Row): RowWrite | undefined {
-    const birth = birthOf(life);
+  #insertOf(generation: Row): RowWrite | undefined {
+    const birth = birthOf(generation);
     return this.#writes.all.find(
       ({ actor, version }) => actor === birth?.actor && version === birth.version,
     );
   }
 
-  /** A life ends if a void write has begun it, and nobody else has written to it (UN04). */
-  #mayEnd(life: Row, { exists }: Existence): boolean {
+  /** A generation ends if a void write has begun it, and nobody else has written to it (UN04). */
+  #mayEnd(generation: Row, { exists }: Existence): boolean {
     const writes = this.#writes;
-    const isVoidLife = (one: Row): boolean => {
+    const isVoidGeneration = (one: Row): boolean => {
       const insert = this.#insertOf(one);
       return insert !== undefined && writes.isVoid(insert);
     };
-    const insert = this.#insertOf(life);
+    const insert = this.#insertOf(generation);
     if (insert === undefined || !writes.isVoid(insert)) return false;
     // The history may lack what tells why an earlier revert has brought the row back.
     if (insert.revert !== undefined && this.#asked.every(({ kind }) => kind === "update"))
       return false;
-    if (exists && (!writes.isAsked(insert) || livesOf(this.#row).every(isVoidLife))) return false;
-    return !originsOf(life).some((origin) => writes.isLater(origin, insert.stamp));
+    if (exists && (!writes.isAsked(insert) || generationsOf(this.#row).every(isVoidGeneration)))
+      return false;
+    return !originsOf(generation).some((origin) => writes.isLater(origin, insert.stamp));
   }
 
   /** @returns the values with which it returns, if it does */
@@ -239,10 +242,16 @@ class RowPlanner {
     const [row, writes] = [this.#row, this.#writes];
     const held = row.origins[column];
     this.#takeBack(counted, column);
-    const life = livesOf(row).find((one) => birth !== undefined && this.#insertOf(one) === birth);
+    const generation = generationsOf(row).find(
+      (one) => birth !== undefined && this.#insertOf(one) === birth,
+    );
     // An upsert that inserts has added to the counter (CR28), and its row stays.
-    if (birth && life && writes.isAsked(birth) && !writes.isLater(held, birth.stamp))
-      this.#increment(birth, column, count(birth.after[column]) - count(counterBase(life, column)));
+    if (birth && generation && writes.isAsked(birth) && !writes.isLater(held, birth.stamp))
+      this.#increment(
+        birth,
+        column,
+        count(birth.after[column]) - count(counterBase(generation, column)),
+      );
     const last = counted.findLast(
       ({ kind, revert }) => kind !== "update" || revert?.adds === false,
     );

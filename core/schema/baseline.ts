@@ -3,11 +3,11 @@ import type { PreparedChange } from "../crdt/merge.ts";
 import { schemaTable } from "./schema-rows.ts";
 
 /**
- * Whether the change is the first that a store sees of a life without a name. Rows of the cluster's schema do not count,
+ * Whether the change is the first that a store sees of a generation without a name. Rows of the cluster's schema do not count,
  * since they are never deleted.
  * @param held the causal length of the row's common slot before the change
  */
-export function beginsUnnamedLife(
+export function beginsUnnamedGeneration(
   { rules, inserter, causalLength }: PreparedChange,
   held: number,
 ): boolean {

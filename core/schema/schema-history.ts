@@ -46,7 +46,7 @@ export interface SchemaStep {
   readonly back: readonly Successor[];
   /** For the tables in `back`: by actor, the version up to which the restored rows include all writes. */
   readonly upTo: Readonly<Record<string, number>>;
-  /** For an undo: the versions that inserted the rows that it restored. Absent if there are none, or their lives have no name. */
+  /** For an undo: the versions that inserted the rows that it restored. Absent if there are none, or their generations have no name. */
   readonly inserts?: readonly VersionRange[];
   /**
    * Whether the actor's earlier versions hold rows copied or schema files recorded for this change. No node applies

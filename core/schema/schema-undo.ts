@@ -3,22 +3,22 @@
  * rows when the change arrives, but a node that was behind saves too few.
  */
 import type { Dropped, SchemaStep } from "./schema-history.ts";
-import { birthOf } from "../crdt/life.ts";
+import { birthOf } from "../crdt/generation.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
-import type { Life } from "../wire/changes.ts";
+import type { Generation } from "../wire/changes.ts";
 
 /** A version number for each actor. */
 export type Versions = Readonly<Record<string, number>>;
 
-/** Whether a node with these versions has had the insert of this life. False for a life without a name. */
-export function includesInsert(held: Versions, life: Life): boolean {
-  const birth = birthOf(life);
+/** Whether a node with these versions has had the insert of this generation. False for a generation without a name. */
+export function includesInsert(held: Versions, generation: Generation): boolean {
+  const birth = birthOf(generation);
   return birth !== null && birth.version <= (held[birth.actor] ?? 0);
 }
 
-/** Whether an undo began this life, as the copy of a dropped row. */
-export function isRestored(steps: readonly SchemaStep[], life: Life): boolean {
-  const birth = birthOf(life);
+/** Whether an undo began this generation, as the copy of a dropped row. */
+export function isRestored(steps: readonly SchemaStep[], generation: Generation): boolean {
+  const birth = birthOf(generation);
   if (birth === null) return false;
   return steps.some(({ inserts = [] }) =>
     inserts.some(

@@ -44,7 +44,7 @@ export function isCovered(
     const found = other && slotOf(other, slot.inserter);
     if (mayBeOverwritten && (found?.causalLength ?? 0) > slot.causalLength) return true;
     const match = found?.causalLength === slot.causalLength ? found : undefined;
-    // Signed updates alone could bring back a life that was deleted and purged.
+    // Signed updates alone could bring back a generation that was deleted and purged.
     if (match === undefined && slot.alive && side.purged.isSettled(slot)) return false;
     return isSlotCovered(side, slot, otherSide.rules, match, mayBeOverwritten);
   });
@@ -59,7 +59,7 @@ function isSlotCovered(
 ): boolean {
   const isSame = (a: Origin, b: Origin): boolean =>
     compareOrigins(a, b) === 0 &&
-    // Releases without named lives dropped the number of a version with its content.
+    // Releases without named generations dropped the number of a version with its content.
     (a.version === b.version || (slot.inserter === undefined && a.version * b.version === 0));
   const { sentinel } = slot;
   if (sentinel !== null && isCompared(sentinel)) {

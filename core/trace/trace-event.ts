@@ -42,7 +42,7 @@ export type DropReason = "loss" | "partition" | "cut" | "dead" | "corrupt" | "ov
 /** Why a node needs a snapshot: the others forgot tombstones without it, or its rows differ from theirs. */
 export type OutdatedReason = "forgotten" | "outlier";
 
-/** A row that a commit changed: `[table, primary key, causal length, cells written]`, and who inserted a named life. */
+/** A row that a commit changed: `[table, primary key, causal length, cells written]`, and who inserted a named generation. */
 export type TraceChange = readonly [
   table: string,
   pk: readonly TaggedValue[],
@@ -51,7 +51,7 @@ export type TraceChange = readonly [
   inserter?: string,
 ];
 
-/** Of the lives that were inserted in these versions, only the survivors are alive. These have no cells. */
+/** Of the generations that were inserted in these versions, only the survivors are alive. These have no cells. */
 export interface TraceCensus {
   readonly versions: readonly (readonly [actor: string, from: number, to: number])[];
   readonly survivors: readonly TraceChange[];

@@ -1,7 +1,7 @@
 /** A replica's members and versions, as the turn needs them. */
 import type { OwnHeads, TurnView } from "./port.ts";
 import type { Replica } from "../node/replica.ts";
-import type { LifeCycle } from "../life/life-cycle.ts";
+import type { LifeCycle } from "../life-cycle/life-cycle.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import type { Head } from "../wire/turn-messages.ts";
@@ -12,11 +12,11 @@ import { electorOf } from "../members/record.ts";
 
 export class ReplicaView implements TurnView {
   protected readonly replica: Replica;
-  readonly #life: Pick<LifeCycle, "state">;
+  readonly #lifeCycle: Pick<LifeCycle, "state">;
 
-  constructor(replica: Replica, life: Pick<LifeCycle, "state">) {
+  constructor(replica: Replica, lifeCycle: Pick<LifeCycle, "state">) {
     this.replica = replica;
-    this.#life = life;
+    this.#lifeCycle = lifeCycle;
   }
 
   get self(): Address {
@@ -28,7 +28,7 @@ export class ReplicaView implements TurnView {
   }
 
   get isReady(): boolean {
-    return this.#life.state.phase === "ready";
+    return this.#lifeCycle.state.phase === "ready";
   }
 
   get isOutdated(): boolean {

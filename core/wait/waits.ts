@@ -12,7 +12,7 @@ import { absentFrom, audienceOf, digestOf, isRegional, type PeersWanted } from "
 import { type MajorityCheck, MajorityChecks } from "./majority-checks.ts";
 import type { Majority, WaitEffect, WaitMessage } from "./port.ts";
 import { type Position, SeenVersions } from "./seen-versions.ts";
-import type { JoinWatch } from "../life/join-watch.ts";
+import type { JoinWatch } from "../life-cycle/join-watch.ts";
 import { type Awaited, VersionWaits } from "./version-waits.ts";
 import { cannotStore } from "../stall/stall.ts";
 

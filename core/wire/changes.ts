@@ -5,7 +5,7 @@
  * and number of its version.
  *
  * In format 2, the flag also says whose slot the row changes (CR36), and whether it is an insert. Another inserter than
- * the version's actor is named once per payload. A life without a name can only begin in format 1 (CR39).
+ * the version's actor is named once per payload. A generation without a name can only begin in format 1 (CR39).
  */
 import { assert } from "../base/assert.ts";
 import { filledArray } from "../base/arrays.ts";
@@ -61,13 +61,13 @@ export interface CellAdd {
   readonly isUpdate?: true;
 }
 
-/** Which life of a key a change writes or ends. */
-export interface Life {
-  /** The actor of a named life's insert. Absent for the key's common slot. */
+/** Which generation of a key a change writes or ends. */
+export interface Generation {
+  /** The actor of a named generation's insert. Absent for the key's common slot. */
   readonly inserter?: ActorId | undefined;
-  /** Odd: alive; even: deleted. At least 1. For a named life, twice the number of the insert's version, less 1. */
+  /** Odd: alive; even: deleted. At least 1. For a named generation, twice the number of the insert's version, less 1. */
   readonly causalLength: number;
-  /** Whether the change begins a named life. */
+  /** Whether the change begins a named generation. */
   readonly isInsert?: boolean | undefined;
 }
 
@@ -77,7 +77,7 @@ export interface VersionName {
   readonly version: number;
 }
 
-export interface RowChange extends Life {
+export interface RowChange extends Generation {
   readonly table: string;
   /** Values of the primary key, in the order of the PRIMARY KEY clause. */
   readonly key: readonly Value[];
@@ -94,10 +94,10 @@ export const payloadFormats = { common: 1, named: 2, census: 3, abridged: 4 } as
 export const emptyPayload = Uint8Array.of(payloadFormats.common);
 /** The bits of a row's flag. */
 const nextTable = 1;
-/** The life is the actor's own. Its causal length is given as the distance below twice the version's number. */
-const ownLife = 2;
-const otherLife = 4;
-const insertsLife = 8;
+/** The generation is the actor's own. Its causal length is given as the distance below twice the version's number. */
+const ownGeneration = 2;
+const otherGeneration = 4;
+const insertsGeneration = 8;
 /** The tag of an incremented cell. It follows the tags of `values.ts`. */
 const addTag = 7;
 
@@ -111,7 +111,7 @@ const columns = new ColumnNumbers();
 /**
  * Splits `rows` (in table order) into payloads of about `targetBytes`. The same rows and target give the same bytes.
  * Without rows there are no payloads.
- * @param by the version that will carry them. Its actor's lives then take no bytes to name.
+ * @param by the version that will carry them. Its actor's generations then take no bytes to name.
  */
 export function encodeChunks(
   rows: readonly RowChange[],
@@ -166,31 +166,31 @@ export class ChunkEncoder {
   addSet(
     table: string,
     key: readonly Value[],
-    life: Life,
+    generation: Generation,
     names: readonly string[],
     values: readonly Value[],
   ): void {
     assert(names.length === values.length, "each column has its value");
-    this.#writeHead(table, key, life, names.length);
+    this.#writeHead(table, key, generation, names.length);
     for (let i = 0; i < names.length; i++) {
       writeColumn(names[i] as string);
       writeValue(writer, values[i] as Value);
     }
   }
 
-  #writeHead(table: string, key: readonly Value[], life: Life, cells: number): void {
-    const { inserter, causalLength } = life;
+  #writeHead(table: string, key: readonly Value[], generation: Generation, cells: number): void {
+    const { inserter, causalLength } = generation;
     assert(causalLength >= 1, "a change inserts, updates or deletes a row");
     assert(causalLength % 2 === 1 || cells === 0, "a deleted row has no cells");
     const by = this.#by;
     const below = by !== undefined && by.actor === inserter ? 2 * by.version - causalLength : 0;
-    const slot = inserter === undefined ? 0 : below > 0 ? ownLife : otherLife;
-    const flag = slot !== 0 && life.isInsert === true ? slot | insertsLife : slot;
+    const slot = inserter === undefined ? 0 : below > 0 ? ownGeneration : otherGeneration;
+    const flag = slot !== 0 && generation.isInsert === true ? slot | insertsGeneration : slot;
     this.#begin(table, key.length, cells, flag);
     if (inserter !== undefined) this.#hasNamed = true;
-    if (slot === otherLife) this.#writeInserter(inserter as ActorId);
+    if (slot === otherGeneration) this.#writeInserter(inserter as ActorId);
     for (let i = 0; i < key.length; i++) writeValue(writer, key[i] as Value);
-    writer.varint(slot === ownLife ? below : causalLength);
+    writer.varint(slot === ownGeneration ? below : causalLength);
     writer.varint(cells);
   }
 
@@ -277,7 +277,7 @@ export function outlineChanges(payload: Uint8Array, by?: VersionName): RowChange
 }
 
 /** Whether all inserts in this payload are named. */
-export function namesLives(payload: Uint8Array): boolean {
+export function namesGenerations(payload: Uint8Array): boolean {
   const format = payload[0] ?? 0;
   return format >= payloadFormats.named && format <= payloadFormats.abridged;
 }
@@ -295,7 +295,7 @@ function readRows(
   const r = new Reader(payload);
   const format = r.u8();
   if (format === payloadFormats.census) return [];
-  if (format !== payloadFormats.common && !namesLives(payload))
+  if (format !== payloadFormats.common && !namesGenerations(payload))
     throw new WireError("unknown payload format");
   group.inserters.length = 0;
   let rows: RowChange[] = [];
@@ -334,8 +334,8 @@ const group = {
 };
 
 function isNamedFlag(flag: number): boolean {
-  const slot = flag & ~insertsLife;
-  return slot === ownLife || slot === otherLife;
+  const slot = flag & ~insertsGeneration;
+  return slot === ownGeneration || slot === otherGeneration;
 }
 
 function beginGroup(r: Reader): void {
@@ -351,12 +351,12 @@ function beginGroup(r: Reader): void {
 }
 
 function readNamedRow(r: Reader, flag: number, by: VersionName | undefined): RowChange {
-  const isOwn = (flag & ownLife) !== 0;
+  const isOwn = (flag & ownGeneration) !== 0;
   if (isOwn && by === undefined) throw new WireError("payload refers to an unknown version");
   const own = isOwn ? by : undefined;
   const inserter = own?.actor ?? readInserter(r);
   const { table, key, causalLength, cells } = readRow(r, 2 * (own?.version ?? 0));
-  if ((flag & insertsLife) === 0) return { table, key, causalLength, cells, inserter };
+  if ((flag & insertsGeneration) === 0) return { table, key, causalLength, cells, inserter };
   if (causalLength % 2 === 0) throw new WireError("an insert of a deleted row");
   return { table, key, causalLength, cells, inserter, isInsert: true };
 }

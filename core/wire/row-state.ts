@@ -1,7 +1,7 @@
 /**
  * Encodes rows with their merge metadata, for repair by range and for snapshots: causal length, the stamp of the insert
  * or delete, and each column's value and stamp. A stamp (clock and actor) is written once per row and then referred to
- * by number, as most cells of a row share one. A row with a named life is a list of slots, each with such a state.
+ * by number, as most cells of a row share one. A row with a named generation is a list of slots, each with such a state.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";

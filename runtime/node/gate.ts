@@ -2,8 +2,13 @@
  * Lets clients' writes through while the node is ready (RD04), and their reads while it has a complete copy of the
  * cluster's data (RD15). Others are held briefly, in case that changes, and then refused.
  */
-import { holdReadsMs, holdWritesMs, type LifeState, starting } from "../../core/life/life-cycle.ts";
-import { transientStates } from "../../core/life/readiness.ts";
+import {
+  holdReadsMs,
+  holdWritesMs,
+  type LifeCycleState,
+  starting,
+} from "../../core/life-cycle/life-cycle.ts";
+import { transientStates } from "../../core/life-cycle/readiness.ts";
 import { notBegunHint } from "../engine/service/hints.ts";
 import { ServiceError, type Withdrawal } from "../engine/service/node-service.ts";
 
@@ -14,7 +19,7 @@ export class Gate {
   readonly #held = { writes: new Set<() => void>(), reads: new Set<() => void>() };
   readonly #listeners = new Set<() => void>();
 
-  get state(): LifeState {
+  get state(): LifeCycleState {
     if (this.#closings === 0) return this.#reported;
     return { ...this.#reported, phase: "leaving", why: transientStates.stopping };
   }
@@ -30,7 +35,7 @@ export class Gate {
   }
 
   /** Call with each state that the life cycle reports. */
-  follow(state: LifeState): void {
+  follow(state: LifeCycleState): void {
     const wasReadable = this.unreadable === null;
     this.#reported = state;
     const isReadable = this.unreadable === null;

@@ -35,7 +35,7 @@ import {
   type TransactResult,
   type WholeResult,
 } from "../engine/service/node-service.ts";
-import type { HandedOver } from "../../core/life/departure.ts";
+import type { HandedOver } from "../../core/life-cycle/departure.ts";
 import type { PurgeReport } from "../client/wire/node-status.ts";
 import type { RevokeAnswer, RevokeRequest } from "../client/wire/revocation.ts";
 import type { NodeTurn } from "../engine/service/turn/node-turn.ts";

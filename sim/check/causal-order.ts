@@ -97,7 +97,7 @@ export class CausalOrder implements Check {
   }
 }
 
-/** A census ends a life only on a node that has its insert. Elsewhere the inserter's earlier life goes on. */
+/** A census ends a generation only on a node that has its insert. Elsewhere the inserter's earlier generation goes on. */
 function hasMerged(node: SimNode, { version, insert }: Write): boolean {
   return hasSeen(node, version) && (insert === undefined || hasSeen(node, insert));
 }

@@ -1,13 +1,13 @@
 /**
  * Records each client's transaction in the terms of `meaning.ts`: what it did to each row, and which earlier writes of
- * that row its node had applied. Of a payload it takes the values, the kind of change and the life that an update goes to,
- * but never the lives that a delete ends.
+ * that row its node had applied. Of a payload it takes the values, the kind of change and the generation that an update goes to,
+ * but never the generations that a delete ends.
  */
 import { normalise } from "../../core/crdt/affinity.ts";
 import { idOf, type TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import type { Op, Store } from "../../core/node/store.ts";
-import type { Life, RowChange } from "../../core/wire/changes.ts";
+import type { Generation, RowChange } from "../../core/wire/changes.ts";
 import { birthOf, rowName, type VersionRecord, type WrittenRow } from "../host/history.ts";
 import type { Cell, ClientWrite } from "./meaning.ts";
 
@@ -15,7 +15,7 @@ export interface RecordedWrite extends ClientWrite {
   readonly version: VersionRecord;
   /** False for a delete that a returning node has passed on in place of a client's (CT24, CT25). */
   readonly isClients: boolean;
-  /** For an insert by an earlier release, the causal length of the life that it began without a name. */
+  /** For an insert by an earlier release, the causal length of the generation that it began without a name. */
   readonly unnamed?: number | undefined;
 }
 
@@ -44,7 +44,7 @@ export class ClientWrites {
       if (table === undefined) continue;
       const changes = parts.map(({ change }) => change);
       const own = opsByRow?.get(row.name);
-      // A payload does not say which change began a life without a name. It is the one that has seen no other do so.
+      // A payload does not say which change began a generation without a name. It is the one that has seen no other do so.
       const last = changes.at(-1) as RowChange;
       const isUnnamed = last.inserter === undefined && last.causalLength % 2 === 1;
       const insert = isUnnamed ? this.#insertOf(row, last, isApplied) : undefined;
@@ -64,17 +64,21 @@ export class ClientWrites {
     }
   }
 
-  /** Records a delete that no client wrote. It ends only the life that it names. */
-  recordEnd(version: VersionRecord, row: WrittenRow, end: Life): void {
+  /** Records a delete that no client wrote. It ends only the generation that it names. */
+  recordEnd(version: VersionRecord, row: WrittenRow, end: Generation): void {
     const insert = this.#insertOf(row, end, always);
     const { actor, hlc } = version;
     const hasSeen = (one: ClientWrite): boolean => one === insert;
     this.#add(row, { actor, hlc, action: "delete", cells: [], hasSeen, version, isClients: false });
   }
 
-  /** The insert of the life that a change writes or ends. */
-  #insertOf(row: WrittenRow, life: Life, isApplied: IsApplied): RecordedWrite | undefined {
-    const { inserter, causalLength } = life;
+  /** The insert of the generation that a change writes or ends. */
+  #insertOf(
+    row: WrittenRow,
+    generation: Generation,
+    isApplied: IsApplied,
+  ): RecordedWrite | undefined {
+    const { inserter, causalLength } = generation;
     return this.of(row).findLast((one) =>
       inserter === undefined
         ? one.unnamed === 2 * birthOf(causalLength) - 1 && isApplied(one.version)

@@ -33,5 +33,5 @@ export class FalseDeaths implements Check {
 }
 
 export function isHealthy(node: SimNode): boolean {
-  return node.live && node.life === "running" && !node.blocked;
+  return node.live && node.runState === "running" && !node.blocked;
 }

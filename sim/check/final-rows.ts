@@ -15,7 +15,7 @@ import { type VersionRecord, type WrittenRow, writesOf } from "../host/history.t
 import type { SimNode } from "../host/node.ts";
 import type { SimStore } from "../store/store-factory.ts";
 import { ClientWrites, type IsApplied, type RecordedWrite } from "./client-writes.ts";
-import { survivingLives, visibleRow } from "./meaning.ts";
+import { survivingGenerations, visibleRow } from "./meaning.ts";
 import { storedRows } from "./model.ts";
 import { firstDifference, joinedRows } from "./whole-versions.ts";
 
@@ -139,8 +139,10 @@ export class FinalRows implements Check {
         !sides && (table.regional !== true || isOfRegion(actor, markOf(store.region)));
       const counts = ({ version, isClients }: RecordedWrite): boolean =>
         isClients && (isApplied(version) || (this.#isGone(version) && mayHave(version)));
-      const lives = survivingLives(this.#writes.of(row), (write) => counts(write as RecordedWrite));
-      const values = visibleRow(table, row.key, lives);
+      const generations = survivingGenerations(this.#writes.of(row), (write) =>
+        counts(write as RecordedWrite),
+      );
+      const values = visibleRow(table, row.key, generations);
       if (values !== null) expected.set(row.name, values);
       if (shown.has(row.name)) found.set(row.name, shown.get(row.name));
     }

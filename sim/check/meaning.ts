@@ -27,18 +27,18 @@ export interface ClientWrite extends Stamped {
   /** `replace` is a delete and an insert. */
   readonly action: "insert" | "replace" | "update" | "delete";
   readonly cells: readonly Cell[];
-  /** For an update, the inserter of the life that its node chose. Any life that the node has seen will do. */
+  /** For an update, the inserter of the generation that its node chose. Any generation that the node has seen will do. */
   readonly inserter?: string | undefined;
   /** Whether the writer's node had applied this earlier write. */
   hasSeen(earlier: ClientWrite): boolean;
 }
 
-/** A cell that was written in a life. The `set` of a counter is its base. */
+/** A cell that was written in a generation. The `set` of a counter is its base. */
 export interface Entry extends Cell {
   readonly by: Stamped;
 }
 
-interface Life {
+interface Generation {
   readonly insert: ClientWrite;
   readonly deletes: ClientWrite[];
   readonly entries: (Entry & { readonly by: ClientWrite })[];
@@ -47,50 +47,58 @@ interface Life {
 type Filter = (write: ClientWrite) => boolean;
 
 /**
- * The lives of a row that survive the writes for which `counts` is true, each as the cells written in it.
+ * The generations of a row that survive the writes for which `counts` is true, each as the cells written in it.
  * @param writes all writes of the row, each after those that it has seen
  */
-export function survivingLives(writes: readonly ClientWrite[], counts: Filter): Entry[][] {
-  const byInserter = new Map<string, Life[]>();
-  // An actor inserts a key again only once its earlier life has ended. So only its last known life can be alive.
-  const living = (has: Filter): Life[] =>
-    [...byInserter.values()].flatMap((lives) => {
-      const last = lives.findLast(({ insert, deletes }) => has(insert) || deletes.some(has));
+export function survivingGenerations(writes: readonly ClientWrite[], counts: Filter): Entry[][] {
+  const byInserter = new Map<string, Generation[]>();
+  // An actor inserts a key again only once its earlier generation has ended. So only its last known generation can be alive.
+  const living = (has: Filter): Generation[] =>
+    [...byInserter.values()].flatMap((generations) => {
+      const last = generations.findLast(({ insert, deletes }) => has(insert) || deletes.some(has));
       return last === undefined || last.deletes.some(has) ? [] : last;
     });
   for (const by of writes) {
     const hasSeen: Filter = (earlier) => by.hasSeen(earlier);
     const seen = living(hasSeen);
     if (by.action === "delete" || by.action === "replace")
-      for (const life of seen) life.deletes.push(by);
+      for (const generation of seen) generation.deletes.push(by);
     if (by.action === "insert" || by.action === "replace") {
-      const life = { insert: by, deletes: [], entries: by.cells.map((cell) => ({ ...cell, by })) };
-      if (byInserter.get(by.actor)?.push(life) === undefined) byInserter.set(by.actor, [life]);
+      const generation = {
+        insert: by,
+        deletes: [],
+        entries: by.cells.map((cell) => ({ ...cell, by })),
+      };
+      if (byInserter.get(by.actor)?.push(generation) === undefined)
+        byInserter.set(by.actor, [generation]);
     }
     if (by.action !== "update") continue;
-    // An update goes to one life, so that an increment counts once. A reset cancels the seen increments of all.
+    // An update goes to one generation, so that an increment counts once. A reset cancels the seen increments of all.
     const main = seen.find(({ insert }) => insert.actor === by.inserter);
     for (const cell of by.cells) {
       if (cell.how !== "reset") main?.entries.push({ ...cell, by });
       else
-        for (const life of seen) {
-          const added = sum(life.entries.filter((one) => isAdd(one, cell) && hasSeen(one.by)));
-          const value = (life === main ? sum([cell]) : 0n) - added;
-          if (life === main || added !== 0n) life.entries.push({ ...cell, how: "set", value, by });
+        for (const generation of seen) {
+          const added = sum(
+            generation.entries.filter((one) => isAdd(one, cell) && hasSeen(one.by)),
+          );
+          const value = (generation === main ? sum([cell]) : 0n) - added;
+          if (generation === main || added !== 0n)
+            generation.entries.push({ ...cell, how: "set", value, by });
         }
     }
   }
   return living(counts).map(({ entries }) => entries.filter(({ by }) => counts(by)));
 }
 
-/** The row that these lives show together, in column order; null if there are none. */
+/** The row that these generations show together, in column order; null if there are none. */
 export function visibleRow(
   table: TableSchema,
   key: readonly Value[],
-  lives: readonly (readonly Entry[])[],
+  generations: readonly (readonly Entry[])[],
 ): Value[] | null {
-  if (lives.length === 0) return null;
-  const entries = lives.flat().sort((a, b) => compareStamps(a.by, b.by));
+  if (generations.length === 0) return null;
+  const entries = generations.flat().sort((a, b) => compareStamps(a.by, b.by));
   return table.columns.map((column, i) => {
     if (table.keyColumns.includes(i)) return key[table.keyColumns.indexOf(i)] as Value;
     const id = idOf(column);
@@ -118,7 +126,7 @@ function valueOf(column: ColumnSchema, entries: readonly Entry[]): Value {
   });
 }
 
-/** The bases that the latest write has set, one for each life, and all increments. @param entries the earliest first */
+/** The bases that the latest write has set, one for each generation, and all increments. @param entries the earliest first */
 function countOf(column: ColumnSchema, entries: readonly Entry[]): Value {
   const latest = entries.findLast(({ how }) => how === "set")?.by;
   if (entries.length === 0) return column.defaultValue;

@@ -62,7 +62,7 @@ function problemOf(observer: SimNode, nodes: readonly SimNode[]): string | null 
       }
     } else if ((state === "alive" || state === "suspect") && member?.nodeId === subject.nodeId) {
       // The node id must match too, because another node may share the address.
-      return `lists ${subject.name} as ${state}, but it is ${subject.life}`;
+      return `lists ${subject.name} as ${state}, but it is ${subject.runState}`;
     }
   }
   return null;

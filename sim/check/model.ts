@@ -31,8 +31,8 @@ export function modelRows(
   for (const { name, table: tableName, key, slots } of written) {
     const table = byId.get(tableName);
     if (table === undefined) continue;
-    const lives = [...slots.values()].flatMap((slot) => lifeIn(table, slot, isHeld));
-    const values = visibleRow(table, key, lives);
+    const generations = [...slots.values()].flatMap((slot) => generationIn(table, slot, isHeld));
+    const values = visibleRow(table, key, generations);
     if (values !== null) rows.set(name, values);
   }
   return rows;
@@ -71,11 +71,11 @@ function valueText(value: Value): string {
   return JSON.stringify(tagValue(value));
 }
 
-/** The cells of the life in a slot; none if the slot is dead. */
-function lifeIn(table: TableSchema, slot: Slot | undefined, isHeld: IsHeld): Entry[][] {
+/** The cells of the generation in a slot; none if the slot is dead. */
+function generationIn(table: TableSchema, slot: Slot | undefined, isHeld: IsHeld): Entry[][] {
   const writes = slot?.writes ?? [];
   let causalLength = 0;
-  const life: Write[] = [];
+  const generation: Write[] = [];
   const plain = table.columns.every((column) => declaredPolicy(column) === "lww");
   for (let i = writes.length - 1; i >= 0; i--) {
     const write = writes[i] as Write;
@@ -84,13 +84,13 @@ function lifeIn(table: TableSchema, slot: Slot | undefined, isHeld: IsHeld): Ent
     if (write.row.causalLength < causalLength || !isHeld(write.version)) continue;
     if (write.insert !== undefined && !isHeld(write.insert)) continue;
     // A larger causal length discards the writes collected so far.
-    if (write.row.causalLength > causalLength) life.length = 0;
+    if (write.row.causalLength > causalLength) generation.length = 0;
     causalLength = write.row.causalLength;
-    life.push(write);
+    generation.push(write);
     // This write set every column, and all earlier writes have lower stamps.
     if (plain && write.onTop && hasAll(table, write)) break;
   }
-  return causalLength % 2 === 0 ? [] : [entriesOf(life)];
+  return causalLength % 2 === 0 ? [] : [entriesOf(generation)];
 }
 
 /** Whether a write sets every data column. The current schema may differ from the one it was written under. */
@@ -103,10 +103,10 @@ function hasAll({ dataColumns, columns }: TableSchema, { row: { cells } }: Write
 }
 
 /** Of each actor's running totals of a counter, only the latest counts. */
-function entriesOf(life: readonly Write[]): Entry[] {
+function entriesOf(generation: readonly Write[]): Entry[] {
   const entries: Entry[] = [];
   const totals = new Map<string, Entry & { readonly by: VersionRecord }>();
-  for (const { version: by, row } of life)
+  for (const { version: by, row } of generation)
     for (const cell of row.cells) {
       const { column } = cell;
       if (!("add" in cell)) {

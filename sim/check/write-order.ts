@@ -213,7 +213,7 @@ function isSameState(a: Values | undefined, b: Values | undefined): boolean {
   return a.every((value, i) => valuesEqual(value, b[i] as Value));
 }
 
-/** The causal length up to which a change deletes its slot, or ends its lives by a delete or a new insert. */
+/** The causal length up to which a change deletes its slot, or ends its generations by a delete or a new insert. */
 const deletedBy = (length: number): number => (length % 2 === 0 ? length : 0);
 const endedBy = (length: number): number => length - (length % 2);
 
@@ -238,7 +238,7 @@ function noteCell(
   if (sources.every(({ version }) => version.actor === first.version.actor))
     noteShown(all, row, first);
   const bests = sources.length === 1 ? sources : hardestToHide(sources, column);
-  // A write in another slot hides the value only for as long as its own life lasts.
+  // A write in another slot hides the value only for as long as its own generation lasts.
   const hides = (write: Write, best: Write): boolean =>
     write.row.inserter === best.row.inserter
       ? overrides(write, best, column)
@@ -274,7 +274,7 @@ function evidenceOf(all: Map<ActorId, Evidence>, { actor }: VersionRecord): Evid
 
 /** Whether a node that has merged both writes of a slot no longer shows the value that `other` left in the column. */
 function overrides(write: Write, other: Write, column: string): boolean {
-  // A census ends only the life that it names.
+  // A census ends only the generation that it names.
   if (write.insert !== undefined) return write.row.causalLength === other.row.causalLength + 1;
   if (write.row.causalLength !== other.row.causalLength)
     return write.row.causalLength > other.row.causalLength;

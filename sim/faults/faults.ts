@@ -195,18 +195,18 @@ export class Faults {
         return true;
       }
       case "move":
-        if (node.life !== "running" || node.leaving) return false;
+        if (node.runState !== "running" || node.leaving) return false;
         this.#move(node, fault);
         return true;
       case "pause":
-        if (node.life !== "running") return false;
+        if (node.runState !== "running") return false;
         return this.#beginOn(
           fault,
           node,
           "pause",
           () => node.pause(),
           () => {
-            if (node.life === "paused") node.resume();
+            if (node.runState === "paused") node.resume();
           },
         );
       case "resume":
@@ -243,7 +243,7 @@ export class Faults {
           () => (node.slowFactor = 1),
         );
       case "leave":
-        if (node.life !== "running" || node.leaving) return false;
+        if (node.runState !== "running" || node.leaving) return false;
         this.#leave(node);
         return true;
       case "schema":
@@ -267,8 +267,8 @@ export class Faults {
       case "forget": {
         const { address } = node.identity;
         const told = this.#world.nodes.find(
-          ({ life, replica }) =>
-            life === "running" && replica?.membership.stateOf(address) !== "alive",
+          ({ runState, replica }) =>
+            runState === "running" && replica?.membership.stateOf(address) !== "alive",
         );
         if (up || told === undefined) return false;
         this.#recordInstant(fault);
@@ -407,7 +407,7 @@ export class Faults {
     end: () => void,
   ): boolean {
     this.#begin(fault, () => {
-      if (line === "pause" && node.life === "paused") this.#traceLifecycle(node, "resume");
+      if (line === "pause" && node.runState === "paused") this.#traceLifecycle(node, "resume");
       end();
     });
     begin();

@@ -102,7 +102,7 @@ export class Nemesis {
   #invent(kind: NemesisKind): Fault | null {
     const atMs = this.#world.kernel.nowUs / 1000;
     const rng = this.#rng;
-    const up = this.#targets.filter((node) => node.live && node.life === "running");
+    const up = this.#targets.filter((node) => node.live && node.runState === "running");
     const one = up[rng.below(Math.max(1, up.length))];
     if (one === undefined) return null;
     // Keeps about half of the nodes running, so that the other faults have something to act on.

@@ -207,10 +207,13 @@ export class CarelessOperator implements Check {
     const { waits } = host;
     if (waits === null) return false;
     waits.handOver(() => {
-      if (waits.life.handedOver?.abandoned === 0) this.#parts.rows.stopsInSilence(host);
+      if (waits.lifeCycle.handedOver?.abandoned === 0) this.#parts.rows.stopsInSilence(host);
     });
     if (
-      !(yield* fleet.until(() => waits.life.handedOver !== null || host.waits !== waits, graceMs))
+      !(yield* fleet.until(
+        () => waits.lifeCycle.handedOver !== null || host.waits !== waits,
+        graceMs,
+      ))
     )
       fleet.report(`${host.name} does not stop within ${graceMs} ms of SIGTERM`);
     // The host was rebuilt meanwhile.
@@ -219,7 +222,7 @@ export class CarelessOperator implements Check {
     this.#faults.inject({ kind: "leave", atMs: fleet.nowMs, node: host.n });
     yield* fleet.until(() => !host.up, 2000);
     this.#kill(host, "kept");
-    return waits.life.handedOver?.unconfirmed === 0;
+    return waits.lifeCycle.handedOver?.unconfirmed === 0;
   }
 
   #kill(host: SimNode, disk: "kept" | "lost"): void {

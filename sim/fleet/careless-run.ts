@@ -65,7 +65,7 @@ function* demandOneCluster(
     const hosts = [...fleet.hosts];
     if (!operator.isIdle) return "hosts refuse each other";
     for (const host of hosts) {
-      if (!isReady(host)) return `${host.name} is not ready (${host.waits?.life.state.why})`;
+      if (!isReady(host)) return `${host.name} is not ready (${host.waits?.lifeCycle.state.why})`;
       const unmet = hosts.find(({ address, nodeId }) => {
         const member = host.replica?.membership.memberOf(address);
         return member?.state !== "alive" || member.nodeId !== nodeId;

@@ -27,7 +27,7 @@ export class Fleet {
   }
 
   get running(): SimNode[] {
-    return [...this.hosts].filter(({ life, live }) => life === "running" && live);
+    return [...this.hosts].filter(({ runState, live }) => runState === "running" && live);
   }
 
   run(script: Script<unknown>, afterMs = 0): void {

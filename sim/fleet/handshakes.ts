@@ -93,7 +93,7 @@ export class Handshakes implements Check {
     const boots = (this.#processes[node.n] ??= []);
     const own = (boots[node.boot] ??= this.#start(node));
     if (isReady(node)) own.lineage.ready();
-    node.waits?.life.noteLineage(own.lineage, node.contacts !== undefined);
+    node.waits?.lifeCycle.noteLineage(own.lineage, node.contacts !== undefined);
     return own;
   }
 
@@ -130,7 +130,7 @@ export class Handshakes implements Check {
         });
       },
       joinAgain: (peer) => {
-        waits?.life.joinAgain(node.clock.monotonicMs(world.kernel.nowUs), peer);
+        waits?.lifeCycle.joinAgain(node.clock.monotonicMs(world.kernel.nowUs), peer);
         waits?.handled();
       },
     };

@@ -75,7 +75,7 @@ export class KeptRows implements Check {
 
   /** Those of the rows that a new host gets, whichever complete host it fetches from. */
   #obtainable(node: SimNode, values: readonly string[], lost?: SimNode): string[] {
-    if (node.waits?.life.foundedWithout != null) return [];
+    if (node.waits?.lifeCycle.foundedWithout != null) return [];
     const sources = [...this.#fleet.hosts]
       .filter((host) => host !== node && host !== lost && host.isComplete)
       .map((host) => ({ host, held: this.#valuesOn(host) }))

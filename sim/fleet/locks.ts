@@ -114,7 +114,7 @@ export class Locks implements Check {
   }
 
   *#ask(node: SimNode | undefined, command: Command): Script<Result | undefined> {
-    if (node?.life !== "running") return undefined;
+    if (node?.runState !== "running") return undefined;
     const id = ++this.#lastId;
     if (this.#group !== null) this.#handle(node, { type: "group", group: this.#group });
     this.#handle(node, { type: "request", id, command });

@@ -195,7 +195,7 @@ export class Numbers implements Check, Histories {
       claims,
       isLeaving: this.#leavers.has(node),
     };
-    view.hasJoined &&= isInCluster && node.waits?.life.hasOnlyBackup !== true;
+    view.hasJoined &&= isInCluster && node.waits?.lifeCycle.hasOnlyBackup !== true;
     const allocator = this.#allocators.get(node) ?? new Allocator(ranges, this.#rng, view);
     this.#allocators.set(node, allocator);
     const from = this.#positions.get(node) ?? 1;
@@ -224,13 +224,13 @@ function viewOf(node: SimNode, away: readonly Address[]): AllocatorView {
   const { address: self, bootstrapNodes, contacts, waits } = node;
   const replica = node.replica as Replica;
   const bootstrapCount =
-    contacts !== undefined && waits?.life.isComplete === true ? 0 : bootstrapNodes.length;
+    contacts !== undefined && waits?.lifeCycle.isComplete === true ? 0 : bootstrapNodes.length;
   const { membership } = replica;
   return {
     self,
     bootstrapNodes: bootstrapCount,
     hasJoined: bootstrapCount === 0 || (!membership.joining && membership.size > 1),
     ...replica.members.addressLists(away),
-    unheard: waits?.life.restoredWithout,
+    unheard: waits?.lifeCycle.restoredWithout,
   };
 }

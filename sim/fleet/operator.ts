@@ -231,7 +231,7 @@ export class Operator {
     for (const host of running) {
       const awaited = running.some(isReady)
         ? this.#parts.numbers.unknownAwaited(host)
-        : (host.waits?.life.awaited ?? []).filter((one) => host.bootstrapNodes.includes(one));
+        : (host.waits?.lifeCycle.awaited ?? []).filter((one) => host.bootstrapNodes.includes(one));
       for (const one of awaited)
         if (vacated.has(one)) host.signal({ type: "retire", address: one });
     }

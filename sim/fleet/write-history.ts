@@ -131,7 +131,7 @@ function explains(writes: readonly Write[], write: Write, row?: readonly number[
   if (write.kind === "delete" && !rivals.some(mayOutlive)) return false;
   const values = write.kind === "update" ? row.slice(0, 1) : row;
   if (values.every((value) => rivals.some(({ id }) => id === value))) return true;
-  // An update goes with the life that a delete ends, and the row remains through an insert that the delete has not seen.
+  // An update goes with the generation that a delete ends, and the row remains through an insert that the delete has not seen.
   return rivals.some((one) => mayTakeAlong(one, write) && explains(writes, one, row));
 }
 

@@ -11,13 +11,13 @@ import type { Read, Task } from "./task.ts";
 import { type Item, Waiting } from "./waiting.ts";
 import type { HostWorld } from "./world-port.ts";
 
-export type Life = "running" | "paused" | "crashed" | "left";
+export type RunState = "running" | "paused" | "crashed" | "left";
 
 /** What the loop reads of its node. */
 interface NodeState {
   readonly n: number;
   readonly boot: number;
-  readonly life: Life;
+  readonly runState: RunState;
   readonly slowFactor: number;
   readonly processor: Processor | null;
   /** Whether the node's input is blocked. */
@@ -52,7 +52,7 @@ export class EventLoop {
   get isFree(): boolean {
     const node = this.#node;
     return (
-      node.life === "running" &&
+      node.runState === "running" &&
       !this.isHeld &&
       this.#kernel.nowUs >= this.busyUntilUs &&
       (this.#queued === 0 || this.#waiting.isIdle(node.blocked))
@@ -106,7 +106,7 @@ export class EventLoop {
 
   /** Takes the transaction that waits right behind the one being handled, if the process can go on. */
   nextTask(): Task | undefined {
-    if (this.#node.life !== "running" || this.isHeld) return undefined;
+    if (this.#node.runState !== "running" || this.isHeld) return undefined;
     const task = this.#waiting.nextTask();
     if (task !== undefined) this.#queued--;
     return task;
@@ -129,7 +129,7 @@ export class EventLoop {
   drain(last = false): void {
     const node = this.#node;
     const { blocked } = node;
-    while (node.life === "running" && !this.isHeld) {
+    while (node.runState === "running" && !this.isHeld) {
       const { busyUntilUs } = this;
       if (this.#kernel.nowUs < busyUntilUs) {
         if (this.#freeScheduled || this.#waiting.isIdle(blocked)) return;

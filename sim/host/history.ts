@@ -30,7 +30,7 @@ export interface Write {
   readonly onTop: boolean;
   /** The largest causal length among this write and all earlier ones of the slot. */
   readonly longest: number;
-  /** For a census: the version that inserted the life. A node that lacks it has nothing to end. */
+  /** For a census: the version that inserted the generation. A node that lacks it has nothing to end. */
   readonly insert: VersionRecord | undefined;
 }
 
@@ -68,15 +68,15 @@ export class History {
     const versions = getOrAdd(this.#byActor, actor, () => []);
     const earlier = versions[version];
     if (earlier !== undefined) return earlier;
-    const endsLives = isCensus(first.payload);
-    const rows = endsLives ? this.#endedBy(chunks) : changesOf(chunks);
+    const endsGenerations = isCensus(first.payload);
+    const rows = endsGenerations ? this.#endedBy(chunks) : changesOf(chunks);
     const written = rows.map((row) => this.#rowOf(row));
     const record = { actor, version, hlc, chunks, rows, written, node, atUs };
     versions[version] = record;
     this.all.push(record);
     for (let i = 0; i < rows.length; i++) {
       const row = rows[i] as RowChange;
-      const inserts = endsLives ? this.#byActor.get(row.inserter as ActorId) : undefined;
+      const inserts = endsGenerations ? this.#byActor.get(row.inserter as ActorId) : undefined;
       addWrite(written[i] as WrittenRow, record, row, inserts?.[birthOf(row.causalLength)]);
     }
     return null;
@@ -91,17 +91,17 @@ export class History {
     return this.#rows.values();
   }
 
-  /** A census counts as a delete of each life that it ends (CT25). */
+  /** A census counts as a delete of each generation that it ends (CT25). */
   #endedBy(chunks: readonly Chunk[]): RowChange[] {
     const parts = chunks.map(({ payload }) => decodeCensus(payload));
-    const lifeText = ({ table, key, inserter, causalLength }: RowChange): string =>
+    const generationText = ({ table, key, inserter, causalLength }: RowChange): string =>
       `${inserter} ${causalLength} ${rowName(table, key)}`;
-    const survivors = new Set(parts.flatMap((part) => part.survivors.map(lifeText)));
+    const survivors = new Set(parts.flatMap((part) => part.survivors.map(generationText)));
     const versions = VersionSet.of(parts.flatMap((part) => part.versions));
     return this.all
       .filter(({ actor, version }) => versions.has(actor, version))
       .flatMap(({ rows }) => rows)
-      .filter((row) => row.isInsert === true && !survivors.has(lifeText(row)))
+      .filter((row) => row.isInsert === true && !survivors.has(generationText(row)))
       .map(({ table, key, inserter, causalLength }) => {
         return { table, key, inserter, causalLength: causalLength + 1, cells: [] };
       });
@@ -125,7 +125,7 @@ export function laterThan(a: VersionRecord, b: VersionRecord): boolean {
   return a.actor > b.actor;
 }
 
-/** The version whose insert began the named life that a change of this causal length writes or ends (CR36). */
+/** The version whose insert began the named generation that a change of this causal length writes or ends (CR36). */
 export function birthOf(causalLength: number): number {
   return Math.ceil(causalLength / 2);
 }

@@ -10,7 +10,7 @@ import { evTimer } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { Packet, planes } from "../network/packet.ts";
 import * as cost from "./costs.ts";
-import { EventLoop, type Life } from "./event-loop.ts";
+import { EventLoop, type RunState } from "./event-loop.ts";
 import { answers, forgetEffects, message, now, out, timer } from "./handler.ts";
 import type { Processor } from "./processor.ts";
 import { Sender } from "./sender.ts";
@@ -32,7 +32,7 @@ export abstract class Host {
   readonly sender: Sender;
   /** How many times the process was started. */
   boot = 0;
-  life: Life = "crashed";
+  runState: RunState = "crashed";
   slowFactor = 1;
   isDoomed = false;
   /** Null unless the scenario has finite processors. */
@@ -84,13 +84,13 @@ export abstract class Host {
   }
 
   pause(): void {
-    assert(this.life === "running", "only a running node can be paused");
-    this.life = "paused";
+    assert(this.runState === "running", "only a running node can be paused");
+    this.runState = "paused";
   }
 
   resume(): void {
-    assert(this.life === "paused", "only a paused node can be resumed");
-    this.life = "running";
+    assert(this.runState === "paused", "only a paused node can be resumed");
+    this.runState = "running";
     this.loop.resume();
   }
 
@@ -168,7 +168,7 @@ export abstract class Host {
   protected launch(program: Program): void {
     assert(!this.up, "only a node that is down can boot");
     this.#program = program;
-    this.life = "running";
+    this.runState = "running";
     this.isDoomed = false;
     this.loop.start();
     this.processor?.start();
@@ -216,7 +216,7 @@ export abstract class Host {
   /** Called when a handler threw. The process does nothing more. */
   protected fail(error: unknown): void {
     forgetEffects();
-    this.life = "crashed";
+    this.runState = "crashed";
     this.broke(error);
   }
 
@@ -272,7 +272,7 @@ export abstract class Host {
   #handlePushes(): void {
     const pushes = this.#pushes.splice(0);
     for (const push of pushes) {
-      if (this.life === "running") this.#handleMessage(push, push !== pushes.at(-1));
+      if (this.runState === "running") this.#handleMessage(push, push !== pushes.at(-1));
     }
   }
 

@@ -19,7 +19,7 @@ import { writeAgain } from "../../core/node/write-again.ts";
 import { sampleMembers } from "../../core/swim/remembered-members.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { RareEvents } from "../../core/trace/rare-events.ts";
-import type { BootstrapNodes } from "../../core/life/arrival.ts";
+import type { BootstrapNodes } from "../../core/life-cycle/arrival.ts";
 import type { FormerMember } from "../../core/members/record.ts";
 import { evCheckpoint } from "../kernel/event-kinds.ts";
 import type { Kernel } from "../kernel/kernel.ts";
@@ -124,7 +124,7 @@ export class SimNode extends Host {
 
   /** Whether the node is up and not leaving. Only such nodes must converge. */
   get live(): boolean {
-    return (this.life === "running" || this.life === "paused") && !this.leaving;
+    return (this.runState === "running" || this.runState === "paused") && !this.leaving;
   }
 
   get identity(): Identity {
@@ -231,7 +231,7 @@ export class SimNode extends Host {
 
   crash(fate: DiskFate): void {
     assert(this.up, "only a running node can crash");
-    this.life = "crashed";
+    this.runState = "crashed";
     this.leaving = false;
     this.#stop();
     if (fate === "lost") {
@@ -244,7 +244,7 @@ export class SimNode extends Host {
 
   /** Ends the process; the next boot starts from `image`, a copy of another node's disk. */
   adopt(image: Disk): void {
-    this.life = "crashed";
+    this.runState = "crashed";
     this.#stop();
     this.disk.crash("kept");
     this.disk.adopt(image);
@@ -253,7 +253,7 @@ export class SimNode extends Host {
 
   /** Shuts the process down cleanly after it has left the cluster. */
   stop(): void {
-    this.life = "left";
+    this.runState = "left";
     this.leaving = false;
     this.#stop();
     this.disk.crash("kept");
@@ -281,7 +281,7 @@ export class SimNode extends Host {
   }
 
   leave(): void {
-    assert(this.life === "running", "only a running node can leave");
+    assert(this.runState === "running", "only a running node can leave");
     this.leaving = true;
     this.signal({ type: "leave" });
   }
@@ -293,7 +293,7 @@ export class SimNode extends Host {
 
   checkpointDue(): void {
     this.#checkpointScheduled = false;
-    if (this.life === "paused") {
+    if (this.runState === "paused") {
       this.#scheduleCheckpoint();
       return;
     }
@@ -409,7 +409,7 @@ export class SimNode extends Host {
 
   #runOperatorCommand(run: (store: SimStore, wallMs: number) => CommitOutcome): boolean {
     const { store } = this;
-    if (store === null || this.life !== "running" || this.#held !== null) return false;
+    if (store === null || this.runState !== "running" || this.#held !== null) return false;
     let outcome: CommitOutcome;
     try {
       outcome = run(store, this.clock.read(this.#kernel.nowUs));
@@ -451,8 +451,8 @@ export class SimNode extends Host {
         // Holds new transactions, so that no more writes are acknowledged.
         this.#held ??= [];
         if (this.waits !== null) {
-          this.waits.life.faults.rebuild = "the node must be rebuilt";
-          this.waits.life.dueMs = 0;
+          this.waits.lifeCycle.faults.rebuild = "the node must be rebuilt";
+          this.waits.lifeCycle.dueMs = 0;
         }
         if (effect.type === "outlier") this.#world.outdated(this, effect.peer, "outlier");
         else this.#world.outdated(this, effect.peers[0] as Address, "forgotten", effect.peers);

@@ -5,8 +5,8 @@
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { Replica } from "../../core/node/replica.ts";
-import type { BootstrapNodes } from "../../core/life/arrival.ts";
-import { LifeCycle } from "../../core/life/life-cycle.ts";
+import type { BootstrapNodes } from "../../core/life-cycle/arrival.ts";
+import { LifeCycle } from "../../core/life-cycle/life-cycle.ts";
 import { noRolls } from "../../core/turn/electors.ts";
 import { Reach } from "../../core/turn/reach.ts";
 import type { WaitResult } from "../../core/wait/port.ts";
@@ -26,7 +26,7 @@ const soonMs = 20;
 export class NodeWaits {
   readonly #world: World;
   readonly #node: SimNode;
-  readonly life: LifeCycle;
+  readonly lifeCycle: LifeCycle;
   readonly #waits: WaitDriver;
   #hadCaughtUp = false;
   #steppedMs = 0;
@@ -37,7 +37,7 @@ export class NodeWaits {
     const [replica, store] = [node.replica as Replica, node.store as SimStore];
     this.#world = world;
     this.#node = node;
-    this.life = new LifeCycle(this.#nowMs, {
+    this.lifeCycle = new LifeCycle(this.#nowMs, {
       replica,
       isComplete: node.isComplete,
       isRestored: node.isRestored,
@@ -46,10 +46,10 @@ export class NodeWaits {
       isReseeded: false,
       activity: () => 0,
     });
-    this.life.isNewCluster = node.newCluster !== "unset";
+    this.lifeCycle.isNewCluster = node.newCluster !== "unset";
     this.#waits = new WaitDriver({
       replica,
-      join: this.life,
+      join: this.lifeCycle,
       // Light nodes run no migrations, so all members are electors.
       majority: new Reach(replica, () => noRolls),
       isQuarantined: (actor, from, to) =>
@@ -71,24 +71,24 @@ export class NodeWaits {
 
   /** What `/readyz` would answer. */
   get isReady(): boolean {
-    return this.life.state.phase === "ready";
+    return this.lifeCycle.state.phase === "ready";
   }
 
   /** What SIGTERM begins with. `done` gets the number of versions that no staying member has confirmed. */
   handOver(done: (unconfirmed: number) => void): void {
     this.#handedOver = done;
-    this.life.leave(this.#nowMs);
+    this.lifeCycle.leave(this.#nowMs);
     this.#step();
   }
 
   /** @param isWarm the node is assumed to have been running with the others */
   start(others: readonly Address[], remembered: readonly Address[], isWarm: boolean): void {
-    this.life.bootstrapNodes = {
+    this.lifeCycle.bootstrapNodes = {
       others,
       place: others.length === 0 ? "first" : (this.#node.place ?? this.#place),
     };
-    this.life.join.bootstrapNodes = [...others, ...remembered];
-    if (isWarm) this.life.join.end();
+    this.lifeCycle.join.bootstrapNodes = [...others, ...remembered];
+    if (isWarm) this.lifeCycle.join.end();
   }
 
   /** The scenario's bootstrap nodes, or else its initial nodes, share one bootstrap list. */
@@ -120,9 +120,12 @@ export class NodeWaits {
 
   /** Call after each event that the replica has handled. */
   handled(): void {
-    const dueMs = Math.min(this.life.dueMs, this.isReady ? Infinity : this.#steppedMs + soonMs);
+    const dueMs = Math.min(
+      this.lifeCycle.dueMs,
+      this.isReady ? Infinity : this.#steppedMs + soonMs,
+    );
     if (this.#nowMs >= dueMs) this.#step();
-    if (this.life.join.readiness.hasCaughtUp && !this.#hadCaughtUp) {
+    if (this.lifeCycle.join.readiness.hasCaughtUp && !this.#hadCaughtUp) {
       this.#hadCaughtUp = true;
       for (const check of this.#world.checks) check.caughtUp?.(this.#node);
     }
@@ -130,20 +133,20 @@ export class NodeWaits {
   }
 
   #step(): void {
-    const { life } = this;
+    const { lifeCycle } = this;
     const nowMs = (this.#steppedMs = this.#nowMs);
-    for (const event of life.step(nowMs)) this.#soon(0, () => this.#node.signal(event));
-    this.#node.isComplete = life.isComplete;
-    if (life.isComplete && this.#node.newCluster === "set") this.#node.newCluster = "unset";
-    this.#node.isRestored &&= !life.isComplete;
-    const [done, result] = [this.#handedOver, life.handedOver];
+    for (const event of lifeCycle.step(nowMs)) this.#soon(0, () => this.#node.signal(event));
+    this.#node.isComplete = lifeCycle.isComplete;
+    if (lifeCycle.isComplete && this.#node.newCluster === "set") this.#node.newCluster = "unset";
+    this.#node.isRestored &&= !lifeCycle.isComplete;
+    const [done, result] = [this.#handedOver, lifeCycle.handedOver];
     if (done !== null && result !== null) {
       this.#handedOver = null;
       this.#node.after(0, () => done(result.unconfirmed));
     }
     // A ready node has events often enough.
-    if (this.isReady || life.dueMs >= this.#timerMs) return;
-    const dueMs = (this.#timerMs = life.dueMs);
+    if (this.isReady || lifeCycle.dueMs >= this.#timerMs) return;
+    const dueMs = (this.#timerMs = lifeCycle.dueMs);
     this.#soon(Math.ceil((dueMs - nowMs) * 1000) + 1, () => {
       if (this.#timerMs !== dueMs) return;
       this.#timerMs = Infinity;

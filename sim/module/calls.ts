@@ -1,7 +1,7 @@
 /** The calls of clients: hands each to its node, answers as the HTTP API would, and lets faults strike meanwhile. */
 import type { ActorId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
-import { holdWritesMs } from "../../core/life/life-cycle.ts";
+import { holdWritesMs } from "../../core/life-cycle/life-cycle.ts";
 import type { CommitOutcome } from "../../core/node/store.ts";
 import type { CallFaults, CallMoment } from "../faults/call-faults.ts";
 import { commitUs } from "../host/costs.ts";
@@ -138,7 +138,7 @@ export class Calls {
 
   #write(pending: Pending, heldMs = 0): void {
     const { call, node } = pending;
-    const why = node.waits?.life.state.why ?? null;
+    const why = node.waits?.lifeCycle.state.why ?? null;
     if (why !== null) {
       if (heldMs >= holdWritesMs) this.#answer(pending, failure(503, "shutting_down", why));
       else this.#later(pending, heldPollMs * 1000, () => this.#write(pending, heldMs + heldPollMs));

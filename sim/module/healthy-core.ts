@@ -34,7 +34,7 @@ function fullyConnected({ network: { cuts } }: SimWorld, nodes: readonly number[
 function faultOf(world: SimWorld, n: number, core: readonly number[]): LastingFault | null {
   const node = world.nodes[n];
   if (node?.up !== true) return "crash";
-  if (node.life === "paused" || node.blocked) return "pause";
+  if (node.runState === "paused" || node.blocked) return "pause";
   const { cuts } = world.network;
   const isCut = (from: number, to: number): boolean =>
     cuts.between(from, to) !== null || cuts.loss(from, to) >= 1;

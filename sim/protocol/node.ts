@@ -94,7 +94,7 @@ export class OwnNode extends SimNode {
   }
 
   #endSync(): void {
-    this.#isSyncDone = this.life === "paused";
+    this.#isSyncDone = this.runState === "paused";
     if (this.#isSyncDone) return;
     this.act((_now, out) =>
       this.#run.code.attempt(`protocol on ${this.name}`, () => this.outbox.release(out)),
@@ -113,8 +113,8 @@ export class OwnNode extends SimNode {
     return this.submit({ type: "read", run });
   }
 
-  #end(life: "crashed" | "left"): void {
-    this.life = life;
+  #end(runState: "crashed" | "left"): void {
+    this.runState = runState;
     this.leaving = false;
     this.#process = null;
     this.outbox = new Outbox(this);

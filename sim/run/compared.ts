@@ -19,5 +19,5 @@ export function notCompared({ nodes, sides }: SimWorld): Pick<RunResult, "apart"
 
 function whyStopped(node: SimNode): NonNullable<RunResult["stopped"]>[number]["why"] {
   if (node instanceof WholeNode && node.isRemoved) return "removed";
-  return node.life === "left" || node.leaving ? "left" : "down";
+  return node.runState === "left" || node.leaving ? "left" : "down";
 }

@@ -57,7 +57,7 @@ export class Drivers {
     this.#world.after(everyMs * 1000, () => {
       if (this.stopped) return;
       for (const node of this.#world.nodes) {
-        if (node.replica !== null && node.life === "running") node.signal({ type: "collect" });
+        if (node.replica !== null && node.runState === "running") node.signal({ type: "collect" });
       }
       this.#planPurge();
     });
@@ -145,5 +145,5 @@ function pickReadyNode(pool: readonly SimNode[], draw: number): SimNode | undefi
 }
 
 function isReady(node: SimNode): boolean {
-  return node.life === "running" && node.live;
+  return node.runState === "running" && node.live;
 }

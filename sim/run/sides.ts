@@ -19,7 +19,7 @@ export function sidesOf(world: SimWorld, faults: readonly Fault[]): SimNode[][] 
     .map(({ node }) => node);
   const { cuts } = world.network;
   const passes = (from: SimNode, to: SimNode): boolean =>
-    from.life === "running" &&
+    from.runState === "running" &&
     !from.blocked &&
     cuts.between(from.n, to.n) === null &&
     cuts.loss(from.n, to.n) < 1;

@@ -6,17 +6,17 @@ import { ScenarioError } from "./json-reader.ts";
 import type { Fault, Scenario, Workload } from "./scenario.ts";
 import { isHostFault } from "./host-faults.ts";
 
-type Life = "running" | "crashed" | "paused" | "left";
+type RunState = "running" | "crashed" | "paused" | "left";
 
-interface NodeLife {
+interface NodeHistory {
   /** When the node joins; 0 for an initial node. */
   readonly fromMs: number;
-  life: Life;
+  runState: RunState;
   blocked: boolean;
   hostileUntilMs: number;
   /** The index of the join that gives it another node's address; −1 if it has its own. */
   readonly twinBy: number;
-  /** The index of the fault that last set `life`, for error messages. */
+  /** The index of the fault that last set `runState`, for error messages. */
   by: number;
 }
 
@@ -26,9 +26,9 @@ export function checkTimeline(
   workload: readonly Workload[],
   initialNodes: number,
 ): void {
-  const nodes: NodeLife[] = [];
+  const nodes: NodeHistory[] = [];
   const add = (fromMs: number, twinBy: number): void => {
-    nodes.push({ fromMs, life: "running", blocked: false, hostileUntilMs: -1, twinBy, by: -1 });
+    nodes.push({ fromMs, runState: "running", blocked: false, hostileUntilMs: -1, twinBy, by: -1 });
   };
   for (let n = 0; n < initialNodes; n++) add(0, -1);
   let lastJoinMs = 0;
@@ -96,12 +96,12 @@ function checkStaying(faults: readonly Fault[]): void {
 }
 
 /** Two nodes at one address never agree on who owns it, so the second must leave before the final checks. */
-function checkTwins(faults: readonly Fault[], nodes: readonly NodeLife[]): void {
+function checkTwins(faults: readonly Fault[], nodes: readonly NodeHistory[]): void {
   const random = faults.findIndex(({ kind }) => kind === "random");
-  nodes.forEach(({ life, twinBy }, n) => {
+  nodes.forEach(({ runState, twinBy }, n) => {
     if (twinBy < 0) return;
     const path = `faults[${twinBy}].address`;
-    if (life !== "left") {
+    if (runState !== "left") {
       throw new ScenarioError(
         path,
         `node ${n} must leave before the end: two nodes have its address`,
@@ -125,7 +125,7 @@ function inTimeOrder(faults: readonly Fault[]): number[] {
   return faults.map((_, i) => i).sort((a, b) => startOf(a) - startOf(b) || a - b);
 }
 
-function stepFault(fault: Fault, index: number, nodes: NodeLife[]): void {
+function stepFault(fault: Fault, index: number, nodes: NodeHistory[]): void {
   const path = `faults[${index}]`;
   switch (fault.kind) {
     case "partition":
@@ -148,12 +148,12 @@ function stepFault(fault: Fault, index: number, nodes: NodeLife[]): void {
 }
 
 function existing(
-  nodes: NodeLife[],
+  nodes: NodeHistory[],
   n: number,
   fault: Fault & { atMs: number },
   path: string,
-): NodeLife {
-  const node = nodes[n] as NodeLife;
+): NodeHistory {
+  const node = nodes[n] as NodeHistory;
   if (fault.atMs < node.fromMs) {
     throw new ScenarioError(path, `node ${n} joins only at ${node.fromMs} ms`);
   }
@@ -162,39 +162,39 @@ function existing(
 
 type NodeFault = Extract<Fault, { node: number }>;
 
-function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife): void {
+function stepNode(fault: NodeFault, path: string, index: number, node: NodeHistory): void {
   const refuse = (why: string): never => {
     const cause = node.by < 0 ? "" : ` (since faults[${node.by}])`;
     throw new ScenarioError(path, `node ${fault.node} ${why} at ${fault.atMs} ms${cause}`);
   };
-  const become = (life: Life): void => {
-    node.life = life;
+  const become = (runState: RunState): void => {
+    node.runState = runState;
     node.by = index;
   };
   if (isHostFault(fault)) return;
-  const { life } = node;
+  const { runState } = node;
   switch (fault.kind) {
     case "crash":
       // A node may crash while leaving; if it has already left, nothing happens.
-      if (life === "crashed") refuse("has already crashed; restart it first");
+      if (runState === "crashed") refuse("has already crashed; restart it first");
       node.blocked = false;
       become("crashed");
       return;
     case "restart":
-      if (life === "running" || life === "paused") refuse("is running; crash it first");
+      if (runState === "running" || runState === "paused") refuse("is running; crash it first");
       become("running");
       return;
     case "pause":
-      if (life !== "running") refuse(`is ${life}; only a running node can be paused`);
+      if (runState !== "running") refuse(`is ${runState}; only a running node can be paused`);
       become("paused");
       return;
     case "resume":
-      if (life !== "paused") refuse(`is ${life}, not paused`);
+      if (runState !== "paused") refuse(`is ${runState}, not paused`);
       become("running");
       return;
     case "block":
       if (node.blocked) refuse("is blocked already; unblock it first");
-      if (life === "crashed" || life === "left") refuse(`is ${life}; restart it first`);
+      if (runState === "crashed" || runState === "left") refuse(`is ${runState}; restart it first`);
       node.blocked = true;
       return;
     case "unblock":
@@ -202,12 +202,12 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
       node.blocked = false;
       return;
     case "leave":
-      if (life !== "running") refuse(`is ${life}; only a running node can leave`);
+      if (runState !== "running") refuse(`is ${runState}; only a running node can leave`);
       node.blocked = false;
       become("left");
       return;
     case "move":
-      if (life !== "running") refuse(`is ${life}; only a running node can move`);
+      if (runState !== "running") refuse(`is ${runState}; only a running node can move`);
       node.blocked = false;
       return;
     case "clock":
@@ -217,11 +217,11 @@ function stepNode(fault: NodeFault, path: string, index: number, node: NodeLife)
     case "canary":
       return;
     case "forget":
-      if (life === "running" || life === "paused") refuse("is running; crash it first");
+      if (runState === "running" || runState === "paused") refuse("is running; crash it first");
       return;
     case "bitrot":
-      if (life === "crashed" || life === "left")
-        refuse(`is ${life}; corruption would go unnoticed`);
+      if (runState === "crashed" || runState === "left")
+        refuse(`is ${runState}; corruption would go unnoticed`);
       return;
     case "hostile":
       if (fault.atMs < node.hostileUntilMs)

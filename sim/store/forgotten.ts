@@ -6,7 +6,7 @@ import type { ActorId } from "../../core/base/ids.ts";
 import type { PreparedChange } from "../../core/crdt/merge.ts";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import type { VersionSet } from "../../core/sync/version-set.ts";
-import type { Life } from "../../core/wire/changes.ts";
+import type { Generation } from "../../core/wire/changes.ts";
 
 interface Era {
   /** The versions held when the era began. A later version's change to a forgotten row belongs to a re-inserted row. */
@@ -17,7 +17,7 @@ interface Era {
 
 export class Forgotten {
   readonly #eras: Era[] = [];
-  /** By row and inserter, the causal length up to which named lives are over. Names are never used again. */
+  /** By row and inserter, the causal length up to which named generations are over. Names are never used again. */
   readonly #named = new Map<string, number>();
   #coversShared = false;
   #coversRegion = false;
@@ -50,8 +50,8 @@ export class Forgotten {
       if (tables.has(tableOf(slot))) this.#end(slot, length);
   }
 
-  /** Records a tombstone or a life that was dropped. */
-  add(table: string, keyText: string, { inserter, causalLength }: Life): void {
+  /** Records a tombstone or a generation that was dropped. */
+  add(table: string, keyText: string, { inserter, causalLength }: Generation): void {
     if (inserter === undefined) this.#eras.at(-1)?.rows.set(rowOf(table, keyText), causalLength);
     else this.#end(rowOf(table, keyText) + inserter, causalLength);
   }

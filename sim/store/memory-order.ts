@@ -7,7 +7,7 @@ import type { Value } from "../../core/crdt/value.ts";
 import type { Chunk, VersionRange } from "../../core/node/store.ts";
 import { HeldBack } from "../../core/order/held-back.ts";
 import type { OrderPort, Parts, Segment } from "../../core/order/port.ts";
-import type { Life } from "../../core/wire/changes.ts";
+import type { Generation } from "../../core/wire/changes.ts";
 import type { MemoryState } from "./memory-state.ts";
 import type { VersionLog } from "./version-log.ts";
 
@@ -47,13 +47,13 @@ export class MemoryOrder implements OrderPort {
   lengthsOf(
     { id }: TableRules,
     keys: readonly (readonly Value[])[],
-    lives: readonly Life[],
+    generations: readonly Generation[],
   ): number[] {
-    return keys.map((key, i) => this.#state.lengthOf(id, key, lives[i]?.inserter));
+    return keys.map((key, i) => this.#state.lengthOf(id, key, generations[i]?.inserter));
   }
 
-  isSettled(life: Life): boolean {
-    return this.#state.purged.isSettled(life);
+  isSettled(generation: Generation): boolean {
+    return this.#state.purged.isSettled(generation);
   }
 
   heldOf(actor: ActorId): IntervalSet | undefined {

@@ -5,8 +5,8 @@ import { Census } from "../../core/crdt/census.ts";
 import { Purged } from "../../core/crdt/purged.ts";
 import { dropSlots, slotOf, slotsOf } from "../../core/crdt/slots.ts";
 import { isCensus } from "../../core/wire/census.ts";
-import type { Life } from "../../core/wire/changes.ts";
-import { beginsUnnamedLife } from "../../core/schema/baseline.ts";
+import type { Generation } from "../../core/wire/changes.ts";
+import { beginsUnnamedGeneration } from "../../core/schema/baseline.ts";
 import { encodeKeyText, keyBytes, keyText } from "../../core/crdt/key.ts";
 import { mergeChange, piecesOf, type PreparedChange } from "../../core/crdt/merge.ts";
 import { Origin } from "../../core/crdt/origin.ts";
@@ -151,7 +151,7 @@ export class MemoryState {
     return this.#rules;
   }
 
-  /** The slot's causal length; 0 if it has neither a life nor a tombstone that still counts. */
+  /** The slot's causal length; 0 if it has neither a generation nor a tombstone that still counts. */
   lengthOf(table: string, key: readonly Value[], inserter: ActorId | undefined): number {
     const row = this.#byId.get(table)?.find(encodeKeyText(key));
     const slot = row && slotOf(row, inserter);
@@ -263,7 +263,7 @@ export class MemoryState {
     for (const table of this.tables.values()) {
       for (const row of table.range("", ""))
         for (const [end, by = origin] of census.deletesIn(table.rules, row, this.purged.stable)) {
-          // The end of the life releases it before the tombstone takes it.
+          // The end of the generation releases it before the tombstone takes it.
           by.retain();
           mergeChange(row, end, by, table.sum);
           by.release();
@@ -309,13 +309,13 @@ export class MemoryState {
       return 0;
     }
     this.#makeWay(table, row, change);
-    if (beginsUnnamedLife(change, slotOf(row, undefined)?.causalLength ?? 0))
+    if (beginsUnnamedGeneration(change, slotOf(row, undefined)?.causalLength ?? 0))
       this.extendBaseline(origin.actor, origin.version);
     return mergeChange(row, merged, origin, table.sum);
   }
 
-  #makeWay({ rules, sum }: MemoryTable, row: Row, life: Life): void {
-    const causalLength = this.purged.makeWay(rules, row, life, sum);
+  #makeWay({ rules, sum }: MemoryTable, row: Row, generation: Generation): void {
+    const causalLength = this.purged.makeWay(rules, row, generation, sum);
     if (causalLength > 0) this.forgotten.add(rules.id, row.keyText, { causalLength });
   }
 
@@ -350,13 +350,14 @@ export class MemoryState {
     return false;
   }
 
-  /** A tombstone may outlast the census that made it. No version then says that its life is over, so a disk image must be told. */
+  /** A tombstone may outlast the census that made it. No version then says that its generation is over, so a disk image must be told. */
   #rememberEnds(census: Census): void {
     for (const [id, table] of this.#byId)
       for (const row of table.range("", ""))
         for (const { inserter, causalLength } of slotsOf(row)) {
-          const life = { inserter, causalLength: causalLength - 1 };
-          if (census.ends(id, row.keyText, life)) this.forgotten.add(id, row.keyText, life);
+          const generation = { inserter, causalLength: causalLength - 1 };
+          if (census.ends(id, row.keyText, generation))
+            this.forgotten.add(id, row.keyText, generation);
         }
   }
 
@@ -409,7 +410,7 @@ export class MemoryState {
       if (table === undefined) continue;
       const { rules, sum } = table;
       const find = (text: string, key: readonly Value[]) => table.findOrAdd(text, key);
-      const admits = (row: Row, slot: Life): boolean => {
+      const admits = (row: Row, slot: Generation): boolean => {
         if (!this.purged.repairs(rules, row, slot, this.forgotten.covers(rules.schema)))
           return false;
         this.#makeWay(table, row, slot);

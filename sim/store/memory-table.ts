@@ -2,7 +2,7 @@
 import { countBefore } from "../../core/base/bisect.ts";
 import { idOf } from "../../core/crdt/schema.ts";
 import { Row } from "../../core/crdt/row.ts";
-import { livesOf, setSlots } from "../../core/crdt/slots.ts";
+import { generationsOf, setSlots } from "../../core/crdt/slots.ts";
 import { StateSum } from "../../core/crdt/state-hash.ts";
 import type { TableRules } from "../../core/crdt/table-rules.ts";
 import type { Value } from "../../core/crdt/value.ts";
@@ -51,13 +51,13 @@ export class MemoryTable {
     const next = new MemoryTable(rules);
     const from = next.rules.dataColumns.map((column) => this.rules.position(idOf(column)));
     for (const row of this.#rows.values()) {
-      for (const life of livesOf(row)) {
-        const { values, origins, counters } = life;
-        life.values = from.map((i, to) =>
+      for (const generation of generationsOf(row)) {
+        const { values, origins, counters } = generation;
+        generation.values = from.map((i, to) =>
           i === undefined ? (next.rules.defaults[to] as Value) : (values[i] as Value),
         );
-        life.origins = from.map((i) => (i === undefined ? null : (origins[i] ?? null)));
-        life.counters =
+        generation.origins = from.map((i) => (i === undefined ? null : (origins[i] ?? null)));
+        generation.counters =
           next.rules.hasCounters || counters !== null
             ? from.map((i) => (i === undefined ? null : (counters?.[i] ?? null)))
             : null;

@@ -39,7 +39,7 @@ export class Hostile {
     if (this.#stopped) return;
     this.#schedule();
     const node = this.#node;
-    if (node.life !== "running" || node.blocked) return;
+    if (node.runState !== "running" || node.blocked) return;
     const others = this.#world.nodes.filter((other) => other.n !== node.n);
     if (others.length === 0) return;
     const to = others[this.#rng.below(others.length)] as SimNode;

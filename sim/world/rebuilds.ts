@@ -42,8 +42,8 @@ export class Rebuilds {
 
   /** Rebuilds a node that was left behind from a snapshot of a peer's disk, if the peer can provide one. */
   #snapshotDue(node: SimNode, peer: SimNode | undefined): void {
-    if (node.life !== "running" || node.leaving || node.blocked) return;
-    if (peer === undefined || peer.life !== "running" || peer.blocked) return;
+    if (node.runState !== "running" || node.leaving || node.blocked) return;
+    if (peer === undefined || peer.runState !== "running" || peer.blocked) return;
     if (this.#world.apart(node.n, peer.n) || this.#world.apart(peer.n, node.n)) return;
     if (!this.#fits(node, peer.schema) || peer.replica?.giveSnapshot() !== true) return;
     this.#rebuild(node, this.imageOf(peer, node.n));

@@ -114,7 +114,7 @@ export class Transfers {
     const { node, boot } = side;
     this.#world.after(afterUs, () => {
       if (node.boot !== boot || !node.live) return;
-      if (node.life === "running") work();
+      if (node.runState === "running") work();
       else this.#later(side, diskUs, work);
     });
   }

@@ -302,8 +302,8 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   }
 
   isStalled(n: number): boolean {
-    const { life, blocked } = this.nodes[n] as SimNode;
-    return life === "paused" || blocked;
+    const { runState, blocked } = this.nodes[n] as SimNode;
+    return runState === "paused" || blocked;
   }
 
   sent(packet: Packet): void {

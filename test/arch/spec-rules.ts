@@ -10,7 +10,7 @@ export const protocolRooms = [
   "gossip",
   "node",
   "sequence",
-  "life",
+  "life-cycle",
   "snapshot",
   "stall",
   "swim",

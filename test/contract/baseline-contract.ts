@@ -82,7 +82,7 @@ export function baselineContract(tested: StoreUnderTest): void {
       return member;
     }
 
-    test("CR39: has the versions that began lives without a name, and no later ones", () => {
+    test("CR39: has the versions that began generations without a name, and no later ones", () => {
       const old = open();
       insertUnnamed(old, "far", "k");
       commit(old, t0 + 1, ["update", "far", { k: "k" }, { a: "new", b: "new" }]);
@@ -130,7 +130,7 @@ export function baselineContract(tested: StoreUnderTest): void {
       }
     });
 
-    test("OR02: an update of all columns waits for the life without a name that it updates", () => {
+    test("OR02: an update of all columns waits for the generation without a name that it updates", () => {
       const old = open();
       const insert = withUnnamedInserts(() => commit(old, t0, ["insert", "far", { k: "k" }]));
       const update = commit(memberLike(old), t0 + 1, [

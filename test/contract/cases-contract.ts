@@ -57,7 +57,7 @@ export function casesContract(tested: StoreUnderTest): void {
     test("CR21 case 2: a re-insert is merged over a live older row, without one of its columns, the delete coming later", () => {
       const old = version(bob, 1, stamp(1), [kvChange("a", 1, { v: "old", n: 1 })]);
       const gone = version(bob, 2, stamp(2), [kvChange("a", 2)]);
-      // The new life writes n alone: v must be the default and not "old".
+      // The new generation writes n alone: v must be the default and not "old".
       const again = version(bob, 3, stamp(3), [kvChange("a", 3, { n: 3 })]);
       const [one, two] = [open(), open()];
       receive(one, t0, ...old, ...gone, ...again);
@@ -194,7 +194,7 @@ export function casesContract(tested: StoreUnderTest): void {
       expectEqual(one, two);
     });
 
-    test("CR21 case 10: a re-insert delivered piece by piece shows no mixture of two lives", () => {
+    test("CR21 case 10: a re-insert delivered piece by piece shows no mixture of two generations", () => {
       const [one, two] = [open(alice), open(bob)];
       const first = commit(one, t0, ["insert", "kv", { k: "a", v: "old", n: 1 }]);
       receive(two, t0, ...first);

@@ -21,7 +21,7 @@ import { stopNamingInserts } from "../support/unnamed-inserts.ts";
 
 const day = 86_400_000;
 
-/** Without the names of lives, which `lives-contract.ts` tests. */
+/** Without the names of generations, which `generations-contract.ts` tests. */
 function changesOf(chunks: readonly Chunk[]) {
   return chunks
     .flatMap((chunk) => decodeChanges(chunk.payload, chunk))
@@ -49,7 +49,7 @@ export function commitContract(tested: StoreUnderTest): void {
       });
     });
 
-    test("CR20: an insert over a deleted row begins a new life", () => {
+    test("CR20: an insert over a deleted row begins a new generation", () => {
       const store = open();
       commit(store, t0, insert("a"));
       commit(store, t0, ["delete", "kv", { k: "a" }]);
@@ -277,7 +277,7 @@ export function commitContract(tested: StoreUnderTest): void {
       expect(store.holdings()).toEqual([]);
     });
 
-    test("CR19: a delete and re-insert of one key within a transaction is a new life, two higher", () => {
+    test("CR19: a delete and re-insert of one key within a transaction is a new generation, two higher", () => {
       const store = open();
       commit(store, t0, insert("a", "one", 1));
       const chunks = commit(store, t0, ["delete", "kv", { k: "a" }], insert("a", "one", 1));

@@ -83,7 +83,7 @@ export function heldBackContract(tested: StoreUnderTest): void {
       });
     });
 
-    test("OR05: no named life appears while its insert is quarantined, whatever the clocks say", () => {
+    test("OR05: no named generation appears while its insert is quarantined, whatever the clocks say", () => {
       const write = fc.tuple(
         fc.constantFrom(0, 1, 2),
         fc.constantFrom("a", "b", "c"),

@@ -316,7 +316,7 @@ export function logContract(tested: StoreUnderTest): void {
       expect(numbers(heads(store).chunks)).toEqual(["a3.0", "a2.0"]);
     });
 
-    test("BK27: a tombstone keeps its version alive, until a new life begins", () => {
+    test("BK27: a tombstone keeps its version alive, until a new generation begins", () => {
       const store = open();
       commit(store, t0, ["insert", "kv", { k: "a" }]);
       commit(store, t0, ["delete", "kv", { k: "a" }]);

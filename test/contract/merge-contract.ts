@@ -1,4 +1,4 @@
-/** Remote versions merged: causal length, stamps, lives. */
+/** Remote versions merged: causal length, stamps, generations. */
 import { describe, expect, test } from "vitest";
 import type { RowChange } from "../../core/wire/changes.ts";
 import {
@@ -25,7 +25,7 @@ export function mergeContract(tested: StoreUnderTest): void {
     const open = opener(tested);
     const born = (v: string, n: number | null = null): RowChange => kvChange("a", 1, { v, n });
 
-    test("CR02: a change of a life that is over is ignored", () => {
+    test("CR02: a change of a generation that is over is ignored", () => {
       const store = open();
       receive(store, t0, ...version(bob, 1, stamp(1), [kvChange("a", 3, { v: "new", n: 3 })]));
       const before = fullState(store);
@@ -34,7 +34,7 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(fullState(store)).toEqual(before);
     });
 
-    test("CR03: a later life begins with the defaults, whatever the row had", () => {
+    test("CR03: a later generation begins with the defaults, whatever the row had", () => {
       const store = open();
       receive(store, t0, ...version(bob, 1, stamp(50), [born("old", 1)]));
       const [outcome] = receive(
@@ -46,14 +46,14 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(rows(store)).toEqual([["a", "", 2]]);
     });
 
-    test("CR03: an earlier stamp in a later life beats a later stamp in an earlier one", () => {
+    test("CR03: an earlier stamp in a later generation beats a later stamp in an earlier one", () => {
       const store = open();
       receive(store, t0, ...version(bob, 1, stamp(5), [kvChange("a", 3, { v: "new", n: 3 })]));
       receive(store, t0, ...version(carol, 1, stamp(90), [born("old", 1)]));
       expect(rows(store)).toEqual([["a", "new", 3]]);
     });
 
-    test("CR04: an insert arriving after an update of its life sets only what that left", () => {
+    test("CR04: an insert arriving after an update of its generation sets only what that left", () => {
       const store = open();
       receive(store, t0, ...version(carol, 1, stamp(9), [kvChange("a", 1, { n: 9 })]));
       expect(rows(store)).toEqual([["a", "", 9]]);
@@ -81,7 +81,7 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR06: in one life the cell with the larger stamp wins, cell by cell", () => {
+    test("CR06: in one generation the cell with the larger stamp wins, cell by cell", () => {
       const store = open();
       receive(store, t0, ...version(bob, 1, stamp(5), [born("five", 5)]));
       const later = version(carol, 1, stamp(9), [kvChange("a", 1, { n: 9 })]);
@@ -137,7 +137,7 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR07: a concurrent delete beats an update of the life it ended", () => {
+    test("CR07: a concurrent delete beats an update of the generation it ended", () => {
       const update = version(bob, 1, stamp(90), [kvChange("a", 1, { v: "updated" })]);
       const gone = version(carol, 2, stamp(2), [kvChange("a", 2)]);
       const insert = version(carol, 1, stamp(1), [born("one", 1)]);

@@ -98,7 +98,7 @@ export function orderContract(tested: StoreUnderTest): void {
       fc.assert(property, { numRuns: 25 });
     });
 
-    test("OR02: an update waits for another actor's insert, also in a row's second life", () => {
+    test("OR02: an update waits for another actor's insert, also in a row's second generation", () => {
       const store = open();
       deliver(store, update);
       expect(rows(store)).toEqual([]);

@@ -154,7 +154,7 @@ export function policyContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR14: an increment carries what it adds and the actor's total in this life", () => {
+    test("CR14: an increment carries what it adds and the actor's total in this generation", () => {
       const store = openC();
       commit(store, t0, ["insert", "c", { k: "a", n: 10 }]);
       add(store, 5);
@@ -178,7 +178,7 @@ export function policyContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR14: an increment that comes before the insert of its life adds to the default until then", () => {
+    test("CR14: an increment that comes before the insert of its generation adds to the default until then", () => {
       const store = openC();
       receive(store, t0, ...version(carol, 1, stamp(2), [added(7, 7)]));
       expect(rows(store, "c")).toEqual([["a", 7, null]]);
@@ -198,7 +198,7 @@ export function policyContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR14: a new life forgets what was added to the old one", () => {
+    test("CR14: a new generation forgets what was added to the old one", () => {
       const store = openC();
       commit(store, t0, ["insert", "c", { k: "a", n: 10 }]);
       add(store, 5);

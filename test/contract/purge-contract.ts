@@ -34,7 +34,7 @@ function forgetAll(store: Store): void {
 }
 
 /** Causal lengths of all rows that are remembered. */
-function lives(store: Store): number[] {
+function generations(store: Store): number[] {
   const none = new Uint8Array(0);
   return store.readRows("kv", none, none, 1e6).rows.map(({ causalLength }) => causalLength);
 }
@@ -69,7 +69,7 @@ export function purgeContract(tested: StoreUnderTest): void {
       expect(store.forgetDead(100)).toBe(false);
       // Were it forgotten, it would be inserted for the first time.
       commit(store, t0, ["insert", "kv", { k: "a" }]);
-      expect(lives(store)).toEqual([3, 1]);
+      expect(generations(store)).toEqual([3, 1]);
       commit(store, t0, ["delete", "kv", { k: "b" }]);
       store.keepCollection({ ...store.collection, free: true });
       forgetAll(store);

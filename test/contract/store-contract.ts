@@ -11,7 +11,7 @@ import { casesContract } from "./cases-contract.ts";
 import { purgeContract } from "./purge-contract.ts";
 import { commitContract } from "./commit-contract.ts";
 import { heldBackContract } from "./held-back-contract.ts";
-import { livesContract } from "./lives-contract.ts";
+import { generationsContract } from "./generations-contract.ts";
 import { logContract } from "./log-contract.ts";
 import { mergeContract } from "./merge-contract.ts";
 import { policyContract } from "./policy-contract.ts";
@@ -47,7 +47,7 @@ export function storeContract(name: string, tested: StoreUnderTest): void {
   describe(`the ${name} store`, () => {
     commitContract(tested);
     mergeContract(tested);
-    livesContract(tested);
+    generationsContract(tested);
     policyContract(tested);
     logContract(tested);
     repairContract(tested);

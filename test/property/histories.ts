@@ -133,7 +133,7 @@ export function anyHistory(nodes: number, maxSteps: number): fc.Arbitrary<Histor
     { weight: 1, arbitrary: fc.record({ type: fc.constant("checkpoint" as const), node }) },
   );
   const steps = fc.array(step, { minLength: 1, maxLength: maxSteps, size: "max" });
-  // When each store begins to name lives: at once, on the way, or never.
+  // When each store begins to name generations: at once, on the way, or never.
   const switches = fc.array(fc.tuple(node, fc.oneof(fc.constant(0), fc.nat(maxSteps))), {
     maxLength: 2 * nodes,
   });
@@ -157,7 +157,7 @@ export class History {
   readonly stores: readonly Store[];
   /** Every version ever committed, by actor and number. */
   readonly #contents: Contents = new Map();
-  /** Who wrote each cell in each life, to check that later writes have later stamps. */
+  /** Who wrote each cell in each generation, to check that later writes have later stamps. */
   readonly #writers = new Map<
     string,
     { readonly actor: ActorId; readonly version: number; readonly hlc: Hlc }[]

@@ -265,7 +265,7 @@ test.each(kinds)(
   },
 );
 
-/** Three nodes each see a part of one key's lives, purge apart, return at once, and then meet in pairs. */
+/** Three nodes each see a part of one key's generations, purge apart, return at once, and then meet in pairs. */
 const away = fc.integer({ min: 1, max: nodes - 1 });
 const meeting = (among: fc.Arbitrary<number>): fc.Arbitrary<Step> =>
   fc
@@ -307,7 +307,7 @@ test.each(kinds)(
   },
 );
 
-test("CT22: if only one side purges, the same holds for rows without a named life", async () => {
+test("CT22: if only one side purges, the same holds for rows without a named generation", async () => {
   const old: Op[] = [
     ["insert", "kv", { k: "a" }],
     ["insert", "kv", { k: "b" }],

@@ -118,10 +118,10 @@ function expectedRow(key: string, ours: Row, theirs: Row, isOriginal: boolean): 
 }
 
 const kinds = (["memory", "sqlite"] as const).flatMap((kind) =>
-  firstRows.map(([lives, inserting]) => ({ kind, lives, inserting })),
+  firstRows.map(([generations, inserting]) => ({ kind, generations, inserting })),
 );
 
-describe.each(kinds)("$kind stores whose first row is $lives", ({ kind, inserting }) => {
+describe.each(kinds)("$kind stores whose first row is $generations", ({ kind, inserting }) => {
   /** @returns the rows after all nodes have returned */
   function check(
     steps: Step[],

@@ -26,4 +26,5 @@ export const removals: readonly RegExp[] = [
   // Members of classes that the package does not export, which no reference page shows.
   /^Replica\.regional\.author is gone$/,
   /^Replica\.records\.seeds is gone$/,
+  /^Replica\.records\.absenceAt\(.*\.life is gone$/,
 ];

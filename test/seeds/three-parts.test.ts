@@ -1,4 +1,4 @@
-/** The loss that release 0.5.0 documents, and that named lives end. */
+/** The loss that release 0.5.0 documents, and that named generations end. */
 import { describe, expect, test } from "vitest";
 import { createRun } from "../../sim/run/run.ts";
 import { defineScenario } from "../../sim/scenario/parse.ts";

@@ -128,7 +128,7 @@ class Checker {
         if (index !== this.#trace.lines.length - 1) this.#say(line, "something follows the end");
         break;
       default:
-        this.#life(line.k, n);
+        this.#startOrStop(line.k, n);
     }
   }
 
@@ -211,7 +211,7 @@ class Checker {
     if (cut !== undefined) this.#cuts.set(line["id"], cut);
   }
 
-  #life(kind: string, n: number): void {
+  #startOrStop(kind: string, n: number): void {
     switch (kind) {
       case "crash":
       case "pause":

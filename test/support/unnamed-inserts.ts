@@ -3,7 +3,7 @@ import type { ActorId } from "../../core/base/ids.ts";
 import type { Store } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { ChunkEncoder, decodeChanges, payloadFormats } from "../../core/wire/changes.ts";
-import { LifeNames } from "../../runtime/engine/store/log/life-names.ts";
+import { GenerationNames } from "../../runtime/engine/store/log/generation-names.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { Transaction } from "../../sim/store/transaction.ts";
 
@@ -12,12 +12,12 @@ export function stopNamingInserts(): () => void {
   const changes = Reflect.get(Transaction.prototype, "changes");
   const finish = Reflect.get(ChunkEncoder.prototype, "finish");
   const undos = [
-    replace(LifeNames.prototype, "nameIn", { value: () => null }),
+    replace(GenerationNames.prototype, "nameIn", { value: () => null }),
     replace(ChunkEncoder.prototype, "finish", {
       value(this: ChunkEncoder) {
         const payloads = finish.call(this);
         for (const payload of payloads)
-          if (!hasNamedLife(payload)) payload[0] = payloadFormats.common;
+          if (!hasNamedGeneration(payload)) payload[0] = payloadFormats.common;
         return payloads;
       },
     }),
@@ -62,7 +62,7 @@ export function upgrade(store: Store): void {
   store.setBaseline(VersionSet.heldIn(store.holdings()).ranges());
 }
 
-function hasNamedLife(payload: Uint8Array): boolean {
+function hasNamedGeneration(payload: Uint8Array): boolean {
   const by = { actor: "" as ActorId, version: 2 ** 40 };
   return decodeChanges(payload, by).some(({ inserter }) => inserter !== undefined);
 }

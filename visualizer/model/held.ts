@@ -13,7 +13,7 @@ import { buildRegions, type Regions } from "./regions.ts";
 import { pairFirst, pairSecond, sideObject, type Trace } from "./trace.ts";
 
 /** A node's data between two losses of it. */
-export interface HeldLife {
+export interface HeldPeriod {
   /** The range of events [from, to) that this period covers. */
   readonly from: number;
   readonly to: number;
@@ -23,7 +23,7 @@ export interface HeldLife {
 
 export interface HeldIndex {
   /** By node number, in order of time; empty where the node holds nothing ever. */
-  readonly lives: readonly (readonly HeldLife[])[];
+  readonly periods: readonly (readonly HeldPeriod[])[];
   /** False if there are too many nodes × versions to index; the data views are then disabled. */
   readonly complete: boolean;
 }
@@ -31,7 +31,7 @@ export interface HeldIndex {
 /** At most this many (node, version) pairs are indexed: 4 bytes each. */
 const maxPairs = 100_000_000;
 
-interface OpenLife {
+interface OpenPeriod {
   from: number;
   since: Int32Array<ArrayBuffer>;
   /** Versions in the order in which they were received, for reverting after a torn disk. */
@@ -46,16 +46,16 @@ interface OpenLife {
 export function buildHeld(trace: Trace, regions = buildRegions(trace)): HeldIndex {
   const nodes = trace.nodes.length;
   const versions = trace.versions.count;
-  if (nodes * versions > maxPairs) return { lives: trace.nodes.map(() => []), complete: false };
+  if (nodes * versions > maxPairs) return { periods: trace.nodes.map(() => []), complete: false };
   const builder = new HeldBuilder(trace, regions);
   if (versions > 0) for (let i = 0; i < trace.count; i++) builder.event(i);
-  return { lives: builder.finish(), complete: true };
+  return { periods: builder.finish(), complete: true };
 }
 
 class HeldBuilder {
   readonly #trace: Trace;
-  readonly #open: (OpenLife | undefined)[] = [];
-  readonly #lives: HeldLife[][];
+  readonly #open: (OpenPeriod | undefined)[] = [];
+  readonly #periods: HeldPeriod[][];
   readonly #regions: Regions;
   /** By actor: its versions, by number. */
   readonly #versionsOf: number[][];
@@ -70,7 +70,7 @@ class HeldBuilder {
     for (let v = 0; v < count; v++) this.#versionsOf[actor[v] as number]?.push(v);
     for (const list of this.#versionsOf)
       list.sort((a, b) => (number[a] as number) - (number[b] as number));
-    this.#lives = trace.nodes.map(() => []);
+    this.#periods = trace.nodes.map(() => []);
   }
 
   event(i: number): void {
@@ -100,13 +100,13 @@ class HeldBuilder {
     }
   }
 
-  finish(): HeldLife[][] {
-    for (const [n, life] of this.#open.entries())
-      if (life !== undefined) this.#close(n, life, this.#trace.count);
-    return this.#lives;
+  finish(): HeldPeriod[][] {
+    for (const [n, period] of this.#open.entries())
+      if (period !== undefined) this.#close(n, period, this.#trace.count);
+    return this.#periods;
   }
 
-  #life(n: number, from: number): OpenLife {
+  #period(n: number, from: number): OpenPeriod {
     return (this.#open[n] ??= {
       from,
       since: new Int32Array(this.#trace.versions.count).fill(-1),
@@ -117,20 +117,20 @@ class HeldBuilder {
     });
   }
 
-  #close(n: number, life: OpenLife, to: number): void {
-    this.#lives[n]?.push({ from: life.from, to, since: life.since });
+  #close(n: number, period: OpenPeriod, to: number): void {
+    this.#periods[n]?.push({ from: period.from, to, since: period.since });
     this.#open[n] = undefined;
   }
 
   #take(n: number, version: number, event: number): void {
-    const life = this.#life(n, 0);
-    const since = life.since[version] as number;
-    if (since === -1) life.order.push(version);
+    const period = this.#period(n, 0);
+    const since = period.since[version] as number;
+    if (since === -1) period.order.push(version);
     // Older traces do not mark waiting versions: a state already included this one, but it is
     // applied only now.
     else if (this.#trace.kind[since] !== Kind.state || this.#trace.kind[event] !== Kind.apply)
       return;
-    life.since[version] = event;
+    period.since[version] = event;
   }
 
   #isRegional(version: number): boolean {
@@ -139,33 +139,33 @@ class HeldBuilder {
 
   /** Starts a new period that keeps some of the versions of the previous one. */
   #keepOnly(n: number, event: number, stays: (version: number) => boolean): void {
-    const life = this.#life(n, 0);
-    this.#close(n, life, event);
-    const next = this.#life(n, event);
-    next.order = life.order.filter(stays);
-    for (const version of next.order) next.since[version] = life.since[version] as number;
+    const period = this.#period(n, 0);
+    this.#close(n, period, event);
+    const next = this.#period(n, event);
+    next.order = period.order.filter(stays);
+    for (const version of next.order) next.since[version] = period.since[version] as number;
   }
 
   #state(n: number, event: number): void {
-    const life = this.#life(n, 0);
+    const period = this.#period(n, 0);
     const hash = this.#trace.value[event] as number;
     const heads = this.#headsAt(n, event);
     const isWhole = pairSecond(this.#trace.aux[event] as number) === 0;
-    if (life.torn) {
-      life.torn = false;
+    if (period.torn) {
+      period.torn = false;
       const { actor, number } = this.#trace.versions;
       const held = pairFirst(this.#trace.aux[event] as number);
       // With gaps the heads do not say which versions were lost, so assume the latest ones.
-      const back = isWhole ? Infinity : (life.heldAtHash.get(hash) ?? held);
-      life.order = life.order.filter((version, place) => {
+      const back = isWhole ? Infinity : (period.heldAtHash.get(hash) ?? held);
+      period.order = period.order.filter((version, place) => {
         const head = heads[actor[version] as number] as number;
         const stays = place < back && (number[version] as number) <= head;
-        if (!stays) life.since[version] = -1;
+        if (!stays) period.since[version] = -1;
         return stays;
       });
     }
     if (isWhole && this.#trace.label[event] === 0) this.#takeUpTo(n, heads, event);
-    if (!life.heldAtHash.has(hash)) life.heldAtHash.set(hash, life.order.length);
+    if (!period.heldAtHash.has(hash)) period.heldAtHash.set(hash, period.order.length);
   }
 
   #headsAt(n: number, state: number): Int32Array {
@@ -179,7 +179,7 @@ class HeldBuilder {
   }
 
   #takeUpTo(n: number, heads: Int32Array, event: number): void {
-    const { compared } = this.#life(n, 0);
+    const { compared } = this.#period(n, 0);
     const { number } = this.#trace.versions;
     for (let actor = 0; actor < heads.length; actor++) {
       const versions = this.#versionsOf[actor] as number[];
@@ -195,14 +195,14 @@ class HeldBuilder {
 
   /** `disk` indexes `diskNames`: 0 kept, 1 torn, 2 lost. */
   #crash(n: number, event: number, disk: number): void {
-    const life = this.#open[n];
-    if (life === undefined || disk === 0) return;
-    this.#close(n, life, event);
-    const next = this.#life(n, event);
+    const period = this.#open[n];
+    if (period === undefined || disk === 0) return;
+    this.#close(n, period, event);
+    const next = this.#period(n, event);
     if (disk === 2) return;
-    next.since.set(life.since);
-    next.order = [...life.order];
-    next.heldAtHash = new Map(life.heldAtHash);
+    next.since.set(period.since);
+    next.order = [...period.order];
+    next.heldAtHash = new Map(period.heldAtHash);
     next.torn = true;
   }
 
@@ -223,8 +223,8 @@ class HeldBuilder {
 
 /** By version id, the event from which node `n` holds it, as of `event`; null if it holds nothing. */
 export function heldSince(held: HeldIndex, n: number, event: number): Int32Array | null {
-  for (const life of held.lives[n] ?? [])
-    if (life.from <= event && event < life.to) return life.since;
+  for (const period of held.periods[n] ?? [])
+    if (period.from <= event && event < period.to) return period.since;
   return null;
 }
 
@@ -248,8 +248,8 @@ export function lostAt(trace: Trace, held: HeldIndex): Int32Array<ArrayBuffer> {
     else if (trace.kind[i] === Kind.restart) leftAt[trace.node[i] as number] = neverLost;
   }
   const lost = new Int32Array(trace.versions.count).fill(held.complete ? 0 : neverLost);
-  for (const [n, lives] of held.lives.entries())
-    for (const { since, to } of lives) {
+  for (const [n, periods] of held.periods.entries())
+    for (const { since, to } of periods) {
       const until = Math.min(to === trace.count ? neverLost : to, leftAt[n] as number);
       for (let v = 0; v < lost.length; v++)
         if ((since[v] as number) >= 0 && until > (lost[v] as number)) lost[v] = until;

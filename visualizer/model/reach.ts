@@ -32,7 +32,7 @@ export function reachOf(trace: Trace, index: TraceIndex, version: number): Reach
   if (commit < 0) return null;
   const arrivals: Arrival[] = [];
   let [total, untold] = [0, 0];
-  for (const [node, lives] of index.held.lives.entries()) {
+  for (const [node, periods] of index.held.periods.entries()) {
     if (trace.nodes[node]?.known !== true) continue;
     if (!isMeantFor(trace, index.regions, version, node, commit)) continue;
     if (index.told[node] !== 1) {
@@ -40,8 +40,8 @@ export function reachOf(trace: Trace, index: TraceIndex, version: number): Reach
       continue;
     }
     total++;
-    const life = lives.find(({ since }) => (since[version] as number) >= 0);
-    const applied = life === undefined ? -1 : (life.since[version] as number);
+    const period = periods.find(({ since }) => (since[version] as number) >= 0);
+    const applied = period === undefined ? -1 : (period.since[version] as number);
     const actor = trace.versions.actor[version] as number;
     const number = trace.versions.number[version] as number;
     const event =

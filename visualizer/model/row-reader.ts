@@ -31,7 +31,7 @@ export interface CellState {
    * from before it began).
    */
   readonly write: number;
-  /** Of a counter: the latest addition of each actor to each life, as writes. */
+  /** Of a counter: the latest addition of each actor to each generation, as writes. */
   readonly additions: readonly number[];
   /** Under a custom policy: the writes that no other includes, oldest first. `value` is their join. */
   readonly siblings?: readonly number[];
@@ -103,7 +103,7 @@ export class RowReader {
   #joined(
     row: number,
     c: number,
-    lives: Lengths,
+    generations: Lengths,
     vision: Vision,
   ): Pick<CellState, "value" | "siblings" | "text"> | null {
     const policy = this.customPolicy(row, c);
@@ -114,7 +114,7 @@ export class RowReader {
     const of = (list: ArrayLike<number>, w: number) => list[writeVersion[w] as number] as number;
     const writes: number[] = [];
     for (let w = writeStart[row] as number; w < (writeStart[row + 1] as number); w++)
-      if (this.isAt(w, lives) && sees(vision, writeVersion[w] as number) && this.writes(w, c))
+      if (this.isAt(w, generations) && sees(vision, writeVersion[w] as number) && this.writes(w, c))
         writes.push(w);
     // A live trace has no joins, but an actor's write includes its earlier ones.
     const includes = (w: number, other: number): boolean =>
@@ -166,18 +166,18 @@ export class RowReader {
   }
 
   /**
-   * Columns in which the visions differ; null when the row as a whole differs: it has other lives, or (without columns
-   * of its own) another write made it. A cell that another life hides counts too, as it does in a state hash.
+   * Columns in which the visions differ; null when the row as a whole differs: it has other generations, or (without columns
+   * of its own) another write made it. A cell that another generation hides counts too, as it does in a state hash.
    */
   differingColumns(row: number, a: Vision, b: Vision): readonly number[] | null {
-    const [lives, others] = [living(this.lengths(row, a)), living(this.lengths(row, b))];
-    if (lives.size !== others.size) return null;
+    const [generations, others] = [living(this.lengths(row, a)), living(this.lengths(row, b))];
+    if (generations.size !== others.size) return null;
     const differing = new Set<number>();
-    for (const [slot, length] of lives) {
-      const life = new Map([[slot, length]]);
+    for (const [slot, length] of generations) {
+      const generation = new Map([[slot, length]]);
       if (others.get(slot) !== length) return null;
-      if (this.#sentinel(row, a, life) !== this.#sentinel(row, b, life)) return null;
-      this.#compareCells(row, life, a, b, differing);
+      if (this.#sentinel(row, a, generation) !== this.#sentinel(row, b, generation)) return null;
+      this.#compareCells(row, generation, a, b, differing);
     }
     return [...differing].sort((x, y) => x - y);
   }
@@ -189,62 +189,69 @@ export class RowReader {
     return one.alive && other.alive && values(one) === values(other);
   }
 
-  #compareCells(row: number, lives: Lengths, a: Vision, b: Vision, differing: Set<number>): void {
+  #compareCells(
+    row: number,
+    generations: Lengths,
+    a: Vision,
+    b: Vision,
+    differing: Set<number>,
+  ): void {
     const table = this.trace.rows.table[row] as number;
     const columns = this.trace.rows.tables[table]?.columns.length ?? 0;
-    this.#winners(row, a, lives, this.#bestA);
-    this.#winners(row, b, lives, this.#bestB);
+    this.#winners(row, a, generations, this.#bestA);
+    this.#winners(row, b, generations, this.#bestB);
     for (let c = 0; c < columns; c++) {
-      const siblings = this.#joined(row, c, lives, a)?.siblings;
+      const siblings = this.#joined(row, c, generations, a)?.siblings;
       const isSame =
         siblings === undefined
-          ? this.#bestA[c] === this.#bestB[c] && this.#sameAdditions(row, c, lives, a, b)
-          : siblings.join() === this.#joined(row, c, lives, b)?.siblings?.join();
+          ? this.#bestA[c] === this.#bestB[c] && this.#sameAdditions(row, c, generations, a, b)
+          : siblings.join() === this.#joined(row, c, generations, b)?.siblings?.join();
       if (!isSame) differing.add(c);
     }
   }
 
-  #sameAdditions(row: number, c: number, lives: Lengths, a: Vision, b: Vision): boolean {
+  #sameAdditions(row: number, c: number, generations: Lengths, a: Vision, b: Vision): boolean {
     if (this.policy(this.trace.rows.table[row] as number, c) !== "counter") return true;
-    const x = this.#additions(row, c, lives, a);
-    const y = this.#additions(row, c, lives, b);
+    const x = this.#additions(row, c, generations, a);
+    const y = this.#additions(row, c, generations, b);
     return x.length === y.length && x.every((write, i) => write === y[i]);
   }
 
   state(row: number, vision: Vision): RowState {
     const lengths = this.lengths(row, vision);
-    const lives = living(lengths);
-    const alive = lives.size > 0;
+    const generations = living(lengths);
+    const alive = generations.size > 0;
     if (!alive) return { lengths, alive, cells: [] };
     const { table: tables, tables: infos } = this.trace.rows;
     const table = tables[row] as number;
     const { name, columns } = infos[table] ?? { name: "", columns: [] };
     const best = new Int32Array(columns.length);
-    this.#winners(row, vision, lives, best);
+    this.#winners(row, vision, generations, best);
     const schema = this.policies.table(name);
     const cells = columns.map((column, c): CellState => {
       const write = best[c] as number;
-      const joined = this.#joined(row, c, lives, vision);
+      const joined = this.#joined(row, c, generations, vision);
       if (joined !== null) return { column, write, additions: [], ...joined };
       const fallback = schema?.columns.find((one) => one.name === column)?.defaultValue ?? null;
       const base = write < 0 ? fallback : this.value(write, c);
       if (this.policy(table, c) !== "counter") return { column, value: base, write, additions: [] };
-      const additions = this.#additions(row, c, lives, vision);
-      const resets = this.otherBases(write, c, lives).map((w) => this.value(w, c));
+      const additions = this.#additions(row, c, generations, vision);
+      const resets = this.otherBases(write, c, generations).map((w) => this.value(w, c));
       const terms = [...resets, ...additions.map((w) => this.total(w, c))];
       return { column, value: sumOf(base, terms), write, additions };
     });
     return { lengths, alive, cells };
   }
 
-  /** The bases that a reset of counter `c` has put into further lives, beside that of write `base`. They add up (CR38). */
-  otherBases(base: number, c: number, lives: Lengths): number[] {
-    if (base < 0 || lives.size < 2) return [];
+  /** The bases that a reset of counter `c` has put into further generations, beside that of write `base`. They add up (CR38). */
+  otherBases(base: number, c: number, generations: Lengths): number[] {
+    if (base < 0 || generations.size < 2) return [];
     const { writeStart, writeVersion } = this.trace.rows;
     const row = this.#rowOf(base);
     const bases: number[] = [];
     for (let w = writeStart[row] as number; w < (writeStart[row + 1] as number); w++) {
-      if (w === base || writeVersion[w] !== writeVersion[base] || !this.isAt(w, lives)) continue;
+      if (w === base || writeVersion[w] !== writeVersion[base] || !this.isAt(w, generations))
+        continue;
       if (this.writes(w, c) && this.addition(w, c) === undefined) bases.push(w);
     }
     return bases;
@@ -279,8 +286,8 @@ export class RowReader {
     return [...cellColumn.subarray(cellStart[w], cellStart[w + 1])].map((c) => columns[c] ?? "?");
   }
 
-  /** The latest write without cells in these lives, −1 for none (CR05). */
-  #sentinel(row: number, vision: Vision, lives: Lengths): number {
+  /** The latest write without cells in these generations, −1 for none (CR05). */
+  #sentinel(row: number, vision: Vision, generations: Lengths): number {
     const { writeStart, writeVersion, cellStart } = this.trace.rows;
     const { rank } = this.trace.versions;
     const end = writeStart[row + 1] as number;
@@ -288,7 +295,7 @@ export class RowReader {
     let bestRank = -1;
     for (let w = writeStart[row] as number; w < end; w++) {
       const version = writeVersion[w] as number;
-      if (!this.isAt(w, lives) || cellStart[w] !== cellStart[w + 1]) continue;
+      if (!this.isAt(w, generations) || cellStart[w] !== cellStart[w + 1]) continue;
       if ((rank[version] as number) <= bestRank || !sees(vision, version)) continue;
       best = w;
       bestRank = rank[version] as number;
@@ -296,8 +303,8 @@ export class RowReader {
     return best;
   }
 
-  /** By column, the deciding write among those of these lives; −1 for none. */
-  #winners(row: number, vision: Vision, lives: Lengths, best: Int32Array): void {
+  /** By column, the deciding write among those of these generations; −1 for none. */
+  #winners(row: number, vision: Vision, generations: Lengths, best: Int32Array): void {
     const { writeStart, writeVersion, cellStart, cellColumn, table } = this.trace.rows;
     const { rank } = this.trace.versions;
     const tableId = table[row] as number;
@@ -305,7 +312,7 @@ export class RowReader {
     const end = writeStart[row + 1] as number;
     for (let w = writeStart[row] as number; w < end; w++) {
       const version = writeVersion[w] as number;
-      if (!this.isAt(w, lives) || !sees(vision, version)) continue;
+      if (!this.isAt(w, generations) || !sees(vision, version)) continue;
       const cellEnd = cellStart[w + 1] as number;
       for (let i = cellStart[w] as number; i < cellEnd; i++) {
         const c = cellColumn[i] as number;
@@ -329,15 +336,15 @@ export class RowReader {
     return order === 0 ? later : policy === "max" ? order > 0 : order < 0;
   }
 
-  /** The latest addition of each actor to counter `c` in each of these lives. */
-  #additions(row: number, c: number, lives: Lengths, vision: Vision): number[] {
+  /** The latest addition of each actor to counter `c` in each of these generations. */
+  #additions(row: number, c: number, generations: Lengths, vision: Vision): number[] {
     const { writeStart, writeVersion, writeSlot, inserters } = this.trace.rows;
     const { actor, rank } = this.trace.versions;
     const latest = new Map<number, number>();
     const end = writeStart[row + 1] as number;
     for (let w = writeStart[row] as number; w < end; w++) {
       const version = writeVersion[w] as number;
-      if (!this.isAt(w, lives) || !sees(vision, version) || !this.writes(w, c)) continue;
+      if (!this.isAt(w, generations) || !sees(vision, version) || !this.writes(w, c)) continue;
       if (this.addition(w, c) === undefined) continue;
       const by = (actor[version] as number) * inserters.length + (writeSlot[w] as number);
       const held = latest.get(by);
@@ -348,7 +355,7 @@ export class RowReader {
     return [...latest.keys()].sort((a, b) => a - b).map((by) => latest.get(by) as number);
   }
 
-  /** An actor's total at one of its additions: that one and its own earlier ones in the same life. */
+  /** An actor's total at one of its additions: that one and its own earlier ones in the same generation. */
   total(addition: number, c: number): Value {
     const { writeVersion, writeStart } = this.trace.rows;
     const { actor, rank } = this.trace.versions;
@@ -358,7 +365,7 @@ export class RowReader {
     const end = writeStart[row + 1] as number;
     for (let w = writeStart[row] as number; w < end; w++) {
       const other = writeVersion[w] as number;
-      if (!inSameLife(this.trace, w, addition) || actor[other] !== actor[version]) continue;
+      if (!inSameGeneration(this.trace, w, addition) || actor[other] !== actor[version]) continue;
       if ((rank[other] as number) > (rank[version] as number) || !this.writes(w, c)) continue;
       const term = this.addition(w, c);
       if (term !== undefined && isCount(term)) terms.push({ total: term } as Tally);
@@ -404,7 +411,7 @@ export function living(lengths: Lengths): Lengths {
   return new Map([...lengths].filter(([, length]) => length % 2 === 1));
 }
 
-export function inSameLife({ rows }: Trace, a: number, b: number): boolean {
+export function inSameGeneration({ rows }: Trace, a: number, b: number): boolean {
   return rows.writeLength[a] === rows.writeLength[b] && rows.writeSlot[a] === rows.writeSlot[b];
 }
 

@@ -131,11 +131,11 @@ function meeting(
       [healed, trace.count - 1].every((event) => isMeantFor(trace, regions, v, n, event)),
     );
     if (due.length === 0) continue;
-    const life = held.lives[n]?.find(
+    const period = held.periods[n]?.find(
       (one) => one.to > healed && due.every((v) => (one.since[v] as number) >= 0),
     );
-    if (life !== undefined) {
-      const event = due.reduce((latest, v) => Math.max(latest, life.since[v] as number), 0);
+    if (period !== undefined) {
+      const event = due.reduce((latest, v) => Math.max(latest, period.since[v] as number), 0);
       met = Math.max(met, trace.t[event] as number);
     } else if (atEnd[n] === "up") return Infinity;
   }

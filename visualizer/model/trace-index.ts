@@ -10,7 +10,7 @@ import {
 import { buildHeld, type HeldIndex, lostAt } from "./held.ts";
 import { IntList } from "./grow.ts";
 import { Kind } from "./kinds.ts";
-import { raiseLengths } from "./lives.ts";
+import { raiseLengths } from "./generations.ts";
 import { knownFromStart } from "./members.ts";
 import { buildMarks, type Mark } from "./marks.ts";
 import { findMilestones, isRebuild, type Milestone } from "./milestones.ts";
@@ -47,7 +47,7 @@ export interface TraceIndex {
    */
   readonly markEvents: Int32Array<ArrayBuffer>;
   /** Node starts and stops, and violations, ascending. They are few, and are always drawn. */
-  readonly lifeEvents: Int32Array<ArrayBuffer>;
+  readonly startAndStopEvents: Int32Array<ArrayBuffer>;
   /** Sends that never ended. */
   readonly unfinished: Int32Array<ArrayBuffer>;
   readonly timeline: Timeline;
@@ -128,18 +128,23 @@ function buildMessages(
   trace: Trace,
 ): Pick<
   TraceIndex,
-  "memberEvents" | "silenceEvents" | "markEvents" | "lifeEvents" | "earliestSend" | "unfinished"
+  | "memberEvents"
+  | "silenceEvents"
+  | "markEvents"
+  | "startAndStopEvents"
+  | "earliestSend"
+  | "unfinished"
 > {
   const memberEvents = new IntList();
   const silenceEvents = new IntList();
   const markEvents = new IntList();
-  const lifeEvents = new IntList();
+  const startAndStopEvents = new IntList();
   const unfinished = new IntList();
   const earliestSend = new Float64Array(Math.ceil(trace.count / blockEvents)).fill(Infinity);
   for (let i = 0; i < trace.count; i++) {
     const kind = trace.kind[i] as number;
-    const isLife = kind >= Kind.crash && kind <= Kind.join && !isRebuild(trace, i);
-    if (isLife || kind === Kind.violation) lifeEvents.push(i);
+    const isStartOrStop = kind >= Kind.crash && kind <= Kind.join && !isRebuild(trace, i);
+    if (isStartOrStop || kind === Kind.violation) startAndStopEvents.push(i);
     if (kind === Kind.silent || kind === Kind.cleared || endsVerdicts(kind)) silenceEvents.push(i);
     if (isMark(kind)) markEvents.push(i);
     switch (kind) {
@@ -165,7 +170,7 @@ function buildMessages(
     memberEvents: memberEvents.toArray(),
     silenceEvents: silenceEvents.toArray(),
     markEvents: markEvents.toArray(),
-    lifeEvents: lifeEvents.toArray(),
+    startAndStopEvents: startAndStopEvents.toArray(),
     earliestSend,
     unfinished: unfinished.toArray(),
   };

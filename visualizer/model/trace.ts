@@ -147,9 +147,9 @@ export interface RowTable {
   readonly writeLength: Int32Array<ArrayBuffer>;
   /** The slot that it writes: an index in `inserters`. */
   readonly writeSlot: Int32Array<ArrayBuffer>;
-  /** The actors that have inserted named lives (CR36). The first is "", for the common slot. */
+  /** The actors that have inserted named generations (CR36). The first is "", for the common slot. */
   readonly inserters: readonly string[];
-  /** Which entry of the commit's `changes` it is; −1 if the commit is a census, which ends this life. */
+  /** Which entry of the commit's `changes` it is; −1 if the commit is a census, which ends this generation. */
   readonly writeChange: Int32Array<ArrayBuffer>;
   /** `cellStart[w]` to `cellStart[w + 1]`: the columns (index in the table's `columns`) of write w. */
   readonly cellStart: Int32Array<ArrayBuffer>;

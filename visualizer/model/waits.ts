@@ -24,9 +24,9 @@ export function buildWaits(trace: Trace, held: HeldIndex): Waits {
     const key = version * trace.nodes.length + n;
     // A second copy of a waiting version begins no second wait.
     if ((lastEnds.get(key) ?? -1) > event) continue;
-    const life = held.lives[n]?.find(({ to }) => event < to);
-    const since = life?.since[version] ?? -1;
-    const end = since >= 0 ? since : (life?.to ?? trace.count);
+    const period = held.periods[n]?.find(({ to }) => event < to);
+    const since = period?.since[version] ?? -1;
+    const end = since >= 0 ? since : (period?.to ?? trace.count);
     lastEnds.set(key, end);
     if (end > event) waits.set(event, end);
   }

@@ -17,7 +17,7 @@ const verdictMarks: Readonly<Record<Candidate["verdict"], string>> = {
   included: "·",
   "older stamp": "↓",
   "lesser value": "<",
-  "older life": "†",
+  "older generation": "†",
   undone: "†",
   "not received": "∅",
 };
@@ -64,7 +64,7 @@ function sameValuesNote({ loaded, state }: Scene, { row, node }: CellSelection):
   if (rows.same(row, here, reference) || !rows.readsSame(row, here, reference)) return null;
   const why =
     rows.differingColumns(row, here, reference) === null
-      ? "Only its lives differ: the node lacks an insert or a delete of this key."
+      ? "Only its generations differ: the node lacks an insert or a delete of this key."
       : "Only its stamps differ: the node lacks a write that changes no value.";
   return h("p", { class: "note" }, `The row has the same values here. ${why}`);
 }
@@ -129,7 +129,7 @@ function candidateTable(
   commits: Int32Array,
   app: AppApi,
 ): HTMLElement {
-  const head = ["", "value", "version", "life", "stamp", "actor"];
+  const head = ["", "value", "version", "generation", "stamp", "actor"];
   return h(
     "div",
     { class: "table-scroll" },
@@ -164,7 +164,7 @@ function candidateTable(
                 one.name,
               ),
             ),
-            h("td", {}, one.life ?? String(one.causalLength)),
+            h("td", {}, one.generation ?? String(one.causalLength)),
             h("td", { class: "mono" }, formatStamp(one.ms, one.counter)),
             h("td", { class: "mono" }, one.actor.slice(0, 8)),
           ),

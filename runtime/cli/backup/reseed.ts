@@ -36,7 +36,7 @@ import {
   backupContentsJson,
 } from "./restore.ts";
 import { bringRegion, forgetRegionRounds, regionalIn, regionalOfBackup } from "./reseed-region.ts";
-import { nextReseedId } from "../../../core/life/reseed-ids.ts";
+import { nextReseedId } from "../../../core/life-cycle/reseed-ids.ts";
 import { formerText, replaceDatabase } from "./replace-database.ts";
 
 export interface ReseedFlags extends ConfigFlags, SourceFlags, ClusterFlags {

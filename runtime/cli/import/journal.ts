@@ -44,7 +44,7 @@ export interface Batch {
 type Line = Batch | "written" | "refused" | "finished";
 
 /** How long a node keeps idempotency keys by default. */
-const keyLifeMs = 24 * 3600 * 1000;
+const keyLifetimeMs = 24 * 3600 * 1000;
 const lockRetryMs = 250;
 
 export class Journal {
@@ -209,7 +209,7 @@ export class Journal {
 
   /** @throws CliError unless this node can tell whether it has run the batch. */
   checkCanResend({ node, time }: Batch, place: string): void {
-    const isOld = !isRecent(time, Date.now(), keyLifeMs);
+    const isOld = !isRecent(time, Date.now(), keyLifetimeMs);
     if (node.id === this.#node.id && !isOld) return;
     const advice = isOld
       ? "Delete the imported rows and run the command with --again"

@@ -6,7 +6,7 @@ import type { ReceivedSnapshot } from "../writer/rebuild/peer-file.ts";
 import type { Expected, Unused } from "../writer/rebuild/verify-snapshot.ts";
 import type { Address } from "../../../core/base/ids.ts";
 import type { PurgeDelay } from "../../../core/purge/schedule.ts";
-import type { LifeState } from "../../../core/life/life-cycle.ts";
+import type { LifeCycleState } from "../../../core/life-cycle/life-cycle.ts";
 import type { HostInput, HostOutput } from "../agreement/agreement-host.ts";
 import type { TransportStats, TransportTls, Visit } from "../transport/transport.ts";
 import type { SocketKey } from "../../base/process/private-socket.ts";
@@ -182,7 +182,7 @@ export type NetReport =
   | {
       readonly type: "joining";
       readonly why: string | null;
-      readonly state: LifeState;
+      readonly state: LifeCycleState;
       readonly isComplete: boolean;
       /** See `MissedReseed.why`. */
       readonly missedReseed: string | null;

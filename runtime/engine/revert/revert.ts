@@ -67,9 +67,9 @@ export class Revert {
     this.#reports.push(report);
     await this.#takeBack(report, told, [...headsOf(told), ...headsOf(around, true)]);
     // Other updates are merged with the revert whenever they arrive.
-    const endsLives = report.tables.some(({ inserted, deleted }) => inserted + deleted > 0);
+    const endsGenerations = report.tables.some(({ inserted, deleted }) => inserted + deleted > 0);
     const unseen = around.flatMap(({ member, lacks, hasAnswered }) =>
-      hasAnswered || !endsLives
+      hasAnswered || !endsGenerations
         ? []
         : `${member.name} ${lacks}: its updates of the rows that are deleted or restored are lost, unless they have arrived here`,
     );

@@ -92,7 +92,7 @@ export class RemoteNode extends OwnNode {
 
   /** Holds up the final checks until the process answers. They would miss one that is starting, or hangs. */
   awaitAnswer(): void {
-    if (this.life !== "running") return;
+    if (this.runState !== "running") return;
     const { world, code } = this.#run;
     world.awaited.add(this.n);
     this.#link.order({ type: "ping" });

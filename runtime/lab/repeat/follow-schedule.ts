@@ -106,7 +106,7 @@ class Follower {
     const cluster = this.#cluster;
     const run = this.#run;
     const before = cluster.taken.length;
-    const nodes = cluster.nodes.filter(({ n }) => run.world.nodes[n]?.life === "running");
+    const nodes = cluster.nodes.filter(({ n }) => run.world.nodes[n]?.runState === "running");
     for (const node of nodes) {
       this.#start(node);
       for (const held of node.messages.filter(({ sentIn }) => sentIn <= before))

@@ -16,7 +16,7 @@ import { RecentCommits } from "../recent-commits.ts";
 import { StoreHealth } from "../store-health.ts";
 import { Gate, refusal } from "../gate.ts";
 import { NetThread } from "../net-thread.ts";
-import type { HandedOver } from "../../../core/life/departure.ts";
+import type { HandedOver } from "../../../core/life-cycle/departure.ts";
 import { NodeTurn } from "../../engine/service/turn/node-turn.ts";
 import { ClusterLocks } from "../../engine/service/locks/cluster-locks.ts";
 import { Fences } from "../../engine/service/turn/fences.ts";

@@ -1,7 +1,7 @@
 /** Problems of the node itself: its readiness, clock, load, disk and certificates. */
 import { clockOffRemedy, clockOffText } from "../../engine/observe/clock-text.ts";
 import { statfsSync } from "node:fs";
-import { transientStates } from "../../../core/life/readiness.ts";
+import { transientStates } from "../../../core/life-cycle/readiness.ts";
 import { plural } from "../../base/plural.ts";
 import { afterDamage } from "../../base/sqlite/store-error.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";

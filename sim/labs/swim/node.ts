@@ -46,7 +46,7 @@ export class LabNode extends Host {
   }
 
   get paused(): boolean {
-    return this.life === "paused";
+    return this.runState === "paused";
   }
 
   run(membership: Membership): void {
@@ -63,7 +63,7 @@ export class LabNode extends Host {
   }
 
   stop(): void {
-    this.life = "crashed";
+    this.runState = "crashed";
     this.membership?.dispose();
     this.membership = null;
     this.#unstall();

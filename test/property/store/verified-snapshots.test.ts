@@ -41,7 +41,7 @@ test("CT10: the remaining versions and the stripped rows produce exactly the exi
             let next = 0;
             // What was forgotten has no say in how later writes are stamped.
             const history = new History(() => nodes[next++] as SqliteStore, 3);
-            // A store that has named a life in an earlier part goes on doing so.
+            // A store that has named a generation in an earlier part goes on doing so.
             if (i > 0) history.run(nodes.map((_, node) => ({ type: "name", node })));
             history.run(steps);
             history.converge();

@@ -45,17 +45,18 @@ export const convergenceRows: readonly Row[] = [
     bugs: [
       {
         name: "lone-node-names-no-insert",
-        file: "runtime/engine/store/log/life-names.ts",
+        file: "runtime/engine/store/log/generation-names.ts",
         find: "return table === schemaTable ? null : version;",
         replace: "return table === schemaTable || this.#actors.size < 2 ? null : version;",
-        fault: "rows that were inserted before a second node joined have no named life",
+        fault: "rows that were inserted before a second node joined have no named generation",
       },
       {
         name: "copies-have-no-name",
         file: "runtime/engine/store/migration/copy-writer.ts",
-        find: "const born = lifeBornIn({ actor, version });",
+        find: "const born = generationBornIn({ actor, version });",
         replace: "const born = {};\nthis.#engine.baseline.add = () => {};",
-        fault: "the rows that a new key copies have no named life, and are not in the baseline",
+        fault:
+          "the rows that a new key copies have no named generation, and are not in the baseline",
         with: ["change-key"],
       },
       {
@@ -69,7 +70,7 @@ export const convergenceRows: readonly Row[] = [
       {
         name: "late-write-revives-a-purged-row",
         file: "runtime/engine/store/migration/former-table.ts",
-        find: "? hadUnnamed : includesInsert(held, life);",
+        find: "? hadUnnamed : includesInsert(held, generation);",
         replace: "? hadUnnamed : false;",
         fault:
           "after a new key, a late write is taken for that of a row which the cluster never had",

@@ -2,7 +2,7 @@
 import type { Row } from "./row.ts";
 
 const gate = "runtime/node/gate.ts";
-const lifeHost = "runtime/engine/replication/thread/peers/life-host.ts";
+const lifeCycleHost = "runtime/engine/replication/thread/peers/life-cycle-host.ts";
 const backup = "runtime/engine/backup";
 
 const ofCopies: readonly Row[] = [
@@ -36,7 +36,7 @@ const ofCopies: readonly Row[] = [
       },
       {
         name: "restored-node-counts-as-complete",
-        file: lifeHost,
+        file: lifeCycleHost,
         find: "isComplete: options.isComplete,",
         replace: "isComplete: options.isComplete || options.isRestored,",
         fault: "a restored node answers reads from its backup",
@@ -58,7 +58,7 @@ const ofCopies: readonly Row[] = [
       },
       {
         name: "missed-reseed-is-ignored",
-        file: lifeHost,
+        file: lifeCycleHost,
         find: "this.#noteReseed(() => this.#missedReseed.hear({ peer, id }, this.#relation(peer)));",
         replace: "",
         fault: "a host that has missed a reseed goes on taking writes",

@@ -31,7 +31,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "fleet-empty-node-is-complete",
-    file: "core/life/life-cycle.ts",
+    file: "core/life-cycle/life-cycle.ts",
     find: "options.isComplete ? null : new Arrival(nowMs, replica, options.isRestored)",
     replace: "null",
     fault: "new hosts vouch for each other, and take writes that lose to older deletes",
@@ -39,7 +39,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "fleet-backup-is-complete",
-    file: "core/life/life-cycle.ts",
+    file: "core/life-cycle/life-cycle.ts",
     find: "options.isComplete ? null",
     replace: "options.isComplete || options.isRestored ? null",
     fault:
@@ -48,7 +48,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "fleet-stops-without-hand-over",
-    file: "core/life/departure.ts",
+    file: "core/life-cycle/departure.ts",
     find: "const rest = this.#unconfirmedIn(group);",
     replace: "const rest = this.#unconfirmedIn(group).without(group.holdings.held());",
     fault: "a host that gets SIGTERM reports success, and takes its last writes with it",
@@ -96,7 +96,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "careless-stopped-region-is-gone",
-    file: "core/life/arrival.ts",
+    file: "core/life-cycle/arrival.ts",
     find: "const { holdings } = group;",
     replace:
       'const { holdings } = group;\nif (group.members.every(({ state }) => state === "left")) return null;',
@@ -105,7 +105,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "careless-report-names-no-members",
-    file: "core/life/life-cycle.ts",
+    file: "core/life-cycle/life-cycle.ts",
     find: "isWanted: () => !this.isComplete",
     replace: "isWanted: () => false",
     fault: "a new node is ready before it has heard of its region's members",
@@ -113,7 +113,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "careless-stopped-peer-is-gone",
-    file: "core/life/departure.ts",
+    file: "core/life-cycle/departure.ts",
     find: "unlisted.some((one) => isIn(group, one))",
     replace: "unmet.length > 0",
     fault: "a node that has restarted while its peers were stopped says nothing of an only copy",
@@ -121,7 +121,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "careless-copy-is-complete",
-    file: "core/life/life-cycle.ts",
+    file: "core/life-cycle/life-cycle.ts",
     find: "options.isComplete ? null",
     replace: "options.isComplete || options.isRestored ? null",
     fault: "a host takes writes on an old copy before it has met a peer",

@@ -12,7 +12,7 @@ export const purgeMutants: readonly Mutant[] = [
   {
     name: "collect-retires-for-ever",
     file: "core/members/member-records.ts",
-    find: "(isLater(life, end) || isAnotherRun)",
+    find: "(isLater(fullIncarnation, end) || isAnotherRun)",
     replace: "false",
     fault: "a forgotten member that has come back is not awaited when it fails again",
     sim: [],

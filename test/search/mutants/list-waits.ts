@@ -95,7 +95,7 @@ export const waitMutants: readonly Mutant[] = [
   },
   {
     name: "ready-while-behind",
-    file: "core/life/join-watch.ts",
+    file: "core/life-cycle/join-watch.ts",
     find: "missing: catchUp.missing(canSend) + (regional?.catchUp.missing(canSend) ?? 0),",
     replace: "missing: 0,",
     fault: "a node is ready before it holds what its peers reported",
@@ -103,7 +103,7 @@ export const waitMutants: readonly Mutant[] = [
   },
   {
     name: "ready-apart-is-current",
-    file: "core/life/join-watch.ts",
+    file: "core/life-cycle/join-watch.ts",
     find: "if (this.#toldApart === null) return true;",
     replace: "if (isReady) return true;",
     fault:

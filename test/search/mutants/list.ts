@@ -4,7 +4,7 @@ import { agreementMutants } from "./list-agreement.ts";
 import { catalogMutants } from "./list-catalog.ts";
 import { purgeMutants } from "./list-purge.ts";
 import { fleetMutants } from "./list-fleet.ts";
-import { lifeMutants } from "./list-lives.ts";
+import { generationMutants } from "./list-generations.ts";
 import { mergeMutants } from "./list-merge.ts";
 import { regionMutants } from "./list-regions.ts";
 import { swimMutants } from "./list-swim.ts";
@@ -21,7 +21,7 @@ import { turnMutants } from "./list-turn.ts";
 
 export const mutants: readonly Mutant[] = [
   ...mergeMutants,
-  ...lifeMutants,
+  ...generationMutants,
   ...clockMutants,
   ...storeMutants,
   ...schemaMutants,

@@ -22,7 +22,7 @@ import { Fleet } from "./fleet.ts";
 import { Services } from "./services.ts";
 import { schemaFile } from "./tables.ts";
 
-export interface ClusterLife {
+export interface ClusterRun {
   readonly seed: string;
   /** Is made, and removed when all went well. */
   readonly dir: string;
@@ -35,7 +35,7 @@ export interface ClusterLife {
   readonly tell: (line: string) => void;
 }
 
-export interface LifeResult {
+export interface ClusterResult {
   readonly acknowledged: number;
   readonly episodes: readonly string[];
   readonly order: OrderCheck["counts"];
@@ -44,7 +44,7 @@ export interface LifeResult {
 }
 
 const regions = ["east", "east", "east", "west", "west"];
-const episodesOfLife = 16;
+const episodesOfCluster = 16;
 const weights: Record<Episode, number> = {
   writes: 1,
   crash: 2,
@@ -59,8 +59,8 @@ const weights: Record<Episode, number> = {
   reseed: 1,
 };
 
-export async function runLife(life: ClusterLife): Promise<LifeResult> {
-  const { seed, dir, tell } = life;
+export async function runCluster(run: ClusterRun): Promise<ClusterResult> {
+  const { seed, dir, tell } = run;
   const draw = new Draw(createRng(seed));
   const [signed, small] = [draw.chance(50), draw.chance(60)];
   const release = draw.chance(50) ? null : lastRelease;
@@ -70,7 +70,7 @@ export async function runLife(life: ClusterLife): Promise<LifeResult> {
   // Nodes whose windows differ pause after each, and a release has the usual one.
   const { snapshotWindowBytes } = release === null ? drawThresholds(rng) : usualThresholds;
   const env = (): NodeJS.ProcessEnv => ({
-    [marksVariable]: life.marks,
+    [marksVariable]: run.marks,
     [thresholdsVariable]: JSON.stringify(
       small ? { ...drawThresholds(rng), snapshotWindowBytes } : {},
     ),
@@ -82,14 +82,14 @@ export async function runLife(life: ClusterLife): Promise<LifeResult> {
   const lots = Object.entries(weights).flatMap(([name, n]) =>
     Array<Episode>(n).fill(name as Episode),
   );
-  const planned = life.episodes ?? Array.from({ length: episodesOfLife }, () => draw.one(lots));
+  const planned = run.episodes ?? Array.from({ length: episodesOfCluster }, () => draw.one(lots));
   const done: string[] = [];
   let wrong: string | null = null;
   try {
     if (await begin(stage, release)) done.push(`upgrade from ${release}`);
     let agreed: AgreedLoad | null = await beginAgreement(fleet, seed);
     for (const episode of planned) {
-      if (performance.now() > life.untilMs) break;
+      if (performance.now() > run.untilMs) break;
       tell(episode);
       // A reseed makes the group void.
       if (episode === "reseed") agreed = null;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeMarks } from "../../../runtime/base/process/marks.ts";
 import { whyNoNamespaces } from "../../support/chaos/namespaces.ts";
-import { runLife } from "../nemesis/nemesis.ts";
+import { runCluster } from "../nemesis/nemesis.ts";
 import type { OrderCheck } from "../order/order-check.ts";
 import { scriptOptions, wrongUse } from "../../script-options.ts";
 import { runSoak, type SoakNetwork } from "./soak.ts";
@@ -75,16 +75,22 @@ async function features(): Promise<boolean> {
   let acknowledged = 0;
   for (let i = 0; performance.now() < untilMs; i++) {
     const own = i === 0 ? seed : `${seed}.${i}`;
-    const life = await runLife({ seed: own, dir: join(dir, `cluster-${i}`), untilMs, marks, tell });
-    if (life.wrong !== null) {
+    const result = await runCluster({
+      seed: own,
+      dir: join(dir, `cluster-${i}`),
+      untilMs,
+      marks,
+      tell,
+    });
+    if (result.wrong !== null) {
       say(
-        `✗ ${life.wrong}\n  the same cluster again: npm run soak -- --only features --minutes 15 --seed ${own}`,
+        `✗ ${result.wrong}\n  the same cluster again: npm run soak -- --only features --minutes 15 --seed ${own}`,
       );
       return false;
     }
-    tell(orderText(life.order));
-    episodes.push(...life.episodes);
-    acknowledged += life.acknowledged;
+    tell(orderText(result.order));
+    episodes.push(...result.episodes);
+    acknowledged += result.acknowledged;
   }
   const counts = [...Map.groupBy(episodes, String)].map(([name, all]) => `${all.length} × ${name}`);
   say(`${acknowledged} transactions acknowledged; ${counts.join(", ")}`);

@@ -64,7 +64,7 @@ export function stepsOf(store: Store): number {
   return local + remote;
 }
 
-/** Many small rows, some large ones, deletes and new lives; every step changes something. */
+/** Many small rows, some large ones, deletes and new generations; every step changes something. */
 function opsOf(step: number): Op[] {
   const row = (i: number) => (Math.imul(step * 31 + i, 0x9e3779b1) >>> 8) % 50;
   const ops: Op[] = [["upsert", "kv", { k: `k${row(0)}`, v: `v${step}`, n: step }]];

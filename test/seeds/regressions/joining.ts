@@ -16,7 +16,7 @@ export const joining: readonly Regression[] = [
     title: "LN07: a founder that yields to a forgotten member waits for its data",
     mutant: {
       name: "life-yields-and-founds-again",
-      file: "core/life/life-cycle.ts",
+      file: "core/life-cycle/life-cycle.ts",
       find: " && !back.includes(one)",
       replace: "",
     },
@@ -31,7 +31,7 @@ export const joining: readonly Regression[] = [
     title: "RD06: a member's report of the shared tables does not stand for its region's",
     mutant: {
       name: "life-shared-report-stands-for-region",
-      file: "core/life/arrival.ts",
+      file: "core/life-cycle/arrival.ts",
       find: "peerHoldings.reports.get(peer)?.isRegional === false",
       replace: "peerHoldings.reports.has(peer)",
     },
@@ -41,7 +41,7 @@ export const joining: readonly Regression[] = [
     title: "RD06: a new node waits for a member of its region of which it has only been told",
     mutant: {
       name: "life-ignores-recalled-region",
-      file: "core/life/arrival.ts",
+      file: "core/life-cycle/arrival.ts",
       find: "[...members, ...unlisted]",
       replace: "members",
     },
@@ -67,7 +67,7 @@ export const joining: readonly Regression[] = [
     title: "RD13: a new node waits for a member that its peer still takes for alive",
     mutant: {
       name: "life-running-members-are-not-named",
-      file: "core/life/known-members.ts",
+      file: "core/life-cycle/known-members.ts",
       find: "[membership.identity, ...members.others().filter(isRunning)]",
       replace: "[membership.identity]",
     },
@@ -77,7 +77,7 @@ export const joining: readonly Regression[] = [
     title: "RD13: a node passes on the absent members of which it has only heard",
     mutant: {
       name: "life-hearsay-is-not-passed-on",
-      file: "core/life/known-members.ts",
+      file: "core/life-cycle/known-members.ts",
       find: "members.absent(nowMs)",
       replace: "members.absent(nowMs).filter(({ address }) => membership.memberOf(address))",
     },
@@ -133,7 +133,7 @@ export const joining: readonly Regression[] = [
     title: "SW20: a node whose seeds are all gone joins through the peers that gave it the data",
     mutant: {
       name: "life-joins-only-through-seeds",
-      file: "core/life/life-cycle.ts",
+      file: "core/life-cycle/life-cycle.ts",
       find: "peerHoldings.reports.values().some((one) => !one.isIncomplete)",
       replace: "false",
     },

@@ -63,7 +63,7 @@ export const simulator: readonly Regression[] = [
     symptom: /is not ready after the faults/,
   },
   {
-    title: "CT25: a disk image does not bring back a life that a spent census has ended",
+    title: "CT25: a disk image does not bring back a generation that a spent census has ended",
     mutant: {
       name: "image-forgets-spent-census",
       file: "sim/store/memory-state.ts",
@@ -87,7 +87,7 @@ export const simulator: readonly Regression[] = [
     mutant: {
       name: "host-contacts-count-as-seeds",
       file: "sim/fleet/numbers.ts",
-      find: "contacts !== undefined && waits?.life.isComplete === true",
+      find: "contacts !== undefined && waits?.lifeCycle.isComplete === true",
       replace: "false",
     },
     symptom: /gives no sequence number/,

@@ -71,7 +71,7 @@ export function fakeNode(n: number, parts: object): SimNode {
     nodeId: String(n).repeat(32) as NodeId,
     epoch: 100 + n,
     live: true,
-    life: "running",
+    runState: "running",
     blocked: false,
     store: null,
     replica: null,

@@ -109,13 +109,13 @@ export class RowBuilder {
     const wrong = changes.findIndex((change) => !isChange(change));
     if (wrong >= 0) return `change ${wrong} is not [table, key, length, cells]`;
     if (census !== undefined && !isCensus(census)) return "census is not {versions, survivors}";
-    if (census !== undefined) this.#endLives(version, census);
+    if (census !== undefined) this.#endGenerations(version, census);
     for (const [i, change] of (changes as Change[]).entries()) this.#write(version, i, change);
     return null;
   }
 
-  /** A census counts as a delete of each life so far that it ends (CT25). */
-  #endLives(version: number, { versions, survivors }: Census): void {
+  /** A census counts as a delete of each generation so far that it ends (CT25). */
+  #endGenerations(version: number, { versions, survivors }: Census): void {
     const inserters = [...this.#slotOf.keys()];
     const done = new Set(
       survivors.map(([name, key, length, , by]) => JSON.stringify([name, key, length, by])),
@@ -128,9 +128,9 @@ export class RowBuilder {
         continue;
       const { name } = this.#tables[this.#rowTable.at(row)] as TableBuilder;
       const key = JSON.parse(this.#rowKey[row] as string) as unknown[];
-      const life = JSON.stringify([name, key, length, by]);
-      if (!done.has(life)) this.#write(version, -1, [name, key, length + 1, [], by]);
-      done.add(life);
+      const generation = JSON.stringify([name, key, length, by]);
+      if (!done.has(generation)) this.#write(version, -1, [name, key, length + 1, [], by]);
+      done.add(generation);
     }
   }
 

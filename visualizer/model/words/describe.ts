@@ -284,11 +284,11 @@ function commitFields(trace: Trace, i: number, rows = new RowReader(trace)): Fie
 function changeField(change: unknown, rows: RowReader): Field {
   const [table, key, length, cells, inserter] = change as TraceChange;
   const name = `${table}[${key.map(formatValue).join(", ")}]`;
-  const life =
+  const generation =
     inserter === undefined
       ? `causal length ${length}`
-      : `a life begun by ${actorName(rows.trace, inserter)}`;
-  if (length % 2 === 0) return { name, value: `deleted (${life})`, mono: true };
+      : `a generation begun by ${actorName(rows.trace, inserter)}`;
+  if (length % 2 === 0) return { name, value: `deleted (${generation})`, mono: true };
   const text = (column: string, tagged: unknown): string => {
     const policy = rows.policies.custom(table, column);
     const read = policy === undefined ? null : untagValue(tagged);
@@ -297,7 +297,7 @@ function changeField(change: unknown, rows: RowReader): Field {
   const written = cells.map(([column, value]) => `${column} = ${text(column, value)}`).join("\n");
   return {
     name,
-    value: written === "" ? `inserted (${life})` : written,
+    value: written === "" ? `inserted (${generation})` : written,
     mono: true,
   };
 }

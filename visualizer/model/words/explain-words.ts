@@ -25,7 +25,7 @@ export function whyShown(
   if (state.cells[question.column]?.siblings !== undefined)
     return whyJoined(reader.customPolicy(question.row, question.column) ?? "", candidates, who);
   if (state.lengths.size === 0) sentences.push(`${who} has not received any write of this row.`);
-  else if (!state.alive && winner?.life != null)
+  else if (!state.alive && winner?.generation != null)
     sentences.push(
       `${who} has deleted the row: every insert of it has been ended, last by ${winner.name}. A delete ` +
         "ends the inserts that its actor has seen, and wins over every update made to them.",
@@ -107,49 +107,53 @@ function whyWins(
       `The column keeps the ${policy === "max" ? "largest" : "smallest"} value, so ` +
         `${lesser.name} (${lesser.value}) loses regardless of its stamp.`,
     );
-  const old = candidates.filter(({ verdict }) => verdict === "older life" || verdict === "undone");
-  if (old.length > 0 && [winner, ...old].some(({ life }) => life !== null))
+  const old = candidates.filter(
+    ({ verdict }) => verdict === "older generation" || verdict === "undone",
+  );
+  if (old.length > 0 && [winner, ...old].some(({ generation }) => generation !== null))
     sentences.push(whySurvives(old, winner));
   else if (old.length > 0)
     sentences.push(
-      `The row was deleted and inserted again, so its causal length is ${winner.causalLength}: ${lifeSentence(old, winner)}`,
+      `The row was deleted and inserted again, so its causal length is ${winner.causalLength}: ${generationSentence(old, winner)}`,
     );
   return sentences;
 }
 
-/** Explains the existence of the row itself, by its lives. */
+/** Explains the existence of the row itself, by its generations. */
 function whyThere(winner: Candidate, candidates: readonly Candidate[], who: string): string[] {
-  const old = candidates.filter(({ verdict }) => verdict === "older life" || verdict === "undone");
-  if (candidates.some((one) => one.life !== null && one.verdict !== "not received")) {
+  const old = candidates.filter(
+    ({ verdict }) => verdict === "older generation" || verdict === "undone",
+  );
+  if (candidates.some((one) => one.generation !== null && one.verdict !== "not received")) {
     const alive = candidates.filter(
       ({ verdict }) => verdict === "wins" || verdict === "older stamp",
     );
-    const inserts = [...new Set(alive.map((one) => one.life ?? "an earlier write"))];
+    const inserts = [...new Set(alive.map((one) => one.generation ?? "an earlier write"))];
     const by = `inserted by ${new Intl.ListFormat("en").format(inserts)}`;
     const merged = inserts.length > 1 ? ", which merge column by column" : "";
     const sentence = `${who} has the row, ${by}${merged}; last written by ${winner.name}.`;
     return old.length === 0 ? [sentence] : [sentence, whySurvives(old, winner)];
   }
-  const life = (winner.causalLength + 1) / 2;
+  const generation = (winner.causalLength + 1) / 2;
   const sentence =
-    `${who} has the row, inserted for the ${life === 1 ? "first" : formatOrdinal(life)} time ` +
+    `${who} has the row, inserted for the ${generation === 1 ? "first" : formatOrdinal(generation)} time ` +
     `(causal length ${winner.causalLength}); last written by ${winner.name}.`;
   if (old.length === 0) return [sentence];
-  return [sentence, `It was deleted and inserted again: ${lifeSentence(old, winner)}`];
+  return [sentence, `It was deleted and inserted again: ${generationSentence(old, winner)}`];
 }
 
-/** Why a life counts although other lives of its key have ended. */
+/** Why a generation counts although other generations of its key have ended. */
 function whySurvives(old: readonly Candidate[], winner: Candidate): string {
-  const insert = winner.life === null ? "this insert" : `the insert ${winner.life}`;
+  const insert = winner.generation === null ? "this insert" : `the insert ${winner.generation}`;
   const count =
     old.length === 1
-      ? "one write of an ended life no longer counts"
-      : `${old.length} writes of ended lives no longer count`;
+      ? "one write of an ended generation no longer counts"
+      : `${old.length} writes of ended generations no longer count`;
   const late = old.some((one) => later(one, winner)) ? ", although one has a later stamp" : "";
   return `A delete ends only the inserts that its actor has seen, and none here has seen ${insert}. The ${count}${late}.`;
 }
 
-function lifeSentence(old: readonly Candidate[], winner: Candidate): string {
+function generationSentence(old: readonly Candidate[], winner: Candidate): string {
   const count = old.length === 1 ? "the one write" : `the ${old.length} writes`;
   const late = old.some((one) => later(one, winner));
   return `${count} from before the delete no longer count${old.length === 1 ? "s" : ""}${late ? ", although one of them has a later stamp" : ""}.`;

@@ -1,5 +1,5 @@
 /**
- * Why a cell shows what it shows: every write that ever competed for it, with its life, stamp
+ * Why a cell shows what it shows: every write that ever competed for it, with its generation, stamp
  * and actor, and the rule by which each of them won or lost (`core/SPEC.md`, CR).
  */
 import type { MergePolicy } from "../../../core/crdt/schema.ts";
@@ -10,7 +10,7 @@ import { type HeldIndex, heldSince, holds } from "../held.ts";
 import { isMeantFor } from "../regions.ts";
 import {
   type CellState,
-  inSameLife,
+  inSameGeneration,
   type Lengths,
   living,
   type RowReader,
@@ -25,15 +25,15 @@ export type Verdict =
   | "wins"
   /** An addition to a counter: all additions count. Or a sibling under a custom policy. */
   | "counts"
-  /** Written in a life that has ended. */
-  | "older life"
-  /** In a living life (and, under `max` or `min`, of the same value), but with a smaller stamp or, on a tie, actor id. */
+  /** Written in a generation that has ended. */
+  | "older generation"
+  /** In a living generation (and, under `max` or `min`, of the same value), but with a smaller stamp or, on a tie, actor id. */
   | "older stamp"
-  /** In a living life, but a value that loses under `max` or `min`. */
+  /** In a living generation, but a value that loses under `max` or `min`. */
   | "lesser value"
   /** Its actor added again later; that total includes it. Or a sibling includes it. */
   | "included"
-  /** A delete of a row that has another life now. */
+  /** A delete of a row that has another generation now. */
   | "undone"
   /** Not here yet. */
   | "not received";
@@ -45,8 +45,8 @@ export interface Candidate {
   /** "n2:17": the actor's version. */
   readonly name: string;
   readonly causalLength: number;
-  /** "n2:5": the insert that began the life that it writes or ends. Null in the common slot (CR36). */
-  readonly life: string | null;
+  /** "n2:5": the insert that began the generation that it writes or ends. Null in the common slot (CR36). */
+  readonly generation: string | null;
   readonly ms: number;
   readonly counter: number;
   readonly actor: string;
@@ -119,14 +119,14 @@ const strength: Readonly<Record<Verdict, number>> = {
   "lesser value": 3,
   "older stamp": 4,
   undone: 5,
-  "older life": 6,
+  "older generation": 6,
   "not received": 7,
 };
 
 function byStrength(a: Candidate, b: Candidate): number {
   return (
     strength[a.verdict] - strength[b.verdict] ||
-    (a.life === null && b.life === null ? b.causalLength - a.causalLength : 0) ||
+    (a.generation === null && b.generation === null ? b.causalLength - a.causalLength : 0) ||
     b.ms - a.ms ||
     b.counter - a.counter ||
     (a.actor < b.actor ? 1 : -1)
@@ -160,7 +160,7 @@ function candidatesOf(
       ...describe(trace, version),
       write: w,
       causalLength: length,
-      life: lifeName(trace, row, w),
+      generation: generationName(trace, row, w),
       value: valueText(reader, held, { row, column, write: w }),
       verdict: verdictOf(reader, w, policy, vision, state, {
         row,
@@ -193,17 +193,18 @@ function describe(
   };
 }
 
-/** An actor's tombstone for its own lives is above them all, so the life is the last one below it. */
-function lifeName(trace: Trace, row: number, write: number): string | null {
+/** An actor's tombstone for its own generations is above them all, so the generation is the last one below it. */
+function generationName(trace: Trace, row: number, write: number): string | null {
   const { writeStart, writeLength, writeSlot, inserters } = trace.rows;
   const [slot, length] = [writeSlot[write] as number, writeLength[write] as number];
   if (slot === 0) return null;
-  let life = length % 2 === 1 ? length : 0;
-  for (let w = writeStart[row] as number; life !== length && w < write; w++) {
+  let generation = length % 2 === 1 ? length : 0;
+  for (let w = writeStart[row] as number; generation !== length && w < write; w++) {
     const other = writeLength[w] as number;
-    if (writeSlot[w] === slot && other % 2 === 1 && other < length) life = Math.max(life, other);
+    if (writeSlot[w] === slot && other % 2 === 1 && other < length)
+      generation = Math.max(generation, other);
   }
-  return `${actorName(trace, inserters[slot] as string)}:${life === 0 ? "?" : (life + 1) / 2}`;
+  return `${actorName(trace, inserters[slot] as string)}:${generation === 0 ? "?" : (generation + 1) / 2}`;
 }
 
 interface WrittenCell {
@@ -217,7 +218,7 @@ function valueText(reader: RowReader, held: HeldIndex, cell: WrittenCell): strin
   if ((reader.trace.rows.writeLength[write] as number) % 2 === 0) return "deleted";
   if (column < 0 || !reader.writes(write, column)) {
     const written = reader.columnsOf(cell.row, write);
-    return written.length === 0 || beginsLife(reader.trace, held, cell)
+    return written.length === 0 || beginsGeneration(reader.trace, held, cell)
       ? "row inserted"
       : `${written.join(", ")} updated`;
   }
@@ -227,8 +228,8 @@ function valueText(reader: RowReader, held: HeldIndex, cell: WrittenCell): strin
   return signed(formatValue(added));
 }
 
-/** Detects an insert. A named life tells its version; in the common slot, the actor held no other write of the life. */
-function beginsLife(trace: Trace, held: HeldIndex, { row, write }: WrittenCell): boolean {
+/** Detects an insert. A named generation tells its version; in the common slot, the actor held no other write of the generation. */
+function beginsGeneration(trace: Trace, held: HeldIndex, { row, write }: WrittenCell): boolean {
   const { writeStart, writeVersion, writeLength, writeSlot, cellStart, tables, table } = trace.rows;
   if (writeSlot[write] !== 0) {
     const version = writeVersion[write] as number;
@@ -246,7 +247,7 @@ function beginsLife(trace: Trace, held: HeldIndex, { row, write }: WrittenCell):
   for (let other = writeStart[row] as number; other < (writeStart[row + 1] as number); other++)
     if (
       other !== write &&
-      inSameLife(trace, other, write) &&
+      inSameGeneration(trace, other, write) &&
       holds(since, writeVersion[other] as number, commit)
     )
       return false;
@@ -275,7 +276,7 @@ function verdictOf(
   // In a deleted row, the tombstones compete.
   const current = alive ? living(lengths) : lengths;
   if (!reader.isAt(w, current))
-    return (writeLength[w] as number) % 2 === 0 ? "undone" : "older life";
+    return (writeLength[w] as number) % 2 === 0 ? "undone" : "older generation";
   if (siblings !== undefined) return siblings.includes(w) ? "counts" : "included";
   if (w === winner) return "wins";
   if (column < 0 || !alive)

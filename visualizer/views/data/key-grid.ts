@@ -221,7 +221,9 @@ function apartText(
     const differing = rows.differingColumns(row, vision, references[k] as Vision);
     if (rows.readsSame(row, vision, references[k] as Vision))
       remarks.add(
-        differing === null ? "only its lives, not its values" : "only its stamps, not its values",
+        differing === null
+          ? "only its generations, not its values"
+          : "only its stamps, not its values",
       );
     else if (differing === null) remarks.add("the whole row");
     else for (const column of differing) apart.add(column);

@@ -88,7 +88,7 @@ function marksIn(
     before[n] = trace.t[i] as number;
     marks.get(sort)?.push(i);
   };
-  const { markEvents, lifeEvents, module } = index;
+  const { markEvents, startAndStopEvents, module } = index;
   // A call or a version from before the window is seen while it waits.
   for (const [call, answer] of module.otherEnd)
     if (trace.kind[call] === Kind.call && call < first && answer >= first) take(call, 0);
@@ -98,6 +98,6 @@ function marksIn(
   const stride = Math.max(1, Math.ceil((end - start) / maxLooked));
   for (let at = start; at < end; at += stride) take(markEvents[at] as number, cullUs);
   for (const i of module.notes) if (i >= first && i < last) take(i, cullUs);
-  for (const i of lifeEvents) if (i >= first && i < last) take(i, 0);
+  for (const i of startAndStopEvents) if (i >= first && i < last) take(i, 0);
   return marks;
 }

@@ -123,7 +123,7 @@ export function markSigns(palette: Palette): ReadonlyMap<Sort, LegendItem> {
     ["cleared", ["verdict ends", (ctx) => drawVerdict(ctx, "cleared", 0, 0, palette)]],
     ["call", ["call until its answer", fillSign(soft, (ctx) => callShape(ctx, -8, 8, 0))]],
     ["failure", ["failed", strokeSign(drop, (ctx) => failureShape(ctx, 0, 0))]],
-    ["life", ["starts", (ctx) => drawLife(ctx, Kind.restart, 0, 0, palette)]],
+    ["life", ["starts", (ctx) => drawStartOrStop(ctx, Kind.restart, 0, 0, palette)]],
     ["note", ["note", fillSign(ink, (ctx) => noteShape(ctx, 0, 0))]],
   ]);
 }
@@ -287,7 +287,7 @@ function drawSort(
       ctx.stroke();
       break;
     case "life":
-      for (const i of events) drawLife(ctx, trace.kind[i] as number, ...place(i), palette);
+      for (const i of events) drawStartOrStop(ctx, trace.kind[i] as number, ...place(i), palette);
       break;
     case "violation":
       for (const i of events) drawViolation(ctx, ...place(i), palette);
@@ -336,7 +336,7 @@ function drawShapes(
   }
 }
 
-function drawLife(ctx: Ctx, kind: number, x: number, y: number, palette: Palette): void {
+function drawStartOrStop(ctx: Ctx, kind: number, x: number, y: number, palette: Palette): void {
   ctx.lineWidth = 2;
   const gone = kind === Kind.crash || kind === Kind.pause || kind === Kind.leave;
   ctx.strokeStyle = kind === Kind.crash ? palette.drop : palette.copper;

@@ -7,7 +7,7 @@ import type { LockMessage } from "../../../../core/wire/lock-messages.ts";
 import type { Head } from "../../../../core/wire/turn-messages.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 import { SystemRng } from "../../../base/process/random.ts";
-import type { LifeHost } from "./peers/life-host.ts";
+import type { LifeCycleHost } from "./peers/life-cycle-host.ts";
 import { ViewForLocks } from "./peers/previous-release.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { MainThread } from "../net-messages.ts";
@@ -26,12 +26,12 @@ export class LockHost {
 
   constructor(
     host: ReplicaHost,
-    { life }: LifeHost,
+    { lifeCycle }: LifeCycleHost,
     majority: Reach,
     main: MainThread,
     send: (to: Address, message: LockMessage) => void,
   ) {
-    const view = new ViewForLocks(host.replica, life);
+    const view = new ViewForLocks(host.replica, lifeCycle);
     this.#machine = new Locks(view, majority, new SystemRng(), performance.now());
     this.#host = host;
     this.#main = main;

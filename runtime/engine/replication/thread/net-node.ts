@@ -15,7 +15,7 @@ import type { StoreAnswer } from "../../writer/messages.ts";
 import { type Opened, StoreClient } from "../../writer/client/store-client.ts";
 import { LoadReports } from "./monitoring/load-reports.ts";
 import { SnapshotExchange } from "./snapshots/exchange.ts";
-import { LifeHost } from "./peers/life-host.ts";
+import { LifeCycleHost } from "./peers/life-cycle-host.ts";
 import type { MainThread, NetCommand, NetFailure, NetOptions, NetReport } from "../net-messages.ts";
 import { NetRequests, type NodeParts } from "./net-requests.ts";
 import { makeSigning } from "./signatures/net-signing.ts";
@@ -109,7 +109,7 @@ export class NetNode {
       store: null,
       host: null,
       transport: null,
-      lifeHost: null,
+      lifeCycleHost: null,
       sealing: null,
       admitsPeers: options.admitsPeers,
     };
@@ -155,7 +155,7 @@ export class NetNode {
         tls,
         excluded: (why) => {
           void this.#main.call("excluded", why);
-          this.#parts.lifeHost?.memberChanged();
+          this.#parts.lifeCycleHost?.memberChanged();
         },
         save: this.#main.method("decreed"),
       });
@@ -234,7 +234,7 @@ export class NetNode {
     const started = { ...names, schema, schemaGrew, freshAuthor, region };
     this.#reports.send({ type: "started", ...started });
     this.#members.report(address);
-    this.#parts.lifeHost = new LifeHost({
+    this.#parts.lifeCycleHost = new LifeCycleHost({
       net: this.#options,
       self: address,
       admission: this.#admission,
@@ -249,9 +249,9 @@ export class NetNode {
       host: this.#parts.host,
       reports: this.#reports,
     });
-    this.#requests.start(this.#parts.host, this.#parts.lifeHost, this.#main);
-    await this.#parts.lifeHost.start();
-    this.#requests.ranges.view = (away) => this.#parts.lifeHost?.view(away) ?? null;
+    this.#requests.start(this.#parts.host, this.#parts.lifeCycleHost, this.#main);
+    await this.#parts.lifeCycleHost.start();
+    this.#requests.ranges.view = (away) => this.#parts.lifeCycleHost?.view(away) ?? null;
     this.#upkeep.start();
   }
 
@@ -480,7 +480,7 @@ export class NetNode {
     this.#members.notice(notice);
     switch (notice.type) {
       case "member":
-        this.#parts.lifeHost?.memberChanged();
+        this.#parts.lifeCycleHost?.memberChanged();
         this.#requests.membersChanged();
         break;
       case "tooOld":
@@ -532,7 +532,7 @@ export class NetNode {
     this.#upkeep.stop();
     await this.#snapshots.close();
     await this.#requests.ranges.leave();
-    await this.#parts.lifeHost?.stop();
+    await this.#parts.lifeCycleHost?.stop();
     await this.#leave(graceMs, isForGood);
     const { store, host, transport } = this.#parts;
     await store?.close(storeGraceMs);

@@ -16,8 +16,8 @@ import type {
   StoreInfo,
 } from "../../writer/messages.ts";
 import type { StoreClient, WriterState } from "../../writer/client/store-client.ts";
-import type { HandedOver } from "../../../../core/life/departure.ts";
-import type { LifeHost } from "./peers/life-host.ts";
+import type { HandedOver } from "../../../../core/life-cycle/departure.ts";
+import type { LifeCycleHost } from "./peers/life-cycle-host.ts";
 import type { WaitResult } from "../../../../core/wait/port.ts";
 import { decodeHost, type HostMessage } from "../../../../core/wire/host-messages.ts";
 import type { SnapshotExchange } from "./snapshots/exchange.ts";
@@ -79,7 +79,7 @@ export interface NodeParts {
   store: StoreClient | null;
   host: ReplicaHost | null;
   transport: Transport | null;
-  lifeHost: LifeHost | null;
+  lifeCycleHost: LifeCycleHost | null;
   /** Null if versions are not signed. */
   sealing: Signing | null;
   /** Absent if versions are not signed. */
@@ -151,15 +151,15 @@ export class NetRequests {
     return this.#parts.sealing?.hasName(name) ?? false;
   }
 
-  start(host: ReplicaHost, lifeHost: LifeHost, main: MainThread): void {
+  start(host: ReplicaHost, lifeCycleHost: LifeCycleHost, main: MainThread): void {
     assert(this.#waits === null, "the network thread starts one replica");
-    this.#turn = new TurnHost(host, lifeHost, main, (to, message) =>
+    this.#turn = new TurnHost(host, lifeCycleHost, main, (to, message) =>
       this.#send(to, { kind: "turn", message }),
     );
     const majority = this.#turn.reach;
     this.#waits = new WaitDriver({
       replica: host.replica,
-      join: lifeHost.life,
+      join: lifeCycleHost.lifeCycle,
       majority,
       isQuarantined: (actor, from, to) => this.quarantined.hasAny(actor, from, to),
       rng: new SystemRng(),
@@ -171,7 +171,7 @@ export class NetRequests {
     this.#majorityWatch = new MajorityWatch(majority, (lostForMs) =>
       this.#parts.reports.send({ type: "majority", lostForMs }),
     );
-    this.#locks = new LockHost(host, lifeHost, majority, main, (to, message) =>
+    this.#locks = new LockHost(host, lifeCycleHost, majority, main, (to, message) =>
       this.#send(to, { kind: "locks", message }),
     );
     this.#poll = new MemberPoll({
@@ -260,12 +260,12 @@ export class NetRequests {
     // The store reports its last commits before it answers.
     this.#info = null;
     await this.#storeInfo();
-    return (await this.#parts.lifeHost?.handOver()) ?? { unconfirmed: 0, abandoned: 0 };
+    return (await this.#parts.lifeCycleHost?.handOver()) ?? { unconfirmed: 0, abandoned: 0 };
   }
 
   /** Goes on after a hand-over. */
   stay(): void {
-    this.#parts.lifeHost?.stay();
+    this.#parts.lifeCycleHost?.stay();
   }
 
   /** The peer's statements for replicated tables and their UNIQUE indexes; null if it does not answer. */
@@ -429,7 +429,7 @@ export class NetRequests {
           sequence_reserve_low: Number(info.reserve.isLow),
           sequence_voters_away: info.reserve.away.length,
         }),
-        unshared_versions: this.#parts.lifeHost?.life.unsharedVersions ?? 0,
+        unshared_versions: this.#parts.lifeCycleHost?.lifeCycle.unsharedVersions ?? 0,
         version_waits: this.#waits?.machine.forVersions ?? 0,
         peer_waits: this.#waits?.machine.forPeers ?? 0,
       },
@@ -552,11 +552,15 @@ export class NetRequests {
         ({ address }) => address,
       ),
     );
-    const life = this.#parts.lifeHost?.life;
-    const isAlone = life?.isComplete === false || host.replica.membership.joining;
+    const lifeCycle = this.#parts.lifeCycleHost?.lifeCycle;
+    const isAlone = lifeCycle?.isComplete === false || host.replica.membership.joining;
     const awaited =
-      life && isAlone
-        ? [...life.bootstrapNodes.others, ...life.join.bootstrapNodes, ...life.awaited]
+      lifeCycle && isAlone
+        ? [
+            ...lifeCycle.bootstrapNodes.others,
+            ...lifeCycle.join.bootstrapNodes,
+            ...lifeCycle.awaited,
+          ]
         : [];
     if (named.length === 0 && awaited.includes(wanted as Address)) absent.add(wanted as Address);
     const isNews = absent.values().some((address) => !host.replica.members.hasEnded(address));

@@ -35,7 +35,7 @@ export function transportEvents(options: TransportEventsOptions): TransportEvent
       const isAdmitted = admission.admit(from, greeting);
       if (!isAdmitted) return false;
       parts.decrees?.met(from);
-      parts.lifeHost?.admitted(from);
+      parts.lifeCycleHost?.admitted(from);
       return true;
     },
     hears: (peer) => admission.lineage?.hears(peer) === true,
@@ -54,15 +54,15 @@ export function transportEvents(options: TransportEventsOptions): TransportEvent
       admission.refused(why, to);
       const alone = (parts.host?.replica.membership.size ?? 1) === 1;
       unreached.note(performance.now(), to, why, cause, alone);
-      parts.lifeHost?.unreached(to, why, cause);
+      parts.lifeCycleHost?.unreached(to, why, cause);
       if (channel !== "host") parts.host?.handle({ type: "unreachable", to, plane: channel });
     },
     refused: (to, why, cause) => {
       admission.refused(why, to);
       unreached.note(performance.now(), to, why, cause, false);
-      parts.lifeHost?.unreached(to, why, cause);
+      parts.lifeCycleHost?.unreached(to, why, cause);
     },
-    metOtherCluster: (from, id) => parts.lifeHost?.metOtherCluster(from, id),
+    metOtherCluster: (from, id) => parts.lifeCycleHost?.metOtherCluster(from, id),
     rtt: (peer, rttMs) => {
       members.measured(peer, rttMs);
       parts.host?.handle({ type: "rtt", peer, rttMs });

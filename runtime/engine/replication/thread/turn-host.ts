@@ -4,7 +4,7 @@ import { Turn, turnTickMs } from "../../../../core/turn/turn.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { Address } from "../../../../core/base/ids.ts";
 import type { TurnMessage } from "../../../../core/wire/turn-messages.ts";
-import type { LifeHost } from "./peers/life-host.ts";
+import type { LifeCycleHost } from "./peers/life-cycle-host.ts";
 import type { KnownPeers } from "./peers/known-peers.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 import { Reach } from "../../../../core/turn/reach.ts";
@@ -27,11 +27,11 @@ export class TurnHost {
 
   constructor(
     host: ReplicaHost,
-    { life, known }: LifeHost,
+    { lifeCycle, known }: LifeCycleHost,
     main: MainThread,
     send: (to: Address, message: TurnMessage) => void,
   ) {
-    const view = new ReplicaView(host.replica, life);
+    const view = new ReplicaView(host.replica, lifeCycle);
     this.#machine = new Turn(view, new SystemRng(), known.rolls);
     this.reach = new Reach(host.replica, () => this.#machine.rolls);
     this.#host = host;

@@ -6,7 +6,7 @@ import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import { chunkStride } from "../log/payload.ts";
 import { IntervalSet } from "../../../../core/base/interval-set.ts";
 import { addRow, originsOf, type Row } from "../../../../core/crdt/row.ts";
-import { livesOf, slotsOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf, slotsOf } from "../../../../core/crdt/slots.ts";
 import { valuesEqual } from "../../../../core/crdt/value.ts";
 import { StateSum } from "../../../../core/crdt/state-hash.ts";
 import { decodeChanges } from "../../../../core/wire/changes.ts";
@@ -175,14 +175,14 @@ function checkTable(
   return true;
 }
 
-/** The digest covers a row with several lives by the values in its clock, so those in the table need a check of their own. */
+/** The digest covers a row with several generations by the values in its clock, so those in the table need a check of their own. */
 function checkShown(
   engine: Engine,
   plan: TablePlan,
   all: readonly Row[],
   problems: Problem[],
 ): void {
-  const rows = all.filter((row) => row.slots !== null && livesOf(row).length > 1);
+  const rows = all.filter((row) => row.slots !== null && generationsOf(row).length > 1);
   const stored = engine.rows(plan).read(rows.map(({ key }) => key));
   for (const [i, { key, values }] of rows.entries()) {
     const isRight = stored[i]?.values.every((value, at) => valuesEqual(value, values[at] ?? null));

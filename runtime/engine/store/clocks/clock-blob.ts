@@ -9,7 +9,7 @@
  * The common slot alone is just that. Any other row begins with a 0, the number of living slots and that of dead ones.
  * Each slot then comes after its inserter. If several are alive, the table has only what they merge to, so each is followed
  * by the values of its written cells. The slots are then preceded by runs over the columns that say whose writes the row shows,
- * and the main life comes first, so that an update need not read the others (`main-life.ts`).
+ * and the main generation comes first, so that an update need not read the others (`main-generation.ts`).
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
@@ -21,7 +21,7 @@ import type { PlainClock } from "./clock-text.ts";
 /** Columns are given by their rank in the order in which they were added. */
 export interface StoredSlot extends PlainClock {
   readonly counters: readonly StoredCounter[];
-  /** Null if the table has the values. An empty list is that of a life from before the table's first data column. */
+  /** Null if the table has the values. An empty list is that of a generation from before the table's first data column. */
   readonly values: StoredValues | null;
 }
 
@@ -34,13 +34,13 @@ export interface StoredCounter {
   readonly tallies: readonly { readonly id: number; readonly total: Value }[];
 }
 
-/** A row with several lives, of which only the main one is decoded. */
-export interface MainLife {
+/** A row with several generations, of which only the main one is decoded. */
+export interface MainGeneration {
   readonly alive: number;
   readonly dead: number;
   /** By rank, the log row of each cell that the row shows. */
   readonly shown: number[];
-  /** The main life's position among the slots. */
+  /** The main generation's position among the slots. */
   readonly at: number;
   readonly slot: StoredSlot;
   /** The other slots, encoded. */
@@ -54,7 +54,7 @@ const [ownValue, valueAsBefore, valueInTable] = [0, 1, 2];
 
 /**
  * Stands for the table's value, until `takeValues` puts that in its place. It is told by its identity. Only a purge
- * writes it, from layout 11 on, and then for a column of all lives.
+ * writes it, from layout 11 on, and then for a column of all generations.
  */
 export const inTable: Value = new Uint8Array(0);
 
@@ -73,12 +73,12 @@ export function countSlots(blob: Uint8Array): { readonly alive: number; readonly
 /** @param main null unless several slots are alive */
 export function clockBlob(
   slots: readonly StoredSlot[],
-  main: Pick<MainLife, "shown" | "at"> | null,
+  main: Pick<MainGeneration, "shown" | "at"> | null,
 ): Uint8Array {
   const alive = slots.filter(isAliveSlot).length;
   const dead = slots.length - alive;
   writer.reset();
-  assert(alive > 1 === (main !== null), "a row with several lives has a main one");
+  assert(alive > 1 === (main !== null), "a row with several generations has a main one");
   if (main !== null) {
     const { shown, at } = main;
     writeHead({ alive, dead, shown, at, slot: slots[at] as StoredSlot });
@@ -91,18 +91,18 @@ export function clockBlob(
 }
 
 /**
- * Leaves to the table the values that all of a row's lives share.
+ * Leaves to the table the values that all of a row's generations share.
  * @param ranks the columns that show the latest write
  * @returns null if there are none to leave out
  */
 export function withoutSharedValues(blob: Uint8Array, ranks: readonly number[]): Uint8Array | null {
-  const main = readMainLife(blob);
+  const main = readMainGeneration(blob);
   if (main === null || main.slot.values?.includes(inTable) === true) return null;
   const slots = readClockBlob(blob);
-  const lives = slots.filter(isAliveSlot);
+  const generations = slots.filter(isAliveSlot);
   const shared = ranks.filter((rank) => {
     const value = main.slot.values?.[rank];
-    return lives.every(({ values }) => {
+    return generations.every(({ values }) => {
       const own = values?.[rank];
       return own !== undefined && value !== undefined && valuesEqual(own, value);
     });
@@ -115,14 +115,14 @@ export function withoutSharedValues(blob: Uint8Array, ranks: readonly number[]):
   return clockBlob(fewer, main);
 }
 
-export function blobOfMainLife(main: MainLife): Uint8Array {
+export function blobOfMainGeneration(main: MainGeneration): Uint8Array {
   writer.reset();
   writeHead(main);
   writer.raw(main.rest);
   return writer.finish();
 }
 
-function writeHead({ alive, dead, shown, at, slot }: Omit<MainLife, "rest">): void {
+function writeHead({ alive, dead, shown, at, slot }: Omit<MainGeneration, "rest">): void {
   for (const number of [listMark, alive, dead, at]) writer.varint(number);
   writeRuns(shown);
   writeSlots([slot], true);
@@ -190,7 +190,7 @@ function writeValues({ ids, values }: StoredSlot, before: StoredSlot | undefined
 const none: never[] = [];
 
 export function readClockBlob(blob: Uint8Array): StoredSlot[] {
-  const main = readMainLife(blob);
+  const main = readMainGeneration(blob);
   if (main !== null)
     return readSlots(new Reader(main.rest), main.alive + main.dead - 1, true).toSpliced(
       main.at,
@@ -203,8 +203,8 @@ export function readClockBlob(blob: Uint8Array): StoredSlot[] {
   return readSlots(r, r.varint() + r.varint(), false);
 }
 
-/** Null unless the row has several lives. */
-export function readMainLife(blob: Uint8Array): MainLife | null {
+/** Null unless the row has several generations. */
+export function readMainGeneration(blob: Uint8Array): MainGeneration | null {
   const r = new Reader(blob);
   const alive = r.varint() === listMark ? r.varint() : 0;
   if (alive < 2) return null;

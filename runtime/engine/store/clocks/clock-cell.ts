@@ -1,29 +1,29 @@
 /**
  * A row's merge metadata, packed into the single column `c` of its clock table:
  * - an integer n > 0: log row n inserted the row, and wrote every column that the table had then (or the row itself, if
- *   the table has only key columns). `life-names.ts` says which life that is;
+ *   the table has only key columns). `generation-names.ts` says which generation that is;
  * - an integer −n: log row n deleted such a row;
  * - a text for any other row with one slot and no counters (`clock-text.ts`);
  * - a blob for the rest (`clock-blob.ts`).
  */
 import { assert } from "../../../../core/base/assert.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
-import { mainLifeOf } from "../../../../core/crdt/main-life.ts";
+import { mainGenerationOf } from "../../../../core/crdt/main-generation.ts";
 import { type Counter, counterValue } from "../../../../core/crdt/policies.ts";
 import { Row } from "../../../../core/crdt/row.ts";
-import { livesOf, setSlots, slotsOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf, setSlots, slotsOf } from "../../../../core/crdt/slots.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import type { Life } from "../../../../core/wire/changes.ts";
+import type { Generation } from "../../../../core/wire/changes.ts";
 import type { LogOrigin, Origins } from "../log/log-origin.ts";
 import {
   clockBlob,
   countSlots,
   inTable,
   isAliveSlot,
-  type MainLife,
+  type MainGeneration,
   readClockBlob,
-  readMainLife,
+  readMainGeneration,
   type StoredCounter,
   type StoredSlot,
 } from "./clock-blob.ts";
@@ -63,12 +63,12 @@ export function hasTombstone(cell: ClockCell | null): boolean {
   return cell instanceof Uint8Array ? countSlots(cell).dead > 0 : !isAlive(cell);
 }
 
-export function hasSeveralLives(cell: ClockCell): boolean {
+export function hasSeveralGenerations(cell: ClockCell): boolean {
   return cell instanceof Uint8Array && countSlots(cell).alive > 1;
 }
 
 /**
- * An SQL condition on a clock `c` that holds wherever `hasTombstone` or `hasSeveralLives` does, and passes over the usual live rows. Numbers sort
+ * An SQL condition on a clock `c` that holds wherever `hasTombstone` or `hasSeveralGenerations` does, and passes over the usual live rows. Numbers sort
  * before texts, and those before blobs. A list of slots begins with a 0.
  */
 export const mayHaveTombstoneSql = `(c < 0 OR (c >= ${mayBeDeadSql} AND c < x'01'))`;
@@ -83,13 +83,13 @@ export function countBuried(cell: ClockCell | null): number {
 /** Whether the row is alive and nobody has written data column `i`, which therefore shows its default. */
 export function isUnwritten(shape: ColumnShape, cell: ClockCell, i: number): boolean {
   if (typeof cell === "number") return cell > 0 && logIdOf(cell) <= (shape.since[i] as number);
-  const shown = mainLifeIn(cell)?.shown ?? slotsIn(shape, cell).find(isAliveSlot)?.ids;
+  const shown = mainGenerationIn(cell)?.shown ?? slotsIn(shape, cell).find(isAliveSlot)?.ids;
   return shown !== undefined && (shown[shape.slots[i] as number] ?? 0) === 0;
 }
 
-/** Null unless the row has several lives. */
-export function mainLifeIn(cell: ClockCell | null): MainLife | null {
-  return cell instanceof Uint8Array ? readMainLife(cell) : null;
+/** Null unless the row has several generations. */
+export function mainGenerationIn(cell: ClockCell | null): MainGeneration | null {
+  return cell instanceof Uint8Array ? readMainGeneration(cell) : null;
 }
 
 /** Whether the common slot was inserted a second time. */
@@ -104,9 +104,12 @@ function slotsIn(shape: ColumnShape, cell: string | Uint8Array): readonly PlainC
   return typeof cell === "string" ? [readClockText(shape, cell)] : readClockBlob(cell);
 }
 
-/** The life or tombstone of a decoded slot. */
-export function lifeIn({ whole, inserter, causalLength }: PlainClock, origins: Origins): Life {
-  if (whole !== 0) return origins.names.lifeOf(whole, origins.get(logIdOf(whole)));
+/** The generation or tombstone of a decoded slot. */
+export function generationIn(
+  { whole, inserter, causalLength }: PlainClock,
+  origins: Origins,
+): Generation {
+  if (whole !== 0) return origins.names.generationOf(whole, origins.get(logIdOf(whole)));
   return { inserter: origins.names.inserterOf(inserter), causalLength };
 }
 
@@ -118,16 +121,19 @@ export function findSlot(
   origins: Origins,
 ): { readonly causalLength: number; readonly deletedBy: number } | null {
   if (typeof cell === "number") {
-    const life = origins.names.lifeOf(cell, origins.get(logIdOf(cell)));
-    const { causalLength } = life;
-    return life.inserter === inserter ? { causalLength, deletedBy: tombstoneOf(cell) } : null;
+    const generation = origins.names.generationOf(cell, origins.get(logIdOf(cell)));
+    const { causalLength } = generation;
+    return generation.inserter === inserter ? { causalLength, deletedBy: tombstoneOf(cell) } : null;
   }
-  const main = mainLifeIn(cell)?.slot;
+  const main = mainGenerationIn(cell)?.slot;
   const isMain = main !== undefined && origins.names.inserterOf(main.inserter) === inserter;
   for (const slot of isMain ? [main] : slotsIn(shape, cell)) {
-    const life = lifeIn(slot, origins);
-    if (life.inserter !== inserter) continue;
-    return { causalLength: life.causalLength, deletedBy: isAliveSlot(slot) ? 0 : slot.sentinel };
+    const generation = generationIn(slot, origins);
+    if (generation.inserter !== inserter) continue;
+    return {
+      causalLength: generation.causalLength,
+      deletedBy: isAliveSlot(slot) ? 0 : slot.sentinel,
+    };
   }
   return null;
 }
@@ -152,9 +158,9 @@ export function unpackCell(shape: ClockShape, cell: ClockCell, row: Row, origins
 function unpackNumber(shape: ClockShape, cell: number, row: Row, origins: Origins): void {
   const { rules } = shape;
   const origin = origins.get(logIdOf(cell));
-  const life = origins.names.lifeOf(cell, origin);
-  row.inserter = life.inserter;
-  row.causalLength = life.causalLength;
+  const generation = origins.names.generationOf(cell, origin);
+  row.inserter = generation.inserter;
+  row.causalLength = generation.causalLength;
   if (cell < 0) {
     row.sentinel = origin;
     return;
@@ -173,9 +179,9 @@ function unpackNumber(shape: ClockShape, cell: number, row: Row, origins: Origin
 
 function unpackPlain(shape: ClockShape, clock: PlainClock, row: Row, origins: Origins): void {
   const { sentinel, ids } = clock;
-  const life = lifeIn(clock, origins);
-  row.inserter = life.inserter;
-  row.causalLength = life.causalLength;
+  const generation = generationIn(clock, origins);
+  row.inserter = generation.inserter;
+  row.causalLength = generation.causalLength;
   if (sentinel !== 0) row.sentinel = origins.get(sentinel);
   if (!row.alive) return;
   row.origins = shape.slots.map((rank) => {
@@ -212,18 +218,18 @@ export function unpackStored(
 
 /**
  * Fills in the values read from the table. Counters with tallies are computed from their unpacked base instead, and a row
- * with several lives has its values in its clock, except those that a purge has left to the table.
+ * with several generations has its values in its clock, except those that a purge has left to the table.
  */
 export function takeValues(row: Row, values: Value[]): void {
   if (row.slots !== null) {
-    const lives = livesOf(row);
-    if (lives.length > 1) {
-      for (const one of [row, ...lives])
+    const generations = generationsOf(row);
+    if (generations.length > 1) {
+      for (const one of [row, ...generations])
         for (let i = 0; i < one.values.length; i++)
           if (one.values[i] === inTable) one.values[i] = values[i] as Value;
       return;
     }
-    for (const life of lives) life.values = values;
+    for (const generation of generations) generation.values = values;
   }
   row.values = values;
   for (let i = 0; i < (row.counters?.length ?? 0); i++) {
@@ -236,10 +242,10 @@ export function takeValues(row: Row, values: Value[]): void {
 export function packCell(shape: ClockShape, row: Row, origins: Origins): ClockCell {
   assert(row.causalLength >= 1, "a row that was never inserted has no clock");
   if (row.slots !== null || row.counters?.some((counter) => counter !== null) === true) {
-    const [slots, lives] = [slotsOf(row), livesOf(row)];
-    const stored = slots.map((slot) => storedOf(shape, slot, lives.length > 1, origins));
-    if (lives.length < 2) return clockBlob(stored, null);
-    const at = slots.indexOf(mainLifeOf(lives) as Row);
+    const [slots, generations] = [slotsOf(row), generationsOf(row)];
+    const stored = slots.map((slot) => storedOf(shape, slot, generations.length > 1, origins));
+    if (generations.length < 2) return clockBlob(stored, null);
+    const at = slots.indexOf(mainGenerationOf(generations) as Row);
     return clockBlob(stored, { shown: idsByRank(shape, row), at });
   }
   const sentinel = row.sentinel as LogOrigin | null;
@@ -252,18 +258,18 @@ export function packCell(shape: ClockShape, row: Row, origins: Origins): ClockCe
 /** The text for a row with one slot. @param ids the log row of each column, by rank */
 export function packPlain(
   shape: ColumnShape,
-  life: Life,
+  generation: Generation,
   sentinel: number,
   ids: number[],
   origins: Origins,
 ): string {
   const { names } = origins;
   const id = ids.length > 1 ? mainWriterOf(ids) : 0;
-  const whole = id === 0 ? 0 : names.numberOf(life, origins.get(id));
-  const { causalLength } = life;
+  const whole = id === 0 ? 0 : names.numberOf(generation, origins.get(id));
+  const { causalLength } = generation;
   return clockText(shape, {
     whole,
-    inserter: names.codeOf(life.inserter),
+    inserter: names.codeOf(generation.inserter),
     causalLength,
     sentinel,
     ids,
@@ -273,7 +279,7 @@ export function packPlain(
 /** The clock of a row whose only slot is this tombstone. */
 export function packTombstone(
   shape: ColumnShape,
-  end: Life,
+  end: Generation,
   by: LogOrigin,
   origins: Origins,
 ): ClockCell {
@@ -283,7 +289,7 @@ export function packTombstone(
 /** The clock of a row with one slot, after `by` updated these data columns. @param ids as for `packPlain`; they are changed */
 export function packUpdated(
   shape: ColumnShape,
-  life: Life,
+  generation: Generation,
   ids: number[],
   columns: readonly number[],
   by: LogOrigin,
@@ -291,8 +297,8 @@ export function packUpdated(
 ): ClockCell {
   for (const i of columns) ids[shape.slots[i] as number] = by.id;
   const isWhole = ids.length === columns.length && shape.lastSince < by.id;
-  const number = isWhole ? origins.names.numberOf(life, by) : 0;
-  return number || packPlain(shape, life, 0, ids, origins);
+  const number = isWhole ? origins.names.numberOf(generation, by) : 0;
+  return number || packPlain(shape, generation, 0, ids, origins);
 }
 
 /** The log row of each column, for a row that log row `id` wrote in full. */
@@ -349,7 +355,7 @@ export function coversAll({ lastSince }: ClockShape, id: number): boolean {
   return lastSince < id;
 }
 
-/** The log row that wrote all columns of this life (those that existed then); null if no single one did. */
+/** The log row that wrote all columns of this generation (those that existed then); null if no single one did. */
 function onlyWriterOf({ since, lastSince }: ClockShape, row: Row): LogOrigin | null {
   const sentinel = row.sentinel as LogOrigin | null;
   const origins = row.origins as (LogOrigin | null)[];

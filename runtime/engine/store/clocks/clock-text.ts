@@ -5,7 +5,7 @@
  */
 import { emptyList } from "../../../../core/base/arrays.ts";
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
-import { commonOffset } from "../log/life-names.ts";
+import { commonOffset } from "../log/generation-names.ts";
 
 /** The log row that a clock refers to if it is a number. */
 export function logIdOf(cell: number): number {
@@ -29,11 +29,11 @@ const base = 63;
 /** How many slots the short form's first character can encode; the next character is white space to SQLite. */
 const markedSlots = 8;
 
-/** A decoded slot: its life, and the log rows of the change without cells and of each column (0: none). */
+/** A decoded slot: its generation, and the log rows of the change without cells and of each column (0: none). */
 export interface PlainClock {
-  /** In the short form, the number that was the row's clock before. It names the life. Otherwise 0. */
+  /** In the short form, the number that was the row's clock before. It names the generation. Otherwise 0. */
   whole: number;
-  /** See `LifeNames.codeOf`. */
+  /** See `GenerationNames.codeOf`. */
   inserter: number;
   causalLength: number;
   sentinel: number;
@@ -79,7 +79,7 @@ export function mainWriterOf(ids: readonly number[]): number {
 
 /**
  * Encodes the columns as runs of (length, log row). For a deleted row, only the log row that deleted it.
- * @param clock its `whole` is the number that stands for this life as written by `mainWriterOf`, or 0
+ * @param clock its `whole` is the number that stands for this generation as written by `mainWriterOf`, or 0
  */
 export function clockText(shape: ColumnShape, clock: Readonly<PlainClock>): string {
   const { whole, inserter, causalLength, sentinel, ids } = clock;

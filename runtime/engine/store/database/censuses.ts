@@ -2,7 +2,7 @@
  * The censuses that are in force (CT25). Each keeps its version from being dropped. Its payloads are stored here as well,
  * since the log may drop those of a stable version before the census is spent.
  *
- * A merge only records a census. The lives that it ends are looked for afterwards (`merge/apply-census.ts`), since that reads all
+ * A merge only records a census. The generations that it ends are looked for afterwards (`merge/apply-census.ts`), since that reads all
  * clocks, and is done again after a crash.
  */
 import { Census } from "../../../../core/crdt/census.ts";

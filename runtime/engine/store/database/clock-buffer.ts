@@ -6,7 +6,12 @@
  */
 import { placeholders, type StatementCache } from "../../../base/sqlite/db.ts";
 import { type BufferedClock, type ClockEntry, type RowKey } from "../clocks/clock-index.ts";
-import { type ClockCell, hasSeveralLives, hasTombstone, isAlive } from "../clocks/clock-cell.ts";
+import {
+  type ClockCell,
+  hasSeveralGenerations,
+  hasTombstone,
+  isAlive,
+} from "../clocks/clock-cell.ts";
 import {
   addRange,
   type ClockRange,
@@ -117,7 +122,7 @@ export class ClockBuffer {
   }
 
   #listTombstone(plan: TablePlan, key: readonly Value[], rowKey: RowKey, cell: ClockCell): void {
-    if (plan.tombstones === null || !(hasTombstone(cell) || hasSeveralLives(cell))) return;
+    if (plan.tombstones === null || !(hasTombstone(cell) || hasSeveralGenerations(cell))) return;
     const { keys } = plan.tombstones;
     if (keys.size < this.#statements.thresholds.listedTombstones) keys.set(rowKey, key.map(owned));
     else plan.tombstones = null;

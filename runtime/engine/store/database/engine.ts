@@ -129,8 +129,8 @@ export class Engine {
   rules: ReadonlyMap<string, TableRules> = new Map();
   /** The ids of dropped tables. Writes to them are ignored. */
   gone: ReadonlySet<string> = new Set();
-  /** The keys of the rows with several lives that may have hidden cells, by table id and key text. Purges list them. */
-  readonly severalLives = new Map<string, Map<string, readonly Value[]>>();
+  /** The keys of the rows with several generations that may have hidden cells, by table id and key text. Purges list them. */
+  readonly severalGenerations = new Map<string, Map<string, readonly Value[]>>();
   /** Canary tables whose versions this node holds back. */
   held: HeldTables = new Map();
   /** What the quarantined versions hold back; null until it is read from the file (`merge/quarantine.ts`). */
@@ -286,7 +286,7 @@ export class Engine {
     return this.#nextId++;
   }
 
-  /** Call in a transaction, before it stores a named life. The clocks of all log rows so far keep their meaning. */
+  /** Call in a transaction, before it stores a named generation. The clocks of all log rows so far keep their meaning. */
   beginNames(): void {
     const { names } = this.origins;
     if (names.hasAny) return;

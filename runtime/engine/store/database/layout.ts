@@ -32,7 +32,7 @@
  * - `patina_clock_…`: clocks of a replicated table's rows, live or deleted (`clock-cell.ts`).
  * - `patina_rowid_…`: for a table whose key is not the rowid, clocks of live rows by rowid (`rowid-clocks.ts`).
  *   `keyed` in `patina_object`: some may still be stored by key.
- * - `patina_named`: since when the file has named lives (`named-since.ts`).
+ * - `patina_named`: since when the file has named generations (`named-since.ts`).
  * - `patina_census`: the censuses that are in force (`censuses.ts`).
  * - `patina_baseline`: the versions that may have inserted rows without a name (`baseline.ts`).
  * - `patina_former_actor`: the actors under which this node has written before (`former-actors.ts`).

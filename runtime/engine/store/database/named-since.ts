@@ -1,4 +1,4 @@
-/** Stores since when the file has named lives (`log/life-names.ts`). */
+/** Stores since when the file has named generations (`log/generation-names.ts`). */
 import type { Db } from "../../../base/sqlite/db.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 

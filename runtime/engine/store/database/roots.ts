@@ -5,7 +5,7 @@
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import { originsOf, Row } from "../../../../core/crdt/row.ts";
 import { slotOf } from "../../../../core/crdt/slots.ts";
-import type { Life } from "../../../../core/wire/changes.ts";
+import type { Generation } from "../../../../core/wire/changes.ts";
 import { logIdOf } from "../clocks/clock-text.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
@@ -36,25 +36,27 @@ export class Roots {
     const rowKeys = keys.map((key, i) => plan.rowKey(key, texts[i] as string));
     const rowids = plan.rowids === null ? null : readRowids(statements, plan, keys);
     const clocks = readClocks(statements, plan, rowKeys, keys, rowids);
-    return (i, life, version) => {
+    return (i, generation, version) => {
       const clock = clocks[i] ?? null;
       return (
         clock !== null &&
-        this.#originsOf(plan, clock, life).some((origin) => isSame(origin, version))
+        this.#originsOf(plan, clock, generation).some((origin) => isSame(origin, version))
       );
     };
   }
 
-  #originsOf(plan: TablePlan, clock: ClockCell, life: Life): readonly Origin[] {
+  #originsOf(plan: TablePlan, clock: ClockCell, generation: Generation): readonly Origin[] {
     const { origins } = this.#engine;
     // Most rows were written whole by one version.
     if (typeof clock === "number") {
       const origin = origins.get(logIdOf(clock));
-      return origins.names.lifeOf(clock, origin).inserter === life.inserter ? [origin] : [];
+      return origins.names.generationOf(clock, origin).inserter === generation.inserter
+        ? [origin]
+        : [];
     }
     const row = new Row(plan.rules, "", []);
     unpackCell(plan, clock, row, origins);
-    const slot = slotOf(row, life.inserter);
+    const slot = slotOf(row, generation.inserter);
     return slot === undefined ? [] : originsOf(slot);
   }
 }
@@ -63,5 +65,5 @@ function isSame(a: Origin, b: Origin): boolean {
   return a.version === b.version && a.actor === b.actor;
 }
 
-/** Whether any part of row `i`, in the slot of this life, originates from this version. */
-export type RowRoots = (i: number, life: Life, version: Origin) => boolean;
+/** Whether any part of row `i`, in the slot of this generation, originates from this version. */
+export type RowRoots = (i: number, generation: Generation, version: Origin) => boolean;

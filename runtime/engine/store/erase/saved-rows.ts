@@ -15,7 +15,7 @@ import type { Engine } from "../database/engine.ts";
 import { readRows } from "../migration/copy-writer.ts";
 import { FormerTable } from "../migration/former-table.ts";
 import { type UndoRecord, UndoRecords, undoKeptMs } from "../migration/schema-undo.ts";
-import { lifeColumn, livesThatHad, savedRows } from "../migration/undo-row-identity.ts";
+import { generationColumn, generationsThatHad, savedRows } from "../migration/undo-row-identity.ts";
 import { replicatedIn } from "../schema/rebuilt.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { Erasing } from "./free-space.ts";
@@ -26,11 +26,11 @@ const stepMs = 5;
 export function* eraseSavedRows(engine: Engine, steps: readonly SchemaStep[]): Erasing {
   const undo = new UndoRecords(engine);
   for (const { copy, keys, plan, heads } of undo.savedColumns()) {
-    yield* rewrite(engine, copy, [lifeColumn, ...keys], ([length, ...key]) => {
+    yield* rewrite(engine, copy, [generationColumn, ...keys], ([length, ...key]) => {
       // A schema change between two steps replaces the plan.
       if (engine.byId.get(plan.id) !== plan) throw new Error("the schema has changed meanwhile");
       const [row] = readRows(engine, plan, [key]) as [Row];
-      return livesThatHad(row, Number(length), heads, steps).length === 0 ? [] : null;
+      return generationsThatHad(row, Number(length), heads, steps).length === 0 ? [] : null;
     });
   }
   for (const { table, columns, savedIn } of undo.lateParts()) {

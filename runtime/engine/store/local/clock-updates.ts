@@ -1,16 +1,22 @@
 /**
- * What an update of some columns makes of the clock of a row with one life. The rows of a large update have few
+ * What an update of some columns makes of the clock of a row with one generation. The rows of a large update have few
  * different clocks, so each is worked out once.
  */
-import { nameOfLife } from "../../../../core/crdt/life.ts";
-import type { Life } from "../../../../core/wire/changes.ts";
-import { type ClockCell, coversAll, lifeIn, packUpdated, wholeIds } from "../clocks/clock-cell.ts";
+import { nameOfGeneration } from "../../../../core/crdt/generation.ts";
+import type { Generation } from "../../../../core/wire/changes.ts";
+import {
+  type ClockCell,
+  coversAll,
+  generationIn,
+  packUpdated,
+  wholeIds,
+} from "../clocks/clock-cell.ts";
 import { logIdOf, readClockText } from "../clocks/clock-text.ts";
 import type { LogOrigin, Origins } from "../log/log-origin.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface ClockUpdate {
-  readonly life: Life;
+  readonly generation: Generation;
   /** For each updated column, the log row that wrote it last. */
   readonly replaced: readonly number[];
   readonly cell: ClockCell;
@@ -54,21 +60,25 @@ export class ClockUpdates {
   #ofNumber(cell: number): ClockUpdate | null {
     const id = logIdOf(cell);
     if (cell < 0 || !coversAll(this.plan, id)) return null;
-    const life = this.#origins.names.lifeOf(cell, this.#origins.get(id));
-    return this.#updated(life, wholeIds(this.plan, id));
+    const generation = this.#origins.names.generationOf(cell, this.#origins.get(id));
+    return this.#updated(generation, wholeIds(this.plan, id));
   }
 
   #ofText(cell: string): ClockUpdate | null {
     const clock = readClockText(this.plan, cell);
     if (clock.sentinel !== 0 || clock.ids.length !== this.plan.slots.length) return null;
-    return this.#updated(lifeIn(clock, this.#origins), clock.ids);
+    return this.#updated(generationIn(clock, this.#origins), clock.ids);
   }
 
-  #updated(held: Life, ids: number[]): ClockUpdate | null {
+  #updated(held: Generation, ids: number[]): ClockUpdate | null {
     const { plan, columns } = this;
     const replaced = columns.map((i) => ids[plan.slots[i] as number] as number);
     if (replaced.includes(0)) return null;
-    const life = nameOfLife(held);
-    return { life, replaced, cell: packUpdated(plan, life, ids, columns, this.#by, this.#origins) };
+    const generation = nameOfGeneration(held);
+    return {
+      generation,
+      replaced,
+      cell: packUpdated(plan, generation, ids, columns, this.#by, this.#origins),
+    };
   }
 }

@@ -19,21 +19,21 @@ import {
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { isClosed, leavingRegion, mixedWrites } from "../../../../core/node/region.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
-import { ChunkEncoder, type Life, type VersionName } from "../../../../core/wire/changes.ts";
+import { ChunkEncoder, type Generation, type VersionName } from "../../../../core/wire/changes.ts";
 import { maxChunksPerVersion, maxPayloadBytes } from "../../../../core/wire/limits.ts";
 import type { CapturedChanges, CapturedStream } from "../capture/capture.ts";
 import {
   type ClockCell,
   countBuried,
   coversAll,
-  lifeIn,
+  generationIn,
   packCell,
   packTombstone,
 } from "../clocks/clock-cell.ts";
 import { logIdOf, readClockText } from "../clocks/clock-text.ts";
-import { MainLifeRow } from "../clocks/main-life.ts";
-import { firstLife } from "../log/life-names.ts";
-import { endOf, lifeBornIn } from "../../../../core/crdt/life.ts";
+import { MainGenerationRow } from "../clocks/main-generation.ts";
+import { firstGeneration } from "../log/generation-names.ts";
+import { endOf, generationBornIn } from "../../../../core/crdt/generation.ts";
 import { actorsRemedy, actorsText, maxActorsForWrites } from "../../../../core/sync/actor-limit.ts";
 import { type ClocksAhead, readAhead, readClock, readClocks } from "../database/clock-table.ts";
 import type { Engine } from "../database/engine.ts";
@@ -249,8 +249,8 @@ class LocalCommit {
     const origin = this.#version();
     if (plan.lastSince >= origin.id) return false;
     const values = plan.unknown.slice();
-    const life = this.#firstLife(plan);
-    const cell = engine.origins.names.numberOf(life, origin);
+    const generation = this.#firstGeneration(plan);
+    const cell = engine.origins.names.numberOf(generation, origin);
     for (let from = 0; from < rows.length; from += engine.thresholds.commitRows) {
       const to = Math.min(from + engine.thresholds.commitRows, rows.length);
       const [first] = rows[from] as ReportedRow;
@@ -263,8 +263,8 @@ class LocalCommit {
           values[k] = fromSql(row[k + 1], plan.dataAffinities[k] as Affinity);
         }
         this.#history?.add(plan, "insert", { key, before: plan.unknown, values });
-        addWholeRow(plan.rules, key, life, values, origin, plan.sum);
-        this.#encoder.addSet(plan.id, key, life, plan.columns, values);
+        addWholeRow(plan.rules, key, generation, values, origin, plan.sum);
+        this.#encoder.addSet(plan.id, key, generation, plan.columns, values);
         engine.putClock(plan, key, row[0], cell, dense, true);
         if (engine.changes.isOn) engine.changes.add(plan, row[0], key);
       }
@@ -272,14 +272,14 @@ class LocalCommit {
     return true;
   }
 
-  /** The transaction's version if it names the lives that it begins in this table; otherwise null. */
+  /** The transaction's version if it names the generations that it begins in this table; otherwise null. */
   #namedIn({ id }: TablePlan): VersionName | null {
     return this.#engine.origins.names.nameIn(id, this.#name);
   }
 
-  /** The life of a row that never existed. */
-  #firstLife(plan: TablePlan): Life {
-    return this.#namedIn(plan) === null ? firstLife : lifeBornIn(this.#name);
+  /** The generation of a row that never existed. */
+  #firstGeneration(plan: TablePlan): Generation {
+    return this.#namedIn(plan) === null ? firstGeneration : generationBornIn(this.#name);
   }
 
   /** Commits a transaction's only row. */
@@ -334,10 +334,10 @@ class LocalCommit {
     const { changes } = this.#engine;
     if (changes.isOn && !pending.looksTheSame) changes.add(plan, pending.rowKey, pending.key);
     if (!plan.hasPolicies && !pending.whole && this.#commitSimple(plan, pending, cell)) return;
-    if (!this.#updateMainLife(plan, pending, cell)) this.#merge(plan, pending, cell);
+    if (!this.#updateMainGeneration(plan, pending, cell)) this.#merge(plan, pending, cell);
   }
 
-  /** The fast paths for a row with at most one life, which was only inserted, updated or deleted. @returns false if none applies. */
+  /** The fast paths for a row with at most one generation, which was only inserted, updated or deleted. @returns false if none applies. */
   #commitSimple(plan: TablePlan, pending: RowChange, cell: ClockCell | null): boolean {
     if (cell === null) return pending.touches === 1 && this.#insertNew(plan, pending);
     if (typeof cell === "object" || !pending.aliveBefore) return false;
@@ -347,11 +347,11 @@ class LocalCommit {
     return cell > 0 && coversAll(plan, logIdOf(cell)) && this.#deleteWhole(plan, pending, cell);
   }
 
-  /** A fast path for updating a row with several lives. @returns false if it does not apply. */
-  #updateMainLife(plan: TablePlan, pending: RowChange, cell: ClockCell | null): boolean {
+  /** A fast path for updating a row with several generations. @returns false if it does not apply. */
+  #updateMainGeneration(plan: TablePlan, pending: RowChange, cell: ClockCell | null): boolean {
     if (!(cell instanceof Uint8Array) || !pending.alive || pending.born || pending.resets !== null)
       return false;
-    const main = MainLifeRow.of(plan, cell, pending, pending.before, this.#engine.origins);
+    const main = MainGenerationRow.of(plan, cell, pending, pending.before, this.#engine.origins);
     if (main === null) return false;
     const net = netChange(plan.rules, main.asShown(), pending, this.#name.actor, this.#name);
     if (net === null) return true;
@@ -386,15 +386,15 @@ class LocalCommit {
     const origin = this.#version();
     if (plan.lastSince >= origin.id) return false;
     const { key, values } = pending;
-    const life = this.#firstLife(plan);
-    const cell = this.#engine.origins.names.numberOf(life, origin);
-    addWholeRow(plan.rules, key, life, values, origin, plan.sum);
-    this.#encoder.addSet(plan.id, key, life, plan.columns, values);
+    const generation = this.#firstGeneration(plan);
+    const cell = this.#engine.origins.names.numberOf(generation, origin);
+    addWholeRow(plan.rules, key, generation, values, origin, plan.sum);
+    this.#encoder.addSet(plan.id, key, generation, plan.columns, values);
     this.#putClock(plan, pending, cell, true);
     return true;
   }
 
-  /** A fast path for updating a row with one life. @returns false if it does not apply. */
+  /** A fast path for updating a row with one generation. @returns false if it does not apply. */
   #update(plan: TablePlan, pending: RowChange, cell: number | string): boolean {
     const { key, before, values } = pending;
     const columns = writtenColumns;
@@ -415,7 +415,7 @@ class LocalCommit {
       const value = written[k] as Value;
       replaceCell(plan.rules, key, i, before[i] as Value, held, value, origin, plan.sum);
     }
-    this.#encoder.addSet(plan.id, key, update.life, this.#updates.names, written);
+    this.#encoder.addSet(plan.id, key, update.generation, this.#updates.names, written);
     this.#putClock(plan, pending, update.cell);
     return true;
   }
@@ -425,15 +425,15 @@ class LocalCommit {
     const origin = this.#version();
     const { origins } = this.#engine;
     const held = origins.get(logIdOf(cell));
-    const life = origins.names.lifeOf(cell, held);
-    removeWholeRow(plan.rules, key, life, before, held, origin, plan.sum);
-    this.#end(plan, pending, life, origin);
+    const generation = origins.names.generationOf(cell, held);
+    removeWholeRow(plan.rules, key, generation, before, held, origin, plan.sum);
+    this.#end(plan, pending, generation, origin);
     return true;
   }
 
-  /** Sends and stores the tombstone of a row's only life. */
-  #end(plan: TablePlan, pending: RowChange, life: Life, origin: LogOrigin): void {
-    const end = endOf(life, origin);
+  /** Sends and stores the tombstone of a row's only generation. */
+  #end(plan: TablePlan, pending: RowChange, generation: Generation, origin: LogOrigin): void {
+    const end = endOf(generation, origin);
     plan.dead++;
     this.#encoder.addSet(plan.id, pending.key, end, [], []);
     this.#putClock(plan, pending, packTombstone(plan, end, origin, this.#engine.origins));
@@ -456,9 +456,9 @@ class LocalCommit {
       if (id !== lastId) [lastId, last] = [id, id === 0 ? null : origins.get(id)];
       held.push(last);
     }
-    const life = lifeIn(clock, origins);
-    removeRow(plan.rules, key, life, before, held, origin, plan.sum);
-    this.#end(plan, pending, life, origin);
+    const generation = generationIn(clock, origins);
+    removeRow(plan.rules, key, generation, before, held, origin, plan.sum);
+    this.#end(plan, pending, generation, origin);
     return true;
   }
 

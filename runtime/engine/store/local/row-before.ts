@@ -30,7 +30,7 @@ export function rowBefore(
   if (!row.alive) return row;
   takeValues(row, row.values.includes(inTable) ? allBefore(engine, plan, pending) : pending.before);
   if ((plan.rules.hasCounters || row.slots !== null) && pending.alive && !pending.born) {
-    // Counters, and the values of several lives, come from the clock, even if the transaction did not capture them.
+    // Counters, and the values of several generations, come from the clock, even if the transaction did not capture them.
     pending.values = row.values.map((value, i) => {
       const told = pending.values[i];
       return told === undefined ? value : told;

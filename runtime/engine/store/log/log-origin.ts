@@ -8,7 +8,7 @@ import { emptyList } from "../../../../core/base/arrays.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Hlc } from "../../../../core/clock/hlc.ts";
 import { Origin } from "../../../../core/crdt/origin.ts";
-import { LifeNames } from "./life-names.ts";
+import { GenerationNames } from "./generation-names.ts";
 import type { ActorTable } from "./actor-table.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { VersionCache } from "./version-cache.ts";
@@ -74,7 +74,7 @@ export function livePieces(changes: RefChanges): Map<number, number> {
 }
 
 export class Origins {
-  readonly names: LifeNames;
+  readonly names: GenerationNames;
   readonly #actors: ActorTable;
   readonly #packs: PackedLog;
   readonly #stamps: StampLog;
@@ -97,11 +97,11 @@ export class Origins {
     stamps: StampLog,
     thresholds: Thresholds,
   ) {
-    this.names = new LifeNames(actors);
+    this.names = new GenerationNames(actors);
     this.#actors = actors;
     this.#packs = packs;
     this.#stamps = stamps;
-    // A version that an earlier release has stripped has its number in `sum`. Clocks need it, since it may name a life.
+    // A version that an earlier release has stripped has its number in `sum`. Clocks need it, since it may name a generation.
     this.#select = db
       .prepare(
         "SELECT actor, ms, counter, iif(version = 0, sum, version) FROM patina_log WHERE id = ?",

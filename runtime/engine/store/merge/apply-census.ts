@@ -1,4 +1,4 @@
-/** Ends the lives that a new census does not list (CT25). */
+/** Ends the generations that a new census does not list (CT25). */
 import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { KeptCensus } from "../database/censuses.ts";
@@ -14,7 +14,7 @@ export function applyCensuses(engine: Engine): boolean {
   try {
     engine.beginBulk();
     for (const kept of fresh) {
-      for (const plan of engine.plans.values()) endLives(engine, plan, kept);
+      for (const plan of engine.plans.values()) endGenerations(engine, plan, kept);
       engine.censuses.markApplied(kept);
     }
     engine.settle();
@@ -28,7 +28,7 @@ export function applyCensuses(engine: Engine): boolean {
   }
 }
 
-function endLives(engine: Engine, plan: TablePlan, { id, census }: KeptCensus): void {
+function endGenerations(engine: Engine, plan: TablePlan, { id, census }: KeptCensus): void {
   for (const rows of allRows(engine, plan, false)) {
     const deletes = rows.flatMap((row) =>
       census.deletesIn(plan.rules, row, engine.purges.purged.stable),

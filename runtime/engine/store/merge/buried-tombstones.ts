@@ -9,7 +9,7 @@ import {
   countSlots,
   isAliveSlot,
   readClockBlob,
-  readMainLife,
+  readMainGeneration,
   type StoredSlot,
 } from "../clocks/clock-blob.ts";
 import { type ClockCell, packCell, unpackCell } from "../clocks/clock-cell.ts";
@@ -34,7 +34,7 @@ export function withoutBuried(
   mark("purge: slot dropped");
   for (const { sentinel } of dropped) live.add(sentinel, -1);
   const left = slots.filter((slot) => !dropped.has(slot));
-  const main = readMainLife(blob);
+  const main = readMainGeneration(blob);
   if (main !== null)
     return clockBlob(left, { ...main, at: left.indexOf(slots[main.at] as StoredSlot) });
   if (left.length > 1) return clockBlob(left, null);

@@ -1,6 +1,6 @@
 /**
  * Drops the stable tombstones of one table, in batches. It visits only the listed rows if the table has a complete list
- * (`tables/tombstone-keys.ts`), and otherwise scans all clocks. On the way it lists the rows with several lives.
+ * (`tables/tombstone-keys.ts`), and otherwise scans all clocks. On the way it lists the rows with several generations.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { encodeKeyText, normaliseKey } from "../../../../core/crdt/key.ts";
@@ -11,7 +11,7 @@ import { fromSqlExact, type SqlValue, toSql } from "../../../base/sqlite/sql-val
 import { withoutSharedValues } from "../clocks/clock-blob.ts";
 import {
   type ClockCell,
-  hasSeveralLives,
+  hasSeveralGenerations,
   hasTombstone,
   mayHaveTombstoneSql,
   tombstoneOf,
@@ -162,7 +162,7 @@ class TableTombstones {
     for (const [stored, inSpan, ...key] of found) {
       const was: ClockCell = typeof stored === "bigint" ? Number(stored) : stored;
       const cell = was instanceof Uint8Array ? this.#shortened(was) : was;
-      if (hasSeveralLives(cell)) this.#listLives(place, key);
+      if (hasSeveralGenerations(cell)) this.#listGenerations(place, key);
       const id = place === plan ? tombstoneOf(cell) : 0;
       const isDropped = id !== 0 && this.#mayDrop(id);
       if (!isDropped && cell === was) continue;
@@ -198,15 +198,18 @@ class TableTombstones {
     return fewer ?? cell;
   }
 
-  #listLives(place: ClockTable, clockKey: Key): void {
-    const { statements, severalLives } = this.#engine;
+  #listGenerations(place: ClockTable, clockKey: Key): void {
+    const { statements, severalGenerations } = this.#engine;
     const { id, table, keyNames, keyAffinities } = this.#plan;
     const byRowid = `SELECT ${keyNames.join(", ")} FROM ${table} WHERE ${rowidName} = ?`;
     const select = place === this.#plan ? null : statements.get(byRowid).raw().safeIntegers();
     const stored = select === null ? clockKey : (select.get(...clockKey) as Key | undefined);
     if (stored === undefined) return;
     const key = keyAffinities.map((affinity, i) => normaliseKey(fromSqlExact(stored[i]), affinity));
-    severalLives.set(id, (severalLives.get(id) ?? new Map()).set(encodeKeyText(key), key));
+    severalGenerations.set(
+      id,
+      (severalGenerations.get(id) ?? new Map()).set(encodeKeyText(key), key),
+    );
   }
 
   readonly #mayDrop = (id: number): boolean => {

@@ -11,7 +11,7 @@ import type {
   VersionOutcome,
   VersionRange,
 } from "../../../../core/node/store.ts";
-import { namesLives } from "../../../../core/wire/changes.ts";
+import { namesGenerations } from "../../../../core/wire/changes.ts";
 import { maxChunksPerVersion } from "../../../../core/wire/limits.ts";
 import type { ActorLog } from "../log/actor-table.ts";
 import type { Engine } from "../database/engine.ts";
@@ -233,7 +233,7 @@ class Receiving {
       this.#reject(first, prepared.why);
       return;
     }
-    if (namesLives(first.payload)) engine.beginNames();
+    if (namesGenerations(first.payload)) engine.beginNames();
     const origin = engine.origins.add(engine.nextId(), actor, hlc, version);
     log.hold(version, version);
     if (engine.observe(this.#wallMs, hlc, engine.isOwn(log))) this.#farFuture++;

@@ -6,7 +6,7 @@ import { mergeRowState } from "../../../../core/crdt/row-exchange.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowState } from "../../../../core/node/store.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
-import type { Life } from "../../../../core/wire/changes.ts";
+import type { Generation } from "../../../../core/wire/changes.ts";
 import { decodeSlots, type Stamp, stampsOf } from "../../../../core/wire/row-state.ts";
 import { WireError } from "../../../../core/wire/wire-error.ts";
 import type { Engine } from "../database/engine.ts";
@@ -32,7 +32,7 @@ export function mergeRowStates(
       if (plan === undefined || rows === undefined) continue;
       const { purges } = engine;
       const find = (keyText: string, key: readonly Value[]) => rows.row(key, keyText);
-      const admits = (row: Row, slot: Life): boolean => {
+      const admits = (row: Row, slot: Generation): boolean => {
         if (!purges.purged.repairs(plan.rules, row, slot, purges.covers(plan.schema))) return false;
         rows.makeWay(row, slot);
         return true;

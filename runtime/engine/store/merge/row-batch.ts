@@ -6,7 +6,7 @@
  */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../../core/base/assert.ts";
-import { beginsUnnamedLife } from "../../../../core/schema/baseline.ts";
+import { beginsUnnamedGeneration } from "../../../../core/schema/baseline.ts";
 import { mergeChange, piecesOf, type PreparedChange } from "../../../../core/crdt/merge.ts";
 import { compareOrigins } from "../../../../core/crdt/origin.ts";
 import { Row } from "../../../../core/crdt/row.ts";
@@ -25,11 +25,11 @@ import {
   unpackCell,
   wholeIds,
 } from "../clocks/clock-cell.ts";
-import { MainLifeRow } from "../clocks/main-life.ts";
+import { MainGenerationRow } from "../clocks/main-generation.ts";
 import { logIdOf } from "../clocks/clock-text.ts";
-import { isSameLife } from "../../../../core/crdt/life.ts";
+import { isSameGeneration } from "../../../../core/crdt/generation.ts";
 import { slotOf } from "../../../../core/crdt/slots.ts";
-import type { Life } from "../../../../core/wire/changes.ts";
+import type { Generation } from "../../../../core/wire/changes.ts";
 import { readClocks, readRowids } from "../database/clock-table.ts";
 import type { Engine } from "../database/engine.ts";
 import type { LogOrigin } from "../log/log-origin.ts";
@@ -164,10 +164,10 @@ export class RowBatch {
   }
 
   /** Call before a slot's state is merged into an object that `row` returned. */
-  makeWay(row: Row, life: Life): void {
+  makeWay(row: Row, generation: Generation): void {
     const { purges } = this.#engine;
-    if (life.inserter !== undefined) this.#engine.beginNames();
-    else if (purges.purged.makeWay(this.plan.rules, row, life, this.plan.sum) > 0)
+    if (generation.inserter !== undefined) this.#engine.beginNames();
+    else if (purges.purged.makeWay(this.plan.rules, row, generation, this.plan.sum) > 0)
       mark("merge: stable tombstone ignored");
   }
 
@@ -199,13 +199,13 @@ export class RowBatch {
     const { purges, baseline } = this.#engine;
     const isCommon = change.inserter === undefined;
     if (!isCommon) this.#engine.beginNames();
-    if (held.clock === null && held.row === null && beginsUnnamedLife(change, 0))
+    if (held.clock === null && held.row === null && beginsUnnamedGeneration(change, 0))
       baseline.add(origin);
     if (held.row === null && this.#mergeStored(held, change, origin)) {
       held.dirty = true;
       return piecesOf(change);
     }
-    const wonInMain = isCommon ? null : this.#mergeIntoMainLife(held, change, origin);
+    const wonInMain = isCommon ? null : this.#mergeIntoMainGeneration(held, change, origin);
     if (wonInMain !== null) return wonInMain;
     const row = this.#rowOf(held);
     const merged = purges.purged.toMerge(row, change);
@@ -214,14 +214,24 @@ export class RowBatch {
     const length = slotOf(row, change.inserter)?.causalLength ?? 0;
     const won = mergeChange(row, merged, origin, this.plan.sum);
     if (won > 0 || change.causalLength > length) held.dirty = true;
-    if (beginsUnnamedLife(change, length)) baseline.add(origin);
+    if (beginsUnnamedGeneration(change, length)) baseline.add(origin);
     return won;
   }
 
-  /** Null, having done nothing, unless the row has several lives and the change updates the main one. */
-  #mergeIntoMainLife(held: HeldRow, change: PreparedChange, origin: LogOrigin): number | null {
+  /** Null, having done nothing, unless the row has several generations and the change updates the main one. */
+  #mergeIntoMainGeneration(
+    held: HeldRow,
+    change: PreparedChange,
+    origin: LogOrigin,
+  ): number | null {
     if (held.row !== null) return null;
-    const main = MainLifeRow.of(this.plan, held.clock, held, held.values, this.#engine.origins);
+    const main = MainGenerationRow.of(
+      this.plan,
+      held.clock,
+      held,
+      held.values,
+      this.#engine.origins,
+    );
     if (main?.takes(change) !== true) return null;
     const won = main.merge(change, origin, this.plan.sum);
     held.clock = main.cell;
@@ -251,20 +261,21 @@ export class RowBatch {
     // One version wrote all columns of the row.
     if (typeof clock !== "number" || clock < 0 || !coversAll(plan, logIdOf(clock))) return false;
     const writer = origins.get(logIdOf(clock));
-    const life = origins.names.lifeOf(clock, writer);
+    const generation = origins.names.generationOf(clock, writer);
     const { causalLength, columns } = change;
     if (causalLength % 2 === 0) {
-      if (change.inserter !== life.inserter || causalLength < life.causalLength) return false;
-      removeWholeRow(rules, key, life, values, writer, origin, sum);
+      if (change.inserter !== generation.inserter || causalLength < generation.causalLength)
+        return false;
+      removeWholeRow(rules, key, generation, values, writer, origin, sum);
       held.clock = packTombstone(plan, change, origin, origins);
       held.values = none;
       return true;
     }
-    if (!isSameLife(change, life) || columns.length !== 1) return false;
+    if (!isSameGeneration(change, generation) || columns.length !== 1) return false;
     if (compareOrigins(origin, writer) <= 0) return false;
     const [i, value] = [columns[0] as number, change.values[0] as Value];
     replaceCell(rules, key, i, values[i] as Value, writer, value, origin, sum);
-    held.clock = packUpdated(plan, life, wholeIds(plan, writer.id), [i], origin, origins);
+    held.clock = packUpdated(plan, generation, wholeIds(plan, writer.id), [i], origin, origins);
     held.values = values.with(i, value);
     return true;
   }

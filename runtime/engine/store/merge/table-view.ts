@@ -3,7 +3,7 @@ import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { TableView } from "../../../../core/order/port.ts";
-import type { Life } from "../../../../core/wire/changes.ts";
+import type { Generation } from "../../../../core/wire/changes.ts";
 import { findSlot } from "../clocks/clock-cell.ts";
 import { readClocks, readRowids } from "../database/clock-table.ts";
 import type { Engine } from "../database/engine.ts";
@@ -31,7 +31,7 @@ export class EngineTables implements TableView {
   lengthsOf(
     { id }: TableRules,
     keys: readonly (readonly Value[])[],
-    lives: readonly Life[],
+    generations: readonly Generation[],
   ): number[] {
     this.#merging?.flush();
     const { byId, statements, purges, origins } = this.#engine;
@@ -39,7 +39,7 @@ export class EngineTables implements TableView {
     const rowKeys = keys.map((key) => plan.rowKey(key, encodeKeyText(key)));
     const rowids = plan.rowids === null ? null : readRowids(statements, plan, keys);
     return readClocks(statements, plan, rowKeys, keys, rowids).map((clock, i) => {
-      const slot = clock === null ? null : findSlot(plan, clock, lives[i]?.inserter, origins);
+      const slot = clock === null ? null : findSlot(plan, clock, generations[i]?.inserter, origins);
       if (slot === null) return 0;
       const isForgotten =
         slot.deletedBy > 0 && purges.any && purges.isStable(origins.get(slot.deletedBy));
@@ -47,7 +47,7 @@ export class EngineTables implements TableView {
     });
   }
 
-  isSettled(life: Life): boolean {
-    return this.#engine.purges.purged.isSettled(life);
+  isSettled(generation: Generation): boolean {
+    return this.#engine.purges.purged.isSettled(generation);
   }
 }

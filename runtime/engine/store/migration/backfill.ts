@@ -5,14 +5,14 @@
  */
 import { normalise } from "../../../../core/crdt/affinity.ts";
 import { keyBytes } from "../../../../core/crdt/key.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import { valuesEqual } from "../../../../core/crdt/value.ts";
 import type { Engine } from "../database/engine.ts";
 import { KeyRange } from "../merge/key-range.ts";
 import { hasUnwritten } from "../schema/column-contents.ts";
 import { withConstants } from "../schema/expression-defaults.ts";
-import { type CopyWriter, copiedCell, intoLives } from "./copy-writer.ts";
+import { type CopyWriter, copiedCell, intoGenerations } from "./copy-writer.ts";
 
 /** What is left to fill in one table. The table and the columns are given by their ids. */
 export interface Backfill {
@@ -65,7 +65,7 @@ export function backfill(
   for (const rows of new KeyRange(engine, plan, keyBytes(work.from), keyBytes("")).batches(false)) {
     const changes = rows.flatMap((row) => {
       const cells = defaults.filter(({ at }) => row.origins[at] === null).map(({ cell }) => cell);
-      return intoLives({ table: plan.id, key: row.key, cells }, livesOf(row));
+      return intoGenerations({ table: plan.id, key: row.key, cells }, generationsOf(row));
     });
     writer.copy(plan.schema, changes);
     count += rows.length;

@@ -12,7 +12,7 @@ import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import {
   type ClockCell,
-  hasSeveralLives,
+  hasSeveralGenerations,
   packCell,
   takeValues,
   unpackCell,
@@ -80,7 +80,7 @@ export class ChangedCells {
 
   /**
    * Lists the row under each column in which SQLite's copy is not what the row must show. That may be the value as it was
-   * written, a new default, or what several lives merge to.
+   * written, a new default, or what several generations merge to.
    */
   #noteDiffering(row: Row, next: Row, raw: Raw, differing: Map<number, Row[]>): void {
     const { kept, converted } = this.#change;
@@ -110,7 +110,7 @@ export class ChangedCells {
         throw new InconsistencyError(`row ${describeKey(row.key)} of ${from.table} has no clock`);
       unpackCell(from, cell, row, origins);
       // The clock of such a row holds values, and may leave some of them to the table.
-      const all = hasSeveralLives(cell) ? old.read([row.key])[0] : null;
+      const all = hasSeveralGenerations(cell) ? old.read([row.key])[0] : null;
       takeValues(row, all ?? this.#valuesIn(batch[k] as Raw));
     });
     return { rows, cells, rowids };

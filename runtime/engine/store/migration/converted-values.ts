@@ -5,9 +5,9 @@
  */
 import { normalise } from "../../../../core/crdt/affinity.ts";
 import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
-import { nameOfLife } from "../../../../core/crdt/life.ts";
-import { mainLifeOf } from "../../../../core/crdt/main-life.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { nameOfGeneration } from "../../../../core/crdt/generation.ts";
+import { mainGenerationOf } from "../../../../core/crdt/main-generation.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
@@ -87,8 +87,8 @@ export function restoreConverted(
           const isNeeded = isSame && mayLackOriginal(engine, origins[at] ?? null);
           return isNeeded ? [{ ...copiedCell(column, null), value: cell.value }] : [];
         });
-        const life = nameOfLife(mainLifeOf(livesOf(row)) ?? row);
-        return cells.length === 0 ? [] : [{ table: plan.id, key, ...life, cells }];
+        const generation = nameOfGeneration(mainGenerationOf(generationsOf(row)) ?? row);
+        return cells.length === 0 ? [] : [{ table: plan.id, key, ...generation, cells }];
       });
       writer.overwrite(table, plan, changes);
     }

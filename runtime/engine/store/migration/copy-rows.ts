@@ -1,5 +1,5 @@
 /** Selects the rows that a schema change must copy so that each keeps its values. Runs before the change takes effect. */
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import type { Successor } from "../../../../core/schema/schema-history.ts";
 import { isGenerated, takeApart } from "../../../../core/schema/schema-text.ts";
@@ -17,8 +17,8 @@ import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import {
   changeOf,
   type CopyWriter,
-  intoLives,
-  newLife,
+  intoGenerations,
+  newGeneration,
   renamed,
   valuesOf,
   copiedCell,
@@ -27,7 +27,7 @@ import type { MadeUp } from "./local-tables.ts";
 
 /**
  * Fills a recreated table, recreated columns, and the `filledColumns`. Each row is written once, since a second insert
- * would be another life.
+ * would be another generation.
  * @param table its new definition
  * @param wanted `table` with the ids that its parts had before they were recreated
  */
@@ -52,8 +52,8 @@ export function copyRows(
       const value = valueOf(row);
       if (value !== undefined) values.set(idAt(table, schema.columns.indexOf(column)), value);
     }
-    const copy = changeOf(table, values, newLife);
-    return plan.id === idOf(table) ? intoLives(copy, livesOf(row)) : (copy ?? []);
+    const copy = changeOf(table, values, newGeneration);
+    return plan.id === idOf(table) ? intoGenerations(copy, generationsOf(row)) : (copy ?? []);
   });
 }
 
@@ -129,7 +129,7 @@ export function fillRestored(
       madeUp.count++;
       return valueOf === null ? [] : [copiedCell(column, valueOf())];
     });
-    return intoLives({ table: plan.id, key, cells }, livesOf(row));
+    return intoGenerations({ table: plan.id, key, cells }, generationsOf(row));
   });
   return columns.flatMap(({ madeUp }) => (madeUp.count > 0 ? [madeUp] : []));
 }

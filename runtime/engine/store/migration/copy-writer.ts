@@ -9,12 +9,12 @@ import { compareHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { normalise } from "../../../../core/crdt/affinity.ts";
 import { copyStamp, yieldingStamp } from "../../../../core/crdt/copy-stamp.ts";
 import { encodeKeyText, normaliseKey } from "../../../../core/crdt/key.ts";
-import { lifeBornIn, nameOfLife } from "../../../../core/crdt/life.ts";
-import { isOlder, oldestWriteOf } from "../../../../core/crdt/main-life.ts";
+import { generationBornIn, nameOfGeneration } from "../../../../core/crdt/generation.ts";
+import { isOlder, oldestWriteOf } from "../../../../core/crdt/main-generation.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 import { countOf } from "../../../../core/crdt/policies.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import { schemaTable } from "../../../../core/schema/schema-rows.ts";
 import { changeOfOp } from "../../../../core/schema/schema-to-rows.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
@@ -24,7 +24,7 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { Chunk, Op } from "../../../../core/node/store.ts";
 import {
   encodeChunks,
-  type Life,
+  type Generation,
   type RowChange,
   type CellWrite,
 } from "../../../../core/wire/changes.ts";
@@ -37,13 +37,13 @@ import { bracket } from "../../../../core/order/brackets.ts";
 /** Some values of a row, including its key, by column id (the name that versions use). */
 export type Values = ReadonlyMap<string, Value>;
 
-/** Stands for the life that a copy begins, until the writer names it after the copy's version (CR36). */
-export const newLife: Life = { causalLength: 1, isInsert: true };
+/** Stands for the generation that a copy begins, until the writer names it after the copy's version (CR36). */
+export const newGeneration: Generation = { causalLength: 1, isInsert: true };
 
 export class CopyWriter {
   /** The chunks of all versions so far, in order. They take effect once the store receives them, in one call. */
   readonly chunks: Chunk[] = [];
-  /** The versions that begin lives. */
+  /** The versions that begin generations. */
   readonly inserts = new VersionSet();
   readonly #engine: Engine;
   readonly #wallMs: number;
@@ -71,7 +71,7 @@ export class CopyWriter {
   }
 
   /**
-   * Adds one version, and one more for each further life that `intoLives` has written. The table need not exist yet: the
+   * Adds one version, and one more for each further generation that `intoGenerations` has written. The table need not exist yet: the
    * version waits for it.
    */
   copy(table: TableSchema, changes: readonly RowChange[]): void {
@@ -147,7 +147,7 @@ export class CopyWriter {
       this.#brackets = "open";
     }
     const version = this.#nextVersion(actor);
-    const born = lifeBornIn({ actor, version });
+    const born = generationBornIn({ actor, version });
     const named = changes.map((change) => (change.isInsert ? { ...change, ...born } : change));
     if (changes.some(({ isInsert }) => isInsert))
       this.inserts.add({ actor, from: version, to: version });
@@ -170,40 +170,49 @@ export class CopyWriter {
 
 /**
  * A change that writes the values for which the table has columns. Null if they hold no valid key.
- * @param life `newLife`, a life that the row has, or the end of one
+ * @param generation `newGeneration`, a generation that the row has, or the end of one
  */
-export function changeOf(table: TableSchema, values: Values, life: Life): RowChange | null {
+export function changeOf(
+  table: TableSchema,
+  values: Values,
+  generation: Generation,
+): RowChange | null {
   const key = keyOf(table, values);
   if (key === null) return null;
-  const cells = (life.causalLength % 2 === 0 ? [] : table.dataColumns).flatMap((i) => {
+  const cells = (generation.causalLength % 2 === 0 ? [] : table.dataColumns).flatMap((i) => {
     const column = table.columns[i] as ColumnSchema;
     const value = values.get(idOf(column));
     return value === undefined ? [] : [copiedCell(column, value)];
   });
-  return { table: idOf(table), key, ...(life === newLife ? life : nameOfLife(life)), cells };
+  return {
+    table: idOf(table),
+    key,
+    ...(generation === newGeneration ? generation : nameOfGeneration(generation)),
+    cells,
+  };
 }
 
 /**
- * Writes the change's cells into each of a row's lives, since a delete may end some of them and not the others. The
- * oldest comes first, and `CopyWriter.copy` gives each a later stamp. So the main life stays the same (CR38), and the
+ * Writes the change's cells into each of a row's generations, since a delete may end some of them and not the others. The
+ * oldest comes first, and `CopyWriter.copy` gives each a later stamp. So the main generation stays the same (CR38), and the
  * base of a counter counts once (CR37).
  */
-export function intoLives(
+export function intoGenerations(
   change: Pick<RowChange, "table" | "key" | "cells"> | null,
-  lives: readonly Row[],
+  generations: readonly Row[],
 ): RowChange[] {
   if (change === null || change.cells.length === 0) return [];
   const { table, key, cells } = change;
-  const byAge = lives.toSorted((one, other) => {
+  const byAge = generations.toSorted((one, other) => {
     const [a, b] = [oldestWriteOf(one), oldestWriteOf(other)];
     return Number(isOlder(b, a)) - Number(isOlder(a, b));
   });
-  return byAge.map((life) => ({ table, key, ...nameOfLife(life), cells }));
+  return byAge.map((generation) => ({ table, key, ...nameOfGeneration(generation), cells }));
 }
 
-/** Inserts a copy, unless the row exists: a new life might then replace one that a client of this node has begun. */
+/** Inserts a copy, unless the row exists: a new generation might then replace one that a client of this node has begun. */
 export function insertInto(row: Row, insert: RowChange): RowChange[] {
-  return row.alive ? intoLives(insert, livesOf(row)) : [insert];
+  return row.alive ? intoGenerations(insert, generationsOf(row)) : [insert];
 }
 
 /** The label of a custom policy has no version, since every receiver passes the value through its own join. */

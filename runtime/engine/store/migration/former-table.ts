@@ -21,22 +21,22 @@ import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import { StateSum } from "../../../../core/crdt/state-hash.ts";
 import { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Op, RowState } from "../../../../core/node/store.ts";
-import { isSameLife, nameOfLife } from "../../../../core/crdt/life.ts";
-import { livesOf, slotOf, slotsOf } from "../../../../core/crdt/slots.ts";
+import { isSameGeneration, nameOfGeneration } from "../../../../core/crdt/generation.ts";
+import { generationsOf, slotOf, slotsOf } from "../../../../core/crdt/slots.ts";
 import { includesInsert, type Versions } from "../../../../core/schema/schema-undo.ts";
 import { decodeSlots, type SlotState } from "../../../../core/wire/row-state.ts";
-import type { Life } from "../../../../core/wire/changes.ts";
+import type { Generation } from "../../../../core/wire/changes.ts";
 import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { renamed, valuesOf } from "./copy-writer.ts";
 import type { LateChange, Target } from "./late-writer.ts";
-import { hasHad } from "./late-lives.ts";
+import { hasHad } from "./late-generations.ts";
 import { strandedChanges } from "./stranded-rows.ts";
 
 /**
- * The table of rows that are still to be sent to the node that made a schema change. `life` is the causal length,
+ * The table of rows that are still to be sent to the node that made a schema change. `generation` is the causal length,
  * negated for `LateState.hadUnnamed`.
  */
 export const lateTable =
@@ -44,7 +44,7 @@ export const lateTable =
 
 /** A late row as it is sent. */
 export interface LateState extends RowState {
-  /** Whether the sender knows that the maker has had the row's life without a name. */
+  /** Whether the sender knows that the maker has had the row's generation without a name. */
   readonly hadUnnamed: boolean;
 }
 
@@ -181,16 +181,19 @@ export class FormerTable {
     const heads = { ...held, ...ahead };
     return states.map((state) => {
       const { row, isMerged } = this.#read(state.key);
-      const [before, lives] = [valuesIn(row), livesOf(row).map(nameOfLife)];
+      const [before, generations] = [valuesIn(row), generationsOf(row).map(nameOfGeneration)];
       const isNews = this.#merge(row, state, (one, slot) => !isPurged(one, slot, held, state));
-      const isReborn = !livesOf(row).some((life) => lives.some((one) => isSameLife(one, life)));
-      // If a full disk delayed the change here, the table has lives that began after its rows were copied.
-      const isOld = (life: Life) => life.inserter === undefined || includesInsert(heads, life);
+      const isReborn = !generationsOf(row).some((generation) =>
+        generations.some((one) => isSameGeneration(one, generation)),
+      );
+      // If a full disk delayed the change here, the table has generations that began after its rows were copied.
+      const isOld = (generation: Generation) =>
+        generation.inserter === undefined || includesInsert(heads, generation);
       return {
         before,
         after: valuesIn(row),
         isReborn,
-        wasCopied: isMerged || lives.some(isOld),
+        wasCopied: isMerged || generations.some(isOld),
         keep: () => {
           // A row whose tombstone was purged before the change has no state to keep.
           if (slotsOf(row).length > 0) this.#write(row, isNews ? rivals : []);
@@ -212,7 +215,10 @@ export class FormerTable {
     const rows = states.map((state) => {
       const row = this.#blank(state.key);
       this.#merge(row, state);
-      return { row, wasHad: livesOf(row).every((life) => wasHad(life, held, state)) };
+      return {
+        row,
+        wasHad: generationsOf(row).every((generation) => wasHad(generation, held, state)),
+      };
     });
     const changes = strandedChanges(this.#engine, target, this.#rules, rows, sender);
     return changes.map((change) => ({ ...change, keep: () => {} }));
@@ -370,14 +376,14 @@ export function queueLate(
     .run(change, table, key, hadUnnamed ? -causalLength : causalLength, cells);
 }
 
-/** Whether the saved row lacks a life that the maker has had. Its tombstone had then been purged (CT23). */
+/** Whether the saved row lacks a generation that the maker has had. Its tombstone had then been purged (CT23). */
 function isPurged(saved: Row, slot: SlotState, held: Versions, state: LateState): boolean {
   const length = slotOf(saved, slot.inserter)?.causalLength ?? 0;
   return slot.causalLength % 2 === 1 && length < slot.causalLength && wasHad(slot, held, state);
 }
 
-function wasHad(life: Life, held: Versions, { hadUnnamed }: LateState): boolean {
-  return life.inserter === undefined ? hadUnnamed : includesInsert(held, life);
+function wasHad(generation: Generation, held: Versions, { hadUnnamed }: LateState): boolean {
+  return generation.inserter === undefined ? hadUnnamed : includesInsert(held, generation);
 }
 
 /** A row of `patina_former`. */

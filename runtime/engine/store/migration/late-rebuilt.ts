@@ -5,7 +5,7 @@
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import { type LeftOut, schemaChanged } from "../../../../core/node/left-out.ts";
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
 import type { SchemaRow } from "../../../../core/schema/schema-rows.ts";
@@ -13,7 +13,7 @@ import type { Engine } from "../database/engine.ts";
 import { allRows } from "../merge/key-range.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { FormerTable, lateRowsFor, lateTable, queueLate } from "./former-table.ts";
-import { hasHad, lateActors } from "./late-lives.ts";
+import { hasHad, lateActors } from "./late-generations.ts";
 import { lateRowsIn, savedLateRows } from "./late-undone.ts";
 import { undoKeptMs, UndoRecords } from "./schema-undo.ts";
 import { formerDefinition } from "./stranded-rows.ts";
@@ -113,7 +113,7 @@ class RebuiltLateRows {
         queueLate(engine, step, plan.rules, row);
         queued.set(
           row.keyText,
-          !isTooLate || !livesOf(row).some((one) => hasHad(this.#former, step.held, one)),
+          !isTooLate || !generationsOf(row).some((one) => hasHad(this.#former, step.held, one)),
         );
       }
     }
@@ -130,13 +130,15 @@ class RebuiltLateRows {
   }
 
   /**
-   * A life without a name might be one that the maker has deleted and purged. So the maker must be told that it has had
-   * the life, which a node of 0.6.0 does not understand. No member runs that release in an era that erases.
+   * A generation without a name might be one that the maker has deleted and purged. So the maker must be told that it has had
+   * the generation, which a node of 0.6.0 does not understand. No member runs that release in an era that erases.
    */
   #maySend(row: Row, { held }: SchemaStep): boolean {
     const understands = this.#engine.purges.collection.erases === true;
-    return livesOf(row).every(
-      (life) => life.inserter !== undefined || (understands && hasHad(this.#former, held, life)),
+    return generationsOf(row).every(
+      (generation) =>
+        generation.inserter !== undefined ||
+        (understands && hasHad(this.#former, held, generation)),
     );
   }
 

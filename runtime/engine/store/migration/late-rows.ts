@@ -15,7 +15,7 @@ import { WireError } from "../../../../core/wire/wire-error.ts";
 import { typedSchemaTable } from "../schema/cluster-sources.ts";
 import type { Engine } from "../database/engine.ts";
 import { CopyWriter } from "./copy-writer.ts";
-import { lateActors } from "./late-lives.ts";
+import { lateActors } from "./late-generations.ts";
 import {
   FormerTable,
   lateRowsFor,
@@ -166,11 +166,11 @@ export class LateRows {
         bytes += key.length + cells.length;
         return i === 0 || bytes <= this.#engine.thresholds.lateBytes;
       });
-      const packed: Packed = taken.map(({ key, life, cells }) => [
+      const packed: Packed = taken.map(({ key, life: generation, cells }) => [
         toText(key),
-        Math.abs(life),
+        Math.abs(generation),
         toText(cells),
-        life < 0,
+        generation < 0,
       ]);
       // A node that adopts the rows must know under which other actors this node has written them.
       const held = stepsIn(rows()).find(({ id }) => id === first.change)?.held ?? {};

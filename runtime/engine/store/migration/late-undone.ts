@@ -4,8 +4,13 @@
  */
 import { originsOf, type Row, siblingsOf } from "../../../../core/crdt/row.ts";
 import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
-import { birthOf, endOf, isSameLife, nameOfLife } from "../../../../core/crdt/life.ts";
-import { livesOf, slotsOf } from "../../../../core/crdt/slots.ts";
+import {
+  birthOf,
+  endOf,
+  isSameGeneration,
+  nameOfGeneration,
+} from "../../../../core/crdt/generation.ts";
+import { generationsOf, slotsOf } from "../../../../core/crdt/slots.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
 import type { SchemaStep } from "../../../../core/schema/schema-history.ts";
 import {
@@ -22,10 +27,10 @@ import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { Engine } from "../database/engine.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
-import { changeOf, insertInto, intoLives, newLife, readRows } from "./copy-writer.ts";
-import { hasHad, lateActors } from "./late-lives.ts";
+import { changeOf, insertInto, intoGenerations, newGeneration, readRows } from "./copy-writer.ts";
+import { hasHad, lateActors } from "./late-generations.ts";
 
-/** In place of `LateRow.life`: the row's life has no name, and the change's actor had it. */
+/** In place of `LateRow.generation`: the row's generation has no name, and the change's actor had it. */
 const hadUnnamed = -1;
 
 export interface LateRow {
@@ -47,7 +52,8 @@ export function keepLateRows(engine: Engine, into: string, late: readonly LateRo
   if (!isTable(engine.db, into))
     engine.db.exec(`CREATE TABLE ${into} (n INTEGER PRIMARY KEY, author, life, cells, row)`);
   const insert = engine.statements.get(`INSERT INTO ${into} VALUES (NULL, ?, ?, ?, ?)`);
-  for (const { author: actor, life, cells, row } of late) insert.run(actor, life, cells, row);
+  for (const { author: actor, life: generation, cells, row } of late)
+    insert.run(actor, generation, cells, row);
 }
 
 /** The rows that `keepLateRows` has saved, in batches. */
@@ -99,26 +105,29 @@ function rowsBy(
   return rows.filter(isCandidate).flatMap((row) => {
     const { key, alive, origins, values } = row;
     const sentinels = alive ? [row.sentinel] : slotsOf(row).map(({ sentinel }) => sentinel);
-    const life = columns === null ? Math.max(...sentinels.map(lateIn)) : 0;
+    const generation = columns === null ? Math.max(...sentinels.map(lateIn)) : 0;
     const lateAt = (at: number): number =>
       plan.rules.joined.includes(at)
         ? Math.max(0, ...siblingsOf(row, at).map(({ origin }) => lateIn(origin)))
         : lateIn(origins[at]);
     const versions = alive ? saved.map(([at]) => lateAt(at)) : [];
-    if (life === 0 && versions.every((version) => version === 0)) return [];
+    if (generation === 0 && versions.every((version) => version === 0)) return [];
     const cells = alive
       ? saved.map(([at, column]) => ({ column, value: values[at] as Value }))
       : [];
-    // A life that the others have not seen keeps the row, whatever they have deleted.
-    const lives = livesOf(row);
-    const unseen = columns === null ? lives.find((one) => !hasHad(engine, held, one)) : undefined;
-    const written = lives.findLast((one) => saved.some(([at]) => lateIn(one.origins[at]) > 0));
-    const name = nameOfLife(unseen ?? written ?? row);
+    // A generation that the others have not seen keeps the row, whatever they have deleted.
+    const generations = generationsOf(row);
+    const unseen =
+      columns === null ? generations.find((one) => !hasHad(engine, held, one)) : undefined;
+    const written = generations.findLast((one) =>
+      saved.some(([at]) => lateIn(one.origins[at]) > 0),
+    );
+    const name = nameOfGeneration(unseen ?? written ?? row);
     const [bytes] = encodeChunks([{ table: plan.id, key, ...name, cells }], targetChunkBytes);
     const isKnown = alive && unseen === undefined && name.inserter === undefined;
     return {
       author: actor,
-      life: isKnown ? hadUnnamed : life,
+      life: isKnown ? hadUnnamed : generation,
       cells: JSON.stringify(versions),
       row: bytes as Uint8Array,
     };
@@ -148,19 +157,25 @@ export function copiesOf(
     const versions = JSON.parse(late.cells) as number[];
     if (!isNews(late.life) && !versions.some(isNews)) return [];
     const [there] = readRows(engine, plan, [key]) as [Row];
-    const lives = livesOf(there).filter((life) =>
-      isWhole ? isCopy(life, target) : isSameLife(life, saved),
+    const generations = generationsOf(there).filter((generation) =>
+      isWhole ? isCopy(generation, target) : isSameGeneration(generation, saved),
     );
     if (causalLength % 2 === 0)
-      return lives.map((life) => ({ table: plan.id, key, ...endOf(life), cells: [] }));
+      return generations.map((generation) => ({
+        table: plan.id,
+        key,
+        ...endOf(generation),
+        cells: [],
+      }));
     const values = new Map(plan.rules.keyColumns.map((one, i) => [idOf(one), key[i] as Value]));
     for (const [i, cell] of cells.entries()) {
-      if ("value" in cell && (lives.length === 0 || isNews(late.life) || isNews(versions[i])))
+      if ("value" in cell && (generations.length === 0 || isNews(late.life) || isNews(versions[i])))
         values.set(columnOf(cell.column), cell.value);
     }
-    const copy = changeOf(plan.schema, values, newLife);
-    if (copy === null || lives.length > 0 || !isWhole) return intoLives(copy, lives);
-    // The undoing node had the life, so the row was deleted: before the drop, or since.
+    const copy = changeOf(plan.schema, values, newGeneration);
+    if (copy === null || generations.length > 0 || !isWhole)
+      return intoGenerations(copy, generations);
+    // The undoing node had the generation, so the row was deleted: before the drop, or since.
     if (late.life === hadUnnamed || includesInsert(step.upTo, saved)) return [];
     const isOwn = saved.inserter === late.author;
     return !isOwn && wasCopiedByInserter(engine, saved, there, step) ? [] : insertInto(there, copy);
@@ -169,10 +184,10 @@ export function copiesOf(
   return rows.flatMap(copyOf);
 }
 
-/** Whether the undo began the life, or a node that has copied its late rows back. Otherwise a client did. */
-function isCopy(life: Row, { steps, wallMs }: UndoTarget): boolean {
-  if (life.inserter === undefined || isRestored(steps, life)) return true;
-  return originsOf(life).some(({ hlc }) => isCopyStamp(hlc, wallMs));
+/** Whether the undo began the generation, or a node that has copied its late rows back. Otherwise a client did. */
+function isCopy(generation: Row, { steps, wallMs }: UndoTarget): boolean {
+  if (generation.inserter === undefined || isRestored(steps, generation)) return true;
+  return originsOf(generation).some(({ hlc }) => isCopyStamp(hlc, wallMs));
 }
 
 /**

@@ -2,17 +2,17 @@
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import { type ColumnSchema, idOf } from "../../../../core/crdt/schema.ts";
 import { valuesEqual } from "../../../../core/crdt/value.ts";
-import { endOf } from "../../../../core/crdt/life.ts";
+import { endOf } from "../../../../core/crdt/generation.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
-import type { Life, RowChange } from "../../../../core/wire/changes.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
+import type { Generation, RowChange } from "../../../../core/wire/changes.ts";
 import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import {
   changeOf,
-  intoLives,
+  intoGenerations,
   keyOf,
-  newLife,
+  newGeneration,
   readRows,
   storedIn,
   type Values,
@@ -46,11 +46,11 @@ export interface LateChange {
 
 /** The state of one key in the target table. */
 interface TargetKey {
-  /** The lives that take the values. If there are none, the values begin a new one. */
-  lives: readonly Row[];
+  /** The generations that take the values. If there are none, the values begin a new one. */
+  generations: readonly Row[];
   /** The tombstones to write. */
-  readonly ended: Life[];
-  /** Whether the key had a life or a tombstone. */
+  readonly ended: Generation[];
+  /** Whether the key had a generation or a tombstone. */
   readonly isUsed: boolean;
   /** Null if no live row has this key. */
   values: Values | null;
@@ -77,11 +77,13 @@ export class LateWriter {
 
   get changes(): RowChange[] {
     const { schema } = this.#target.plan;
-    return [...this.#keys.values()].flatMap(({ written, values, ended, lives }) => {
+    return [...this.#keys.values()].flatMap(({ written, values, ended, generations }) => {
       if (written === null) return [];
-      const ends = ended.flatMap((life) => changeOf(schema, written, life) ?? []);
-      const copy = values === null ? null : changeOf(schema, written, newLife);
-      return ends.concat(lives.length > 0 ? intoLives(copy, lives) : (copy ?? []));
+      const ends = ended.flatMap((generation) => changeOf(schema, written, generation) ?? []);
+      const copy = values === null ? null : changeOf(schema, written, newGeneration);
+      return ends.concat(
+        generations.length > 0 ? intoGenerations(copy, generations) : (copy ?? []),
+      );
     });
   }
 
@@ -121,8 +123,8 @@ export class LateWriter {
   }
 
   #delete(key: TargetKey): void {
-    key.ended.push(...key.lives.map((life) => endOf(life)));
-    key.lives = [];
+    key.ended.push(...key.generations.map((generation) => endOf(generation)));
+    key.generations = [];
     key.written = key.values;
     key.values = null;
   }
@@ -147,7 +149,7 @@ export class LateWriter {
       for (const row of readRows(this.#engine, plan, [key])) {
         const now = row.alive ? valuesOf(plan.rules, row) : null;
         this.#keys.set(text, {
-          lives: livesOf(row),
+          generations: generationsOf(row),
           ended: [],
           isUsed: row.causalLength > 0,
           values: now,

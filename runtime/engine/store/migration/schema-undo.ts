@@ -24,7 +24,7 @@ import type { Declared } from "../../../../core/schema/schema-rows.ts";
 import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowChange } from "../../../../core/wire/changes.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import type { Versions } from "../../../../core/schema/schema-undo.ts";
 import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
@@ -36,15 +36,15 @@ import {
   changeOf,
   type CopyWriter,
   insertInto,
-  intoLives,
-  newLife,
+  intoGenerations,
+  newGeneration,
   readRows,
 } from "./copy-writer.ts";
 import {
   forgetDeleted,
   headsOf,
-  lifeColumn,
-  livesThatHad,
+  generationColumn,
+  generationsThatHad,
   saveCausalLengths,
   resetCausalLengths,
   type Saved,
@@ -63,7 +63,7 @@ export interface Lost {
   readonly whole: boolean;
   /** Whether the copy holds the rows of one region only. */
   readonly regional: boolean;
-  /** Set if only columns are dropped: the id of their table. The copy then has `lifeColumn`. Older records lack both. */
+  /** Set if only columns are dropped: the id of their table. The copy then has `generationColumn`. Older records lack both. */
   readonly rowsIn?: string;
   /** Set if the node has moved to another region since, which emptied the copy. */
   readonly isEmptied?: true;
@@ -196,8 +196,8 @@ export class UndoRecords {
       const names = [...keys, ...columns].map(quoteName).join(", ");
       const copy = this.#copyOf(id, i);
       // The copy's columns have no types, so that no value is converted.
-      const life = rowsIn === undefined ? "" : `, ${lifeColumn} INTEGER DEFAULT 1`;
-      this.#db.exec(`CREATE TABLE ${copy} (${names}${life})`);
+      const generation = rowsIn === undefined ? "" : `, ${generationColumn} INTEGER DEFAULT 1`;
+      this.#db.exec(`CREATE TABLE ${copy} (${names}${generation})`);
       for (const from of [table, asideNameOf(table)]) {
         if (!isTable(this.#db, from)) continue;
         this.#db.exec(`INSERT INTO ${copy} (${names}) SELECT ${names} FROM ${quoteName(from)}`);
@@ -518,22 +518,25 @@ export class UndoRecords {
         );
         return now === undefined ? [] : [{ name, id: idOf(now) }];
       });
-      const hasLives = one.rowsIn !== undefined;
-      const names = [...columns.map(({ name }) => name), ...(hasLives ? [lifeColumn] : [])];
+      const hasGenerations = one.rowsIn !== undefined;
+      const names = [
+        ...columns.map(({ name }) => name),
+        ...(hasGenerations ? [generationColumn] : []),
+      ];
       const restored = new Set<string>();
       for (const rows of savedRows(this.#db, this.#copyOf(id, i), names)) {
         const changes = rows.flatMap(({ values: row }) => {
           const values = new Map(columns.map((column, at) => [column.id, row[at] as Value]));
-          const life = hasLives ? { causalLength: Number(row.at(-1)) } : newLife;
-          return changeOf(table, values, life) ?? [];
+          const generation = hasGenerations ? { causalLength: Number(row.at(-1)) } : newGeneration;
+          return changeOf(table, values, generation) ?? [];
         });
         const live = placed(this.#engine, table, changes, (row, change) => {
           if (one.whole) return row === null ? change : insertInto(row, change);
           // Dropped columns are restored only in rows that still exist. An older record cannot tell rows that were
           // deleted and inserted again.
           if (row === null) return [];
-          const had = livesThatHad(row, change.causalLength, record.heads ?? {}, steps);
-          return intoLives(change, hasLives ? had : livesOf(row));
+          const had = generationsThatHad(row, change.causalLength, record.heads ?? {}, steps);
+          return intoGenerations(change, hasGenerations ? had : generationsOf(row));
         });
         writer.copy(table, live);
         if (!one.whole) for (const { key } of live) restored.add(encodeKeyText(key));

@@ -33,7 +33,7 @@ export function formerDefinition(rows: readonly SchemaRow[], id: string): string
 /** A late row as its sender had it. */
 export interface StrandedRow {
   readonly row: Row;
-  /** Whether the node that made the change had all of its lives. */
+  /** Whether the node that made the change had all of its generations. */
   readonly wasHad: boolean;
 }
 
@@ -55,7 +55,7 @@ export function strandedChanges(
     const [there] = key === null ? [] : readRows(engine, plan, [key]);
     if (there?.alive !== true || keys[i] === null) {
       const after = row.alive ? values : null;
-      // A node of 0.6.0 does not say whether the other had a life without a name, but sends one only if it missed no purge.
+      // A node of 0.6.0 does not say whether the other had a generation without a name, but sends one only if it missed no purge.
       const isDeleted =
         row.inserter === undefined && there?.alive === false && there.causalLength > 0;
       return { before: after, after, isReborn: false, wasCopied: wasHad || isDeleted };

@@ -1,12 +1,12 @@
 /**
  * Ties the saved values of a dropped column (`schema-undo.ts`) to the rows they came from. The key is not enough, since
- * the row may be deleted and another inserted with it. A named life had the value if this node held its insert when
+ * the row may be deleted and another inserted with it. A named generation had the value if this node held its insert when
  * it saved the values, or if an undo has restored the row's table since. For the common slot, each saved row also stores
  * the causal length.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
-import { livesOf, slotOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf, slotOf } from "../../../../core/crdt/slots.ts";
 import type { SchemaStep } from "../../../../core/schema/schema-history.ts";
 import { includesInsert, isRestored, type Versions } from "../../../../core/schema/schema-undo.ts";
 import { type ClockCell, wasReinserted } from "../clocks/clock-cell.ts";
@@ -20,7 +20,7 @@ import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 import { readRows } from "./copy-writer.ts";
 import { thresholds } from "../../../base/process/thresholds.ts";
 
-export const lifeColumn = "patina_life";
+export const generationColumn = "patina_life";
 
 /** A table of saved values. */
 export interface Saved {
@@ -33,23 +33,23 @@ export interface Saved {
   readonly heads: Versions;
 }
 
-/** Empty unless the file has named lives. */
+/** Empty unless the file has named generations. */
 export function headsOf({ actors, origins }: Engine): Versions {
   const logs = origins.names.hasAny ? [...actors.logs].filter(({ head }) => head > 0) : [];
   return Object.fromEntries(logs.map(({ actor, head }) => [actor, head]));
 }
 
-/** The living lives that had a saved value. @param length the saved row's `lifeColumn` */
-export function livesThatHad(
+/** The living generations that had a saved value. @param length the saved row's `generationColumn` */
+export function generationsThatHad(
   row: Row,
   length: number,
   heads: Versions,
   steps: readonly SchemaStep[],
 ): Row[] {
-  return livesOf(row).filter((life) =>
-    life.inserter === undefined
-      ? life.causalLength === length
-      : includesInsert(heads, life) || isRestored(steps, life),
+  return generationsOf(row).filter((generation) =>
+    generation.inserter === undefined
+      ? generation.causalLength === length
+      : includesInsert(heads, generation) || isRestored(steps, generation),
   );
 }
 
@@ -86,12 +86,14 @@ export function saveCausalLengths(engine: Engine, saved: Saved): void {
   // The column's default is right for all rows that were never inserted a second time.
   const isLater = (cell: ClockCell): boolean => wasReinserted(plan, cell);
   if (![plan, plan.rowids].some((one) => one !== null && hasClock(engine.db, one, isLater))) return;
-  const set = engine.db.prepare(`UPDATE ${saved.copy} SET ${lifeColumn} = ? WHERE _rowid_ = ?`);
-  for (const { rowid, life } of changedRows(engine, saved, [])) set.run(life, rowid);
+  const set = engine.db.prepare(
+    `UPDATE ${saved.copy} SET ${generationColumn} = ? WHERE _rowid_ = ?`,
+  );
+  for (const { rowid, generation } of changedRows(engine, saved, [])) set.run(generation, rowid);
 }
 
 /**
- * Call before the table is dropped, since an undo gives all its rows new lives. A node of 0.6.0 gives them the causal
+ * Call before the table is dropped, since an undo gives all its rows new generations. A node of 0.6.0 gives them the causal
  * length 1 in the common slot.
  */
 export function resetCausalLengths(
@@ -101,7 +103,7 @@ export function resetCausalLengths(
 ): void {
   const remove = engine.db.prepare(`DELETE FROM ${saved.copy} WHERE _rowid_ = ?`);
   for (const { rowid } of changedRows(engine, saved, steps)) remove.run(rowid);
-  engine.db.exec(`UPDATE ${saved.copy} SET ${lifeColumn} = 1 WHERE ${lifeColumn} <> 1`);
+  engine.db.exec(`UPDATE ${saved.copy} SET ${generationColumn} = 1 WHERE ${generationColumn} <> 1`);
 }
 
 /** Call before tombstones may be purged: afterwards a new row can have the causal length of the deleted one. */
@@ -116,14 +118,14 @@ export function forgetDeleted({ db }: Engine, { copy, keys, plan }: Saved): void
   db.exec(`DELETE FROM ${copy} WHERE ${isMissing.join(" AND ")}`);
 }
 
-/** The saved rows whose life is not the one in the table. */
+/** The saved rows whose generation is not the one in the table. */
 function* changedRows(
   engine: Engine,
   { copy, keys, plan, heads }: Saved,
   steps: readonly SchemaStep[],
-): Generator<{ readonly rowid: bigint; readonly life: number }> {
+): Generator<{ readonly rowid: bigint; readonly generation: number }> {
   engine.fold();
-  for (const batch of savedRows(engine.db, copy, [lifeColumn, ...keys])) {
+  for (const batch of savedRows(engine.db, copy, [generationColumn, ...keys])) {
     const rows = readRows(
       engine,
       plan,
@@ -131,8 +133,8 @@ function* changedRows(
     );
     for (const [i, row] of rows.entries()) {
       const { rowid, values } = batch[i] as SavedRow;
-      if (livesThatHad(row, Number(values[0]), heads, steps).length > 0) continue;
-      yield { rowid, life: slotOf(row, undefined)?.causalLength ?? 0 };
+      if (generationsThatHad(row, Number(values[0]), heads, steps).length > 0) continue;
+      yield { rowid, generation: slotOf(row, undefined)?.causalLength ?? 0 };
     }
   }
 }

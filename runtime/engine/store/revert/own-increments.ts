@@ -6,10 +6,10 @@ import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { hashText } from "../../../../core/base/hash.ts";
 import type { Hlc } from "../../../../core/clock/hlc.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
-import { nameOfLife } from "../../../../core/crdt/life.ts";
-import { mainLifeOf } from "../../../../core/crdt/main-life.ts";
+import { nameOfGeneration } from "../../../../core/crdt/generation.ts";
+import { mainGenerationOf } from "../../../../core/crdt/main-generation.ts";
 import { type Row, tallyOf } from "../../../../core/crdt/row.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import { integerValue, isInt64, type Value } from "../../../../core/crdt/value.ts";
 import { count, sum } from "../../../../core/revert/former-values.ts";
 import { stampAfter } from "../../../../core/revert/row-writes.ts";
@@ -71,7 +71,7 @@ export class OwnIncrements {
     const replaced: Hlc[] = [];
     const parts = this.rows.flatMap(({ table, row, amounts, increments }): RowPart[] => {
       const returned = versions.returned(row);
-      const main = mainLifeOf(livesOf(row));
+      const main = mainGenerationOf(generationsOf(row));
       const before = returned?.values ?? row.values;
       const values = before.slice();
       const added = [...amounts].filter(([, amount]) => amount !== 0n).sort(([a], [b]) => a - b);
@@ -85,8 +85,8 @@ export class OwnIncrements {
         return { column, add: integerValue(amount), total: integerValue(total) };
       });
       if (cells.length === 0) return [];
-      const life = nameOfLife(returned?.life ?? (main as Row));
-      const changes = [{ table: table.id, key: row.key, ...life, cells }];
+      const generation = nameOfGeneration(returned?.generation ?? (main as Row));
+      const changes = [{ table: table.id, key: row.key, ...generation, cells }];
       const recorded = { key: row.key, before, values };
       return [{ table, row, changes, type: "update", recorded, reverts: increments }];
     });

@@ -5,22 +5,22 @@
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { compareHlc, formatHlc, type Hlc } from "../../../../core/clock/hlc.ts";
-import { endOf, lifeBornIn, nameOfLife } from "../../../../core/crdt/life.ts";
-import { mainLifeOf } from "../../../../core/crdt/main-life.ts";
+import { endOf, generationBornIn, nameOfGeneration } from "../../../../core/crdt/generation.ts";
+import { mainGenerationOf } from "../../../../core/crdt/main-generation.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
 import { isBracket } from "../../../../core/order/brackets.ts";
 import type { Reversal } from "../../../../core/revert/row-writes.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
-import type { Life, RowChange, VersionName } from "../../../../core/wire/changes.ts";
+import type { Generation, RowChange, VersionName } from "../../../../core/wire/changes.ts";
 import type { Engine } from "../database/engine.ts";
 import { deleted } from "../history/recorder.ts";
 import type { RecordedRow } from "../history/records.ts";
 import type { ChangedRow } from "../history/row-codec.ts";
-import { CopyWriter, copiedCell, newLife } from "../migration/copy-writer.ts";
+import { CopyWriter, copiedCell, newGeneration } from "../migration/copy-writer.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { JobOptions, JobReport, RevertNote } from "./jobs.ts";
 import type { RowRevert } from "./row-revert.ts";
@@ -48,8 +48,11 @@ export class RevertVersions {
   readonly #wallMs: number;
   readonly #writer: CopyWriter;
   readonly #versions: Version[] = [];
-  /** The rows that return, with their new lives and values. */
-  readonly #returned = new Map<Row, { readonly life: Life; readonly values: readonly Value[] }>();
+  /** The rows that return, with their new generations and values. */
+  readonly #returned = new Map<
+    Row,
+    { readonly generation: Generation; readonly values: readonly Value[] }
+  >();
 
   constructor(engine: Engine, wallMs: number) {
     this.#engine = engine;
@@ -84,12 +87,17 @@ export class RevertVersions {
       const chunk = this.#write(stamp, parts, false);
       for (const { type, row, recorded } of parts)
         if (type === "insert")
-          this.#returned.set(row, { life: lifeBornIn(chunk), values: recorded.values as Value[] });
+          this.#returned.set(row, {
+            generation: generationBornIn(chunk),
+            values: recorded.values as Value[],
+          });
     }
   }
 
-  /** The life and the values of a row that `restore` has brought back. */
-  returned(row: Row): { readonly life: Life; readonly values: readonly Value[] } | undefined {
+  /** The generation and the values of a row that `restore` has brought back. */
+  returned(
+    row: Row,
+  ): { readonly generation: Generation; readonly values: readonly Value[] } | undefined {
     return this.#returned.get(row);
   }
 
@@ -156,10 +164,10 @@ export class RevertVersions {
 }
 
 function ending({ table, row, plan, asked: reverts, values }: RowRevert): RowPart {
-  const changes = plan.ends.map((life) => ({
+  const changes = plan.ends.map((generation) => ({
     table: table.id,
     key: row.key,
-    ...endOf(life),
+    ...endOf(generation),
     cells: [],
   }));
   const found = { key: row.key, before: row.values };
@@ -169,7 +177,7 @@ function ending({ table, row, plan, asked: reverts, values }: RowRevert): RowPar
 
 function inserting({ table, row, asked: reverts }: RowRevert, values: readonly Value[]): RowPart {
   const cells = table.rules.dataColumns.map((column, i) => copiedCell(column, values[i] as Value));
-  const changes = [{ table: table.id, key: row.key, ...newLife, cells }];
+  const changes = [{ table: table.id, key: row.key, ...newGeneration, cells }];
   const recorded = { key: row.key, before: [], values };
   return { table, row, changes, type: "insert", recorded, reverts };
 }
@@ -178,10 +186,10 @@ function updating({ table, row, asked }: RowRevert, cells: RowRevert["plan"]["ce
   const sent = cells.map(({ column, written }) =>
     copiedCell(table.rules.dataColumns[column] as ColumnSchema, written),
   );
-  const life = nameOfLife(mainLifeOf(livesOf(row)) as Row);
+  const generation = nameOfGeneration(mainGenerationOf(generationsOf(row)) as Row);
   const values = row.values.slice();
   for (const { column, value } of cells) values[column] = value;
-  const changes = [{ table: table.id, key: row.key, ...life, cells: sent }];
+  const changes = [{ table: table.id, key: row.key, ...generation, cells: sent }];
   const recorded = { key: row.key, before: row.values, values };
   return { table, row, changes, type: "update", recorded, reverts: asked };
 }

@@ -1,5 +1,5 @@
 /** A row with its plan, for as long as later steps may still decide to leave it alone. */
-import { livesOf } from "../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../core/crdt/slots.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowPlan } from "../../../../core/revert/row-plan.ts";
@@ -32,14 +32,17 @@ export class RowRevert {
 
   /** Whether the row is gone afterwards. */
   get removes(): boolean {
-    return this.plan.ends.length > 0 && this.plan.ends.length === livesOf(this.row).length;
+    return this.plan.ends.length > 0 && this.plan.ends.length === generationsOf(this.row).length;
   }
 
   /** The data columns afterwards, without increments; null if the row is gone. */
   get values(): readonly Value[] | null {
     const { insert, cells, ends } = this.plan;
     if (this.removes) return null;
-    const lasting = ends.length > 0 ? livesOf(this.row).find((life) => !ends.includes(life)) : null;
+    const lasting =
+      ends.length > 0
+        ? generationsOf(this.row).find((generation) => !ends.includes(generation))
+        : null;
     const values = (insert ?? (lasting ?? this.row).values).slice();
     for (const { column, value } of cells) values[column] = value;
     return values;

@@ -4,7 +4,7 @@ import type { Db } from "../../../base/sqlite/db.ts";
 import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { type ClockCell, isUnwritten } from "../clocks/clock-cell.ts";
-import { commonOffset } from "../log/life-names.ts";
+import { commonOffset } from "../log/generation-names.ts";
 import type { ClockTable } from "../clocks/clock-ranges.ts";
 import { hasNoKeyedClockSql, hasRowids, rowidName } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";

@@ -1,5 +1,5 @@
 /**
- * The keys of the rows of one table that may have a tombstone, or whose several lives have changed, so that a purge
+ * The keys of the rows of one table that may have a tombstone, or whose several generations have changed, so that a purge
  * need not read all clocks to find a few. The list is in memory only. It begins with a purge's scan of the table, and
  * is given up when it grows too long.
  */

@@ -1,5 +1,5 @@
 /**
- * Erases the cells that rows with several lives do not show (CR41). The state hash covers them, so one member overwrites
+ * Erases the cells that rows with several generations do not show (CR41). The state hash covers them, so one member overwrites
  * them by ordinary versions, and the others wait for those (CT46).
  */
 import { assert } from "../../../../core/base/assert.ts";
@@ -7,7 +7,7 @@ import { stemOf } from "../../../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { type Overwrite, overwritesOf } from "../../../../core/crdt/hidden-cells.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
-import { nameOfLife } from "../../../../core/crdt/life.ts";
+import { nameOfGeneration } from "../../../../core/crdt/generation.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
@@ -50,16 +50,16 @@ export class HiddenCells {
 
   /** Keeps to the era in which it begins, so that later writes cannot hold it up. */
   *erase(): Erasing {
-    const { purges, severalLives, byId } = this.#store.engine;
+    const { purges, severalGenerations, byId } = this.#store.engine;
     const [{ collection }, { stable }] = [purges, purges.purged];
     // A cell that came by repair has no version number.
     const isStable = ({ actor, version }: Origin) => version === 0 || stable.has(actor, version);
     const kept: string[] = [];
-    for (const [table, listed] of severalLives) {
+    for (const [table, listed] of severalGenerations) {
       const keys = [...listed.values()];
       const count = yield* this.#eraseRows({ table, keys, collection, isStable });
       const name = byId.get(table)?.schema.name;
-      if (name === undefined) severalLives.delete(table);
+      if (name === undefined) severalGenerations.delete(table);
       if (name === undefined || count === 0) continue;
       const rows = `${count} concurrently inserted ${count === 1 ? "row" : "rows"} of ${name}`;
       const orElse = collection.hasAbsentees
@@ -114,7 +114,7 @@ export class HiddenCells {
 
   /** A row without hidden cells needs no look until it is written again. */
   #unlist(batch: Batch): void {
-    const listed = this.#store.engine.severalLives.get(batch.table);
+    const listed = this.#store.engine.severalGenerations.get(batch.table);
     const left = this.#read({ ...batch, isStable: () => true });
     for (const key of batch.keys) listed?.delete(encodeKeyText(key));
     for (const { row } of left) listed?.set(row.keyText, row.key);
@@ -137,14 +137,19 @@ export class HiddenCells {
   }
 }
 
-/** An absent member may have deleted only the life that hides a cell, which would then show again. */
+/** An absent member may have deleted only the generation that hides a cell, which would then show again. */
 function mayWrite({ collection }: Batch, { stamp }: Overwrite): boolean {
   return collection.hasAbsentees !== true && stamp !== null;
 }
 
-function changesOf({ rules, row, column, lives }: Overwrite): RowChange[] {
+function changesOf({ rules, row, column, generations }: Overwrite): RowChange[] {
   const cells = [
     copiedCell(rules.dataColumns[column] as ColumnSchema, row.values[column] as Value),
   ];
-  return lives.map((life) => ({ table: rules.id, key: row.key, ...nameOfLife(life), cells }));
+  return generations.map((generation) => ({
+    table: rules.id,
+    key: row.key,
+    ...nameOfGeneration(generation),
+    cells,
+  }));
 }

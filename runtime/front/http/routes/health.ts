@@ -3,7 +3,7 @@ import type { ApiContext } from "../api-context.ts";
 import { answer, type Exchange } from "../exchange.ts";
 import * as queryStrings from "./query-strings.ts";
 import { realText } from "../../../client/wire/value-text.ts";
-import { transientStates } from "../../../../core/life/readiness.ts";
+import { transientStates } from "../../../../core/life-cycle/readiness.ts";
 
 /**
  * A node is unhealthy if it exceeds a bound that the caller gives, or if it cannot store writes or refuses reads (its

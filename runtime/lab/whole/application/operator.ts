@@ -220,14 +220,14 @@ export class Operator {
     } catch (error) {
       // A revocation that is half done already shuts the member out.
       const revoked = new RegExp(`"name":"${node.name}".*a member is revoked`);
-      node.isRemoved = node.life === "left" || revoked.test(this.#issuer.host.log);
+      node.isRemoved = node.runState === "left" || revoked.test(this.#issuer.host.log);
       throw error;
     }
   }
 
   /** Runs `patina`. @returns what the command prints @throws Refusal */
   async run(node: HostedNode, command: string | readonly string[]): Promise<string> {
-    if (node.life !== "running") throw new Refusal();
+    if (node.runState !== "running") throw new Refusal();
     return await this.runOnHost(node, typeof command === "string" ? command.split(" ") : command);
   }
 

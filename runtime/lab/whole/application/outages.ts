@@ -55,7 +55,7 @@ export class Outages {
   }
 
   #hasStopped(node: HostedNode): boolean {
-    const isDown = node.life !== "running" && node.life !== "paused";
+    const isDown = node.runState !== "running" && node.runState !== "paused";
     const hasRestarted = node.boot !== (this.#firstBoots.get(node) ?? node.boot);
     return isDown || hasRestarted || node.leaving || node.isRemoved;
   }

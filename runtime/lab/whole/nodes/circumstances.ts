@@ -63,8 +63,8 @@ export class Circumstances {
   }
 
   /** Whether the node is a member whose agent is meant to run now. */
-  runs({ life, leaving, isRemoved, host }: HostedNode): boolean {
-    return life === "running" && !leaving && !isRemoved && host.token !== null;
+  runs({ runState, leaving, isRemoved, host }: HostedNode): boolean {
+    return runState === "running" && !leaving && !isRemoved && host.token !== null;
   }
 
   isSick(node: HostedNode): boolean {

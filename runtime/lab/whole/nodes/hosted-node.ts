@@ -114,7 +114,7 @@ export class HostedNode extends WholeNode {
   override stop(): void {
     const { trace, kernel } = this.#hosting.bridge.world;
     // The fault `leave` writes its own event.
-    if (this.isRemoved && this.life !== "left")
+    if (this.isRemoved && this.runState !== "left")
       trace.write({ t: kernel.nowUs, k: "leave", n: this.n, removed: true });
     this.#end("left");
   }
@@ -265,8 +265,8 @@ export class HostedNode extends WholeNode {
     });
   }
 
-  #end(life: "crashed" | "left"): void {
-    this.life = life;
+  #end(runState: "crashed" | "left"): void {
+    this.runState = runState;
     this.leaving = this.isOpen = this.isReady = false;
     this.file.close();
     this.host.machine.isPaused = false;

@@ -1,7 +1,7 @@
 /** Hosts that joined by token, and whose databases are lost. */
 import { appendFileSync, cpSync, globSync, rmSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { withoutSilentMs } from "../../../../core/life/arrival.ts";
+import { withoutSilentMs } from "../../../../core/life-cycle/arrival.ts";
 import type { WholeHost } from "../../../../runtime/lab/whole/hosts/host.ts";
 import { simulated, sleep } from "../../../support/whole-cluster.ts";
 import { poll } from "../../../support/whole/poll.ts";

@@ -1,8 +1,8 @@
-/** The decision tables of the merge, cell by cell, and the counting of what lives. */
+/** The decision tables of the merge, cell by cell, and the counting of what generations. */
 import { describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
-import { decideLife, mergeChange, type PreparedChange } from "../../../../core/crdt/merge.ts";
+import { decideGeneration, mergeChange, type PreparedChange } from "../../../../core/crdt/merge.ts";
 import { compareOrigins, Origin } from "../../../../core/crdt/origin.ts";
 import { parseSchema } from "../../../../core/schema/parse-schema.ts";
 import { counterValue, wins } from "../../../../core/crdt/policies.ts";
@@ -16,24 +16,24 @@ const alice = actorId("a".repeat(32));
 const bob = actorId("b".repeat(32));
 const at = (ms: number, actor = alice, counter = 0) => new Origin(actor, { ms, counter }, 1);
 
-describe("lives", () => {
+describe("generations", () => {
   test.each([
     [0, 1, "begins", "a row never seen is inserted"],
     [0, 2, "ends", "a row never seen is known to be dead"],
-    [1, 1, "same", "a living row is written in its life"],
+    [1, 1, "same", "a living row is written in its generation"],
     [1, 2, "ends", "a living row is deleted"],
     [1, 3, "begins", "a living row is inserted again before its delete was heard of"],
-    [2, 1, "stale", "a dead row was updated in the life that ended"],
+    [2, 1, "stale", "a dead row was updated in the generation that ended"],
     [2, 2, "same", "a dead row is deleted by another as well"],
     [2, 3, "begins", "a dead row is inserted again"],
     [2, 4, "ends", "a dead row died again in between"],
-    [3, 2, "stale", "the delete of an earlier life comes late"],
-    [3, 1, "stale", "an update of an earlier life comes late"],
+    [3, 2, "stale", "the delete of an earlier generation comes late"],
+    [3, 1, "stale", "an update of an earlier generation comes late"],
     [3, 4, "ends", "a row inserted again is deleted"],
   ] as [number, number, string, string][])(
     "CR01: held %i, incoming %i: %s: %s",
     (held, incoming, decision) => {
-      expect(decideLife(held, incoming)).toBe(decision);
+      expect(decideGeneration(held, incoming)).toBe(decision);
     },
   );
 });

@@ -107,7 +107,7 @@ export class LockingFleet implements Check {
 
   *#host(node: SimNode): Script {
     for (; ; yield turnTickMs) {
-      if (node.life !== "running" || !node.live) continue;
+      if (node.runState !== "running" || !node.live) continue;
       const process = this.#processes.get(node) ?? this.#start(node);
       this.#step(process, (now) => process.locks.tick(now));
     }
@@ -115,7 +115,7 @@ export class LockingFleet implements Check {
 
   #start(node: SimNode): Process {
     const nowMs = this.#fleet.nowMs + node.clock.originMs;
-    const view = new ReplicaView(node.replica!, node.waits!.life);
+    const view = new ReplicaView(node.replica!, node.waits!.lifeCycle);
     const majority = new Reach(node.replica!, () => noRolls);
     const locks = new Locks(view, majority, this.#rng, nowMs);
     const process = { node, view, locks, requests: new Map(), written: view.ownHeads().shared };
@@ -168,7 +168,7 @@ export class LockingFleet implements Check {
   }
 
   *#untilRunning(process: Process): Script {
-    while (this.#isAlive(process) && process.node.life !== "running") yield turnTickMs;
+    while (this.#isAlive(process) && process.node.runState !== "running") yield turnTickMs;
   }
 
   #release(process: Process, id: number): void {

@@ -36,10 +36,10 @@ function sync(from: Store, to: Store): void {
 }
 
 const kinds = (["memory", "sqlite"] as const).flatMap((kind) =>
-  firstRows.map(([lives, inserting]) => ({ kind, lives, inserting })),
+  firstRows.map(([generations, inserting]) => ({ kind, generations, inserting })),
 );
 
-describe.each(kinds)("a $kind store with $lives first rows", ({ kind, inserting }) => {
+describe.each(kinds)("a $kind store with $generations first rows", ({ kind, inserting }) => {
   /** Two that had the same once, then went apart. */
   function parted(): { behind: Store; snapshot: Store & { renew(actor: ActorId): void } } {
     const [behind, snapshot] = [stores[kind](old), stores[kind](others)];

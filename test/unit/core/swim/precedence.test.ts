@@ -13,17 +13,24 @@ type Cell = readonly [
 ];
 
 const cells: readonly Cell[] = [
-  ["alive", "alive", false, false, true, "only a newer life is news"],
+  ["alive", "alive", false, false, true, "only a newer incarnation is news"],
   ["alive", "suspect", false, false, true, "only a refutation clears a suspicion"],
   ["alive", "down", false, false, true, "only a refutation undoes a death"],
   ["alive", "left", false, false, true, "who left comes back only by its own newer word"],
   ["suspect", "alive", false, true, true, "doubt beats the assurance that it doubts"],
   ["suspect", "suspect", false, false, true, "the same suspicion is no news"],
-  ["suspect", "down", false, false, true, "a suspicion does not raise the dead of the same life"],
+  [
+    "suspect",
+    "down",
+    false,
+    false,
+    true,
+    "a suspicion does not raise the dead of the same incarnation",
+  ],
   ["suspect", "left", false, false, true, "who left is not suspected for being silent"],
-  ["down", "alive", false, true, true, "a death ends the life it tells of"],
+  ["down", "alive", false, true, true, "a death ends the incarnation it tells of"],
   ["down", "suspect", false, true, true, "a suspicion that ran out is a death"],
-  ["down", "down", false, false, true, "nobody dies twice of one life"],
+  ["down", "down", false, false, true, "nobody dies twice of one incarnation"],
   ["down", "left", false, false, true, "its own word that it left says more than a finding"],
   ["left", "alive", false, true, true, "who says that it leaves is gone"],
   ["left", "suspect", false, true, true, "who says that it leaves need not be suspected"],

@@ -77,7 +77,7 @@ export class MigratingFleet implements Check {
 
   *#host(node: SimNode): Script {
     for (; ; yield turnTickMs) {
-      if (node.life !== "running" || !node.live) continue;
+      if (node.runState !== "running" || !node.live) continue;
       const process = this.#processes.get(node) ?? this.#start(node);
       this.#step(process, (now) => {
         process.turn.membersChanged(now);
@@ -89,7 +89,7 @@ export class MigratingFleet implements Check {
   }
 
   #start(node: SimNode): Process {
-    const view = new ReplicaView(node.replica!, node.waits!.life);
+    const view = new ReplicaView(node.replica!, node.waits!.lifeCycle);
     const process: Process = {
       node,
       view,
@@ -136,7 +136,7 @@ export class MigratingFleet implements Check {
     wish: Omit<TurnWish, "after"> & Partial<TurnWish>,
     held: (turn: HeldTurn) => void = () => {},
   ): Script {
-    while (this.#isAlive(process) && process.node.life !== "running") yield turnTickMs;
+    while (this.#isAlive(process) && process.node.runState !== "running") yield turnTickMs;
     process.held = held;
     this.#step(process, (now) =>
       process.turn.hold(now, { after: this.#migrationsAt(process), ...wish }),

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Address } from "../../../../core/base/ids.ts";
 import type { PeersWanted } from "../../../../core/wait/audience.ts";
-import { JoinWatch } from "../../../../core/life/join-watch.ts";
+import { JoinWatch } from "../../../../core/life-cycle/join-watch.ts";
 import { maxWaits } from "../../../../core/wait/version-waits.ts";
 import { noRolls } from "../../../../core/turn/electors.ts";
 import { Reach } from "../../../../core/turn/reach.ts";

@@ -130,14 +130,14 @@ test("SI23: a wrong view of a member after healing is a violation", () => {
   expect(sees({ ...right, state: "suspect" }).join()).toContain("as suspect");
   expect(sees({ ...right, state: "down" }).join()).toContain("as down");
   expect(sees({ ...right, epoch: 100 }).join()).toContain("an old identity of n1");
-  const gone = { live: false, life: "left" };
+  const gone = { live: false, runState: "left" };
   expect(sees({ ...right, state: "left" }, gone)).toEqual([]);
   expect(sees(undefined, gone)).toEqual([]);
   expect(sees(right, gone).join()).toContain("lists n1 as alive, but it is left");
 });
 
 describe("false deaths", () => {
-  type Parts = Partial<Record<"life" | "blocked" | "live" | "epoch", unknown>>;
+  type Parts = Partial<Record<"runState" | "blocked" | "live" | "epoch", unknown>>;
 
   /** Node 0 holds node 1 for dead so often; @returns what is reported. */
   function deaths(
@@ -164,12 +164,12 @@ describe("false deaths", () => {
   });
 
   test.each<[string, Parameters<typeof deaths>[2]]>([
-    ["it does not run", { subject: { life: "paused" } }],
-    ["it is crashed", { subject: { life: "crashed", live: false } }],
+    ["it does not run", { subject: { runState: "paused" } }],
+    ["it is crashed", { subject: { runState: "crashed", live: false } }],
     ["its network stands still", { subject: { blocked: true } }],
     ["the network of the other stands still", { observer: { blocked: true } }],
     ["a fault lies between them", { apart: true }],
-    ["an earlier life of it is meant", { epoch: 100 }],
+    ["an earlier incarnation of it is meant", { epoch: 100 }],
   ])("SI30: it is no false death where %s", (_what, parts) => {
     expect(deaths(3, 0, parts)).toEqual([]);
   });

@@ -36,7 +36,7 @@ test("SI28: the nemesis uses every fault by default, and always leaves a node ru
   const all = run(undefined, 3, "everything");
   for (let us = 0; us <= 7_000_000; us += 50_000) {
     all.step(us);
-    const up = all.world.nodes.filter((node) => node.life === "running");
+    const up = all.world.nodes.filter((node) => node.runState === "running");
     expect(up.length).toBeGreaterThan(0);
   }
   expect(Object.keys(all.faults.begun).length).toBeGreaterThan(6);

@@ -65,7 +65,7 @@ test("SI23: an address reused by another node does not count as an undetected fa
   const run = createRun(scenario, { seed: "3" });
   run.step(Infinity);
   const { nodes } = run.world;
-  expect(nodes[6]?.life).toBe("left");
+  expect(nodes[6]?.runState).toBe("left");
   expect(membershipProblems(nodes)).toEqual([]);
   // The same lists are wrong where it is the other one that is gone.
   const swapped = nodes.map((node) => {

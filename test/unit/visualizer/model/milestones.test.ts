@@ -181,13 +181,13 @@ describe("words", () => {
       commit(4, 2, 1, { actor: actors[3] as string }),
       { t: 4, k: "restart", n: 2, actor: actors[3] },
     );
-    const { marks, lifeEvents } = buildIndex(trace);
+    const { marks, startAndStopEvents } = buildIndex(trace);
     expect(marks.map(({ kind, text }) => [kind, text])).toEqual([
       ["collect", "n0 purges tombstones: all members know of these deletes"],
       ["outdated", "n2 needs a snapshot: the others have purged tombstones without it"],
       ["snapshot", "n2 is rebuilt from a snapshot of n1"],
     ]);
-    expect([...lifeEvents]).toEqual([]);
+    expect([...startAndStopEvents]).toEqual([]);
     expect(titles(trace).join()).not.toMatch(/crash|restart/);
   });
 

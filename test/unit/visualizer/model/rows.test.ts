@@ -217,18 +217,20 @@ describe("rows", () => {
     const index = buildIndex(trace);
     const vision = referenceVision(trace, index, "written", trace.count - 1);
     const told = explain(new RowReader(trace), index, { row: 0, column: 0, node: -1, vision });
-    expect(told.candidates.map(({ name, life, verdict }) => [name, life, verdict])).toEqual([
+    expect(
+      told.candidates.map(({ name, generation, verdict }) => [name, generation, verdict]),
+    ).toEqual([
       ["n0:1", "n0:1", "wins"],
       ["n1:2", "n1:1", "undone"],
-      ["n1:1", "n1:1", "older life"],
+      ["n1:1", "n1:1", "older generation"],
     ]);
     expect(told.sentences.at(-1)).toBe(
       "A delete ends only the inserts that its actor has seen, and none here has seen the insert n0:1. " +
-        "The 2 writes of ended lives no longer count, although one has a later stamp.",
+        "The 2 writes of ended generations no longer count, although one has a later stamp.",
     );
   });
 
-  test("CT25: a census ends the lives of its versions that it does not list", () => {
+  test("CT25: a census ends the generations of its versions that it does not list", () => {
     const upsert = (k: string): Step => ({ do: "commit", node: 0, op: ["upsert", "t", { k }] });
     const { text } = play(["a", "b", "c"].map(upsert), [0]);
     const inserter = actorId(actors[0] as string);

@@ -8,7 +8,7 @@ import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { Backoff } from "../../../../../core/base/backoff.ts";
 import { address, type Address } from "../../../../../core/base/ids.ts";
-import type { BootstrapNodes as BootstrapList } from "../../../../../core/life/arrival.ts";
+import type { BootstrapNodes as BootstrapList } from "../../../../../core/life-cycle/arrival.ts";
 import { formatHostPort, parseHostPort } from "../../../transport/address.ts";
 
 export interface BootstrapWatchOptions {

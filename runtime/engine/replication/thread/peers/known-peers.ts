@@ -11,7 +11,7 @@ import * as v from "valibot";
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { AbsentMember, RetiredMember } from "../../../../../core/node/event.ts";
 import type { FormerMember } from "../../../../../core/members/record.ts";
-import type { ReseedNotice } from "../../../../../core/life/missed-reseed.ts";
+import type { ReseedNotice } from "../../../../../core/life-cycle/missed-reseed.ts";
 import { protocolVersion } from "../../../../../core/swim/protocol-version.ts";
 import { maxRemembered, sampleMembers } from "../../../../../core/swim/remembered-members.ts";
 import type { Rolls } from "../../../../../core/wire/turn-messages.ts";

@@ -1,6 +1,6 @@
 /** Explains why one node refused another, and what the refusal means for readiness. */
-import type { Unreached } from "../../../../../core/life/readiness.ts";
-import { isLaterReseed, minReseedId } from "../../../../../core/life/reseed-ids.ts";
+import type { Unreached } from "../../../../../core/life-cycle/readiness.ts";
+import { isLaterReseed, minReseedId } from "../../../../../core/life-cycle/reseed-ids.ts";
 import { clusterIdsIn, isStrangerReason } from "../../../transport/control.ts";
 import type { Cause } from "../../../transport/transport.ts";
 

@@ -165,7 +165,7 @@ export class RevocationHost {
     const { membership, regional, outdated } = host.replica;
     if (name === readCertificate(tls().cert).name)
       return "a node cannot revoke itself; ask another member";
-    if (outdated || parts.lifeHost?.life.isComplete !== true)
+    if (outdated || parts.lifeCycleHost?.lifeCycle.isComplete !== true)
       return "this node does not have the cluster's data yet; ask another member";
     if (force || this.has(name)) return null;
     const nameOf = this.#machine.host.nameOf;

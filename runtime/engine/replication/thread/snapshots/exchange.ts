@@ -154,7 +154,7 @@ export class SnapshotExchange {
 
   #report(what: string, snapshot: PeerSnapshot | null): void {
     const why = `${this.#need?.why}: ${what}`;
-    this.#parts.lifeHost?.needsRebuild(why);
+    this.#parts.lifeCycleHost?.needsRebuild(why);
     this.#parts.reports.send({ type: "leftBehind", why, snapshot });
   }
 

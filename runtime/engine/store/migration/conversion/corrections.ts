@@ -7,7 +7,12 @@ import {
 } from "../../../../../core/crdt/schema.ts";
 import type { RowChange } from "../../../../../core/wire/changes.ts";
 import { compareHlc, type Hlc } from "../../../../../core/clock/hlc.ts";
-import { birthOf, endOf, isSameLife, nameOfLife } from "../../../../../core/crdt/life.ts";
+import {
+  birthOf,
+  endOf,
+  isSameGeneration,
+  nameOfGeneration,
+} from "../../../../../core/crdt/generation.ts";
 import { slotOf } from "../../../../../core/crdt/slots.ts";
 import { VersionSet } from "../../../../../core/sync/version-set.ts";
 import type { TablePlan } from "../../tables/table-plan.ts";
@@ -83,7 +88,7 @@ export class Corrections {
   add(all: readonly UnseenWrite[], unseen: VersionSet): void {
     const { change } = all.at(-1) as UnseenWrite;
     const { table, causalLength } = change;
-    const made = all.filter((one) => isSameLife(one.change, change));
+    const made = all.filter((one) => isSameGeneration(one.change, change));
     const writes = made.map((one) => this.#withoutLostCells(one));
     const hasLost = writes.some(
       ({ change: { cells } }, i) => cells.length !== made[i]?.change.cells.length,
@@ -184,7 +189,7 @@ export class Corrections {
       const cells = [copiedCell(column, value)];
       writes.push({
         table,
-        change: { ...target, ...nameOfLife(change), cells },
+        change: { ...target, ...nameOfGeneration(change), cells },
         replaces: origin?.hlc ?? null,
       });
     }
@@ -202,7 +207,7 @@ export class Corrections {
     );
   }
 
-  /** Whether a migration has ended the life. Once its version is stripped, only its steps tell that it may have. */
+  /** Whether a migration has ended the generation. Once its version is stripped, only its steps tell that it may have. */
   #mayHaveDeleted(change: RowChange): boolean {
     const { inserter, causalLength } = change;
     const ends = ({ change: one }: UnseenWrite): boolean =>
@@ -236,7 +241,7 @@ export class Corrections {
   /** What the cell would hold without the late write; undefined if no migration has written it. */
   #migratedValue(change: RowChange, column: string): Value | undefined {
     const cell = (this.#migrated.get(rowNameOf(change)) ?? [])
-      .filter((one) => isSameLife(one.change, change))
+      .filter((one) => isSameGeneration(one.change, change))
       .flatMap((one) => one.change.cells)
       .findLast((one) => one.column === column);
     return cell !== undefined && "value" in cell ? cell.value : undefined;

@@ -6,13 +6,13 @@ import { hashText } from "../../../../../core/base/hash.ts";
 import { encodeKeyText } from "../../../../../core/crdt/key.ts";
 import { countOf } from "../../../../../core/crdt/policies.ts";
 import { idOf } from "../../../../../core/crdt/schema.ts";
-import { livesOf } from "../../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../../core/crdt/slots.ts";
 import { integerValue } from "../../../../../core/crdt/value.ts";
 import {
   type Increments,
   type LeftOut,
   type LeftOutSource,
-  lifeOf,
+  generationOf,
   type NamedValues,
   notConverted,
   schemaChanged,
@@ -29,8 +29,8 @@ const maxTotals = 5000;
 
 type CounterTotals = Conversion["totals"][number];
 
-function totalName(keyText: string, life: string, actor: string): string {
-  const { hi, lo } = hashText(JSON.stringify([keyText, life, actor]));
+function totalName(keyText: string, generation: string, actor: string): string {
+  const { hi, lo } = hashText(JSON.stringify([keyText, generation, actor]));
   return `${(hi >>> 0).toString(36)}.${(lo >>> 0).toString(36)}`;
 }
 
@@ -64,10 +64,13 @@ function* totalsIn(engine: Engine, plan: TablePlan, at: number): Generator<[stri
   const own = engine.actorOf(plan);
   engine.foldNow();
   for (const rows of allRows(engine, plan, true)) {
-    for (const life of rows.flatMap(livesOf)) {
-      for (const { origin, total } of life.counters?.[at]?.tallies ?? []) {
+    for (const generation of rows.flatMap(generationsOf)) {
+      for (const { origin, total } of generation.counters?.[at]?.tallies ?? []) {
         if (origin.actor === own) continue;
-        yield [totalName(life.keyText, lifeOf(life), origin.actor), String(countOf(total))];
+        yield [
+          totalName(generation.keyText, generationOf(generation), origin.actor),
+          String(countOf(total)),
+        ];
       }
     }
   }
@@ -86,9 +89,9 @@ export function withoutCounted(
   if (!entries.some(isTotal)) return entries;
   const records = conversionIds(engine).flatMap((id) => readConversion(engine, id)?.totals ?? []);
   /** Null if that is unknown. */
-  const counted = (table: string, key: string, { column, life, actor }: Increments) => {
+  const counted = (table: string, key: string, { column, life: generation, actor }: Increments) => {
     const record = records.find((one) => one.table === table && one.column === column);
-    const total = record?.totals[totalName(key, life, actor)];
+    const total = record?.totals[totalName(key, generation, actor)];
     if (total !== undefined) return BigInt(total);
     if (record?.isComplete === true) return 0n;
     const drop = dropOf(steps, table, column);

@@ -7,7 +7,7 @@ import {
   type Increments,
   type LeftOut,
   type LeftOutSource,
-  lifeOf,
+  generationOf,
   type NamedValues,
   notConverted,
   schemaChanged,
@@ -38,7 +38,7 @@ export function droppedWrites(
         continue;
       }
       const total = String(countOf(cell.total));
-      const run = { life: lifeOf(change), after: "", upTo: formatHlc(logged.hlc) };
+      const run = { life: generationOf(change), after: "", upTo: formatHlc(logged.hlc) };
       const increments = { column, actor, ...run, amount: total, total };
       added.set(`${column} ${actor}`, { write, increments });
     }

@@ -1,13 +1,13 @@
 /**
- * Adds the increments that a rebuild has listed because it wrote their versions again (CT40). They go to the life that
+ * Adds the increments that a rebuild has listed because it wrote their versions again (CT40). They go to the generation that
  * they were made in and fire no trigger, as if those versions had arrived.
  */
 import { formatHlc } from "../../../../../core/clock/hlc.ts";
-import { nameOfLife } from "../../../../../core/crdt/life.ts";
+import { nameOfGeneration } from "../../../../../core/crdt/generation.ts";
 import { type Row, tallyOf } from "../../../../../core/crdt/row.ts";
-import { livesOf } from "../../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../../core/crdt/slots.ts";
 import { integerValue } from "../../../../../core/crdt/value.ts";
-import { lifeOf } from "../../../../../core/node/left-out.ts";
+import { generationOf } from "../../../../../core/node/left-out.ts";
 import type { Chunk } from "../../../../../core/node/store.ts";
 import type { Applied, AppliedWrites } from "../../../../../core/rejoin/applied-writes.ts";
 import { mayBeReceipt } from "../../../../../core/sync/receipts.ts";
@@ -25,7 +25,7 @@ export function areReceiptsStable({ actors, purges, log }: Engine): boolean {
   });
 }
 
-/** @returns the version that adds what the cluster lacks of the entry; none if its lives have ended */
+/** @returns the version that adds what the cluster lacks of the entry; none if its generations have ended */
 export function addIncrements(
   engine: Engine,
   entry: LeftOutEntry,
@@ -36,13 +36,15 @@ export function addIncrements(
   const row = entry.ownRow();
   const changes: RowChange[] = [];
   const marks: Applied["marks"][number][] = [];
-  for (const life of row === undefined ? [] : livesOf(row)) {
+  for (const generation of row === undefined ? [] : generationsOf(row)) {
     const totalOf = (column: string, actor: string) => {
-      const tally = tallyOf(life, plan.rules.position(column) as number, actor);
+      const tally = tallyOf(generation, plan.rules.position(column) as number, actor);
       if (tally === null) return undefined;
       return { upTo: formatHlc(tally.origin.hlc), total: BigInt(tally.total as number | bigint) };
     };
-    const increments = listed.source.increments.filter((one) => one.life === lifeOf(life));
+    const increments = listed.source.increments.filter(
+      (one) => one.life === generationOf(generation),
+    );
     const source = { ...listed.source, increments };
     const remaining = applied.remaining({ ...listed, source }, totalOf);
     if (remaining === null) continue;
@@ -51,7 +53,7 @@ export function addIncrements(
       const total = (totalOf(column, engine.actorOf(plan))?.total ?? 0n) + amount;
       return { column, add: integerValue(amount), total: integerValue(total) };
     });
-    changes.push({ table: plan.id, key: (row as Row).key, ...nameOfLife(life), cells });
+    changes.push({ table: plan.id, key: (row as Row).key, ...nameOfGeneration(generation), cells });
   }
   const writer = new CopyWriter(engine, Date.now());
   writer.overwrite(plan.schema, plan, changes);

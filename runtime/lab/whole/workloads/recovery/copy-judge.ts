@@ -77,7 +77,7 @@ export class CopyJudge {
           node,
           "the node has restarted with its data, and answers no read",
         );
-      if (node.life !== "left" || boot.lastWrite === null) continue;
+      if (node.runState !== "left" || boot.lastWrite === null) continue;
       if (node.host.agent?.status?.code === 0) void this.#checkHandOver(node, boot.lastWrite);
       boot.lastWrite = null;
     }

@@ -1,12 +1,12 @@
 /**
  * What a seat may show, given the writes that a reader has seen (CT22). Clients do not learn two choices of the nodes:
- * which of two concurrent writes is the later, and to which of several lives an update goes. So each is tried.
+ * which of two concurrent writes is the later, and to which of several generations an update goes. So each is tried.
  */
 import type { TableSchema } from "../../../../../core/crdt/schema.ts";
 import {
   type ClientWrite,
   type Entry,
-  survivingLives,
+  survivingGenerations,
   visibleRow,
 } from "../../../../../sim/check/meaning.ts";
 import { kinds, type Sight, type Write } from "./writes.ts";
@@ -23,7 +23,7 @@ interface SeatWrite extends ClientWrite {
   inserter?: string | undefined;
 }
 
-/** With more combinations of lives than this, a sight is not judged. */
+/** With more combinations of generations than this, a sight is not judged. */
 const mostChoices = 512;
 const hlc = { ms: 0, counter: 0 };
 
@@ -31,7 +31,7 @@ export class SeatHistory {
   readonly #table: TableSchema;
   /** Each after those that it has seen. */
   readonly #writes: SeatWrite[] = [];
-  /** For each update, the inserters of the lives that it has seen. */
+  /** For each update, the inserters of the generations that it has seen. */
   readonly #choices = new Map<SeatWrite, string[]>();
 
   /** @param commits those of one seat. One that has seen an unknown write counts as unknown itself */
@@ -78,30 +78,30 @@ export class SeatHistory {
       hlc,
       hasSeen: (earlier) => sight.seen.includes((earlier as SeatWrite).id),
     };
-    // Each life begins with the cells of its insert.
-    const inserters = this.#lives(sight).flatMap(([first]) => first?.by.actor ?? []);
+    // Each generation begins with the cells of its insert.
+    const inserters = this.#generations(sight).flatMap(([first]) => first?.by.actor ?? []);
     if (added.action === "update" && added.cells.length > 0 && inserters.length > 0)
       this.#choices.set(added, inserters);
     this.#writes.push(added);
   }
 
-  #lives({ seen }: Sight): Entry[][] {
-    return survivingLives(this.#writes, (write) => seen.includes((write as SeatWrite).id));
+  #generations({ seen }: Sight): Entry[][] {
+    return survivingGenerations(this.#writes, (write) => seen.includes((write as SeatWrite).id));
   }
 
   /** Each column of the seat must have its value in one of these rows. None if the seat must not exist. */
   #possibleRows(sight: Sight): unknown[][] {
-    const lives = this.#lives(sight);
+    const generations = this.#generations(sight);
     const shown = (latest: ReadonlyMap<string, ClientWrite | undefined>): unknown[] => {
       const stamp = (entry: Entry): Entry => {
         const ms = Number(latest.get(entry.column) === entry.by);
         return { ...entry, by: { actor: "", hlc: { ms, counter: 0 } } };
       };
-      const stamped = lives.map((life) => life.map(stamp));
+      const stamped = generations.map((generation) => generation.map(stamp));
       return visibleRow(this.#table, [sight.seat], stamped) as unknown[];
     };
     const sets = Map.groupBy(
-      lives.flat().filter(({ how }) => how === "set"),
+      generations.flat().filter(({ how }) => how === "set"),
       ({ column }) => column,
     );
     // The writes to each column that no other write to it has seen.

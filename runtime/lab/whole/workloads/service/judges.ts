@@ -62,7 +62,7 @@ export class Judges {
     const now = this.#now;
     const issuer = now.nodes[0] as HostedNode;
     const isAble =
-      node.life === "running" && !now.isSick(node) && !this.#stage.operator.isAuthorityChanging;
+      node.runState === "running" && !now.isSick(node) && !this.#stage.operator.isAuthorityChanging;
     if (isAble && issuer.isReady && now.isHealthy(issuer) && now.reaches(node, issuer))
       this.#deadlines.wrong("join", node, `the host has not joined: ${node.host.lastWords}`);
   }
@@ -209,7 +209,7 @@ export class Judges {
   /** The mistake that `asked` could make about the instance on `other`; null if either answer is right. */
   #wrongAbout(other: HostedNode, asked: HostedNode) {
     const now = this.#now;
-    if (other.life !== "running") {
+    if (other.runState !== "running") {
       // Without a witness, a node must wait until membership declares the host down.
       const isWitness = (one: HostedNode): boolean =>
         one !== asked && now.runs(one) && now.reaches(asked, one);

@@ -8,7 +8,7 @@ import { configOf } from "../../../../../runtime/cli/common/config-source.ts";
 import { checkConfig } from "../../../../../runtime/cli/config/config-refusals.ts";
 import { checkBackups } from "../../../../../runtime/cli/doctor/backup.ts";
 import { checkDatabase } from "../../../../../runtime/cli/doctor/checks.ts";
-import { minReseedId } from "../../../../../core/life/reseed-ids.ts";
+import { minReseedId } from "../../../../../core/life-cycle/reseed-ids.ts";
 import { checkSecrets } from "../../../../../runtime/cli/doctor/secrets.ts";
 import { silentLog } from "../../../../../runtime/engine/observe/logger.ts";
 import { startAgent } from "../../../../../runtime/node/agent.ts";

@@ -32,7 +32,7 @@ const drawn = fc.record({
   node: fc.nat(2),
   ms: fc.integer({ min: 1, max: 3 }),
   counter: fc.nat(1),
-  life: fc.nat(4),
+  generation: fc.nat(4),
   hi: value,
   lo: value,
   v: value,
@@ -59,9 +59,9 @@ function history(draws: readonly (typeof drawn extends fc.Arbitrary<infer T> ? T
     versions[node] = version;
     const stamp = Math.max((last[node] ?? 0) + 1, draw.ms * 2 + draw.counter);
     last[node] = stamp;
-    // Nobody goes back to a life that he knows to be over, or deletes what he knows as deleted.
+    // Nobody goes back to a generation that he knows to be over, or deletes what he knows as deleted.
     const known = Math.max(0, ...(seen[node] ?? []).map((one) => one.cl));
-    const cl = Math.max(known + (known > 0 && known % 2 === 0 ? 1 : 0), draw.life + 1);
+    const cl = Math.max(known + (known > 0 && known % 2 === 0 ? 1 : 0), draw.generation + 1);
     const begins = !seen[node]?.some((one) => one.cl === cl);
     const cells: Write["cells"] = {};
     const all = cl % 2 === 1 && begins;
@@ -116,28 +116,29 @@ const idOf = ({ node, version }: Write): string => `n${node}:${version}`;
 
 function expected(all: readonly Write[], seen: readonly Write[], column: Column): Expected {
   const verdicts = new Map<string, Candidate["verdict"]>();
-  const life = Math.max(0, ...seen.map(({ cl }) => cl));
+  const generation = Math.max(0, ...seen.map(({ cl }) => cl));
   const concerns = (one: Write): boolean => one.cl % 2 === 0 || one.cells[column] !== undefined;
   for (const one of all.filter(concerns)) {
     if (!seen.includes(one)) verdicts.set(idOf(one), "not received");
-    else if (one.cl < life) verdicts.set(idOf(one), one.cl % 2 === 0 ? "undone" : "older life");
+    else if (one.cl < generation)
+      verdicts.set(idOf(one), one.cl % 2 === 0 ? "undone" : "older generation");
   }
-  const rivals = seen.filter((one) => one.cl === life && concerns(one));
+  const rivals = seen.filter((one) => one.cl === generation && concerns(one));
   const isAdded = ({ cells }: Write): boolean => typeof (cells[column] ?? 0) === "object";
-  const setters = life % 2 === 0 ? rivals : rivals.filter((one) => !isAdded(one));
+  const setters = generation % 2 === 0 ? rivals : rivals.filter((one) => !isAdded(one));
   const winner =
-    life % 2 === 1 && (column === "hi" || column === "lo")
+    generation % 2 === 1 && (column === "hi" || column === "lo")
       ? furthest(setters, column)
       : latest(setters);
   for (const one of setters) {
     const lesser =
-      life % 2 === 1 &&
+      generation % 2 === 1 &&
       (column === "hi" || column === "lo") &&
       one.cells[column] !== winner?.cells[column];
     verdicts.set(idOf(one), one === winner ? "wins" : lesser ? "lesser value" : "older stamp");
   }
-  if (life === 0) return { value: "no such row", verdicts };
-  if (life % 2 === 0) return { value: "deleted", verdicts };
+  if (generation === 0) return { value: "no such row", verdicts };
+  if (generation % 2 === 0) return { value: "deleted", verdicts };
   let shown = winner?.cells[column] ?? (column === "c" ? 0 : null);
   for (const node of [0, 1, 2]) {
     const own = rivals.filter((one) => isAdded(one) && one.node === node);
@@ -145,7 +146,8 @@ function expected(all: readonly Write[], seen: readonly Write[], column: Column)
     for (const one of own) verdicts.set(idOf(one), one === last ? "counts" : "included");
     // A later total of an actor includes its earlier ones, also those that were not received.
     for (const one of all) {
-      if (one.node !== node || one.cl !== life || last === undefined || later(one, last)) continue;
+      if (one.node !== node || one.cl !== generation || last === undefined || later(one, last))
+        continue;
       const cell = one.cells[column] ?? null;
       if (typeof cell === "object" && cell !== null) shown = (shown as number) + cell.add;
     }

@@ -80,7 +80,7 @@ describe("explanations", () => {
     expect(told.sentences[0]).toBe(
       "The merge has deleted the row: n1:1 raised its causal length to 2, an even number, and a delete wins over every update made to the row before it was deleted.",
     );
-    expect(verdicts(told)).toEqual(["n1:1 wins", "n0:2 older life", "n0:1 older life"]);
+    expect(verdicts(told)).toEqual(["n1:1 wins", "n0:2 older generation", "n0:1 older generation"]);
   });
 
   test("a reinserted row ignores writes from before its deletion, whatever their stamps", () => {

@@ -75,12 +75,12 @@ describe("a version tells", () => {
     ],
     ["come and gone", ["INSERT INTO kv VALUES ('c', 'x', 1)", "DELETE FROM kv WHERE k = 'c'"], []],
     [
-      "OR REPLACE, a new life",
+      "OR REPLACE, a new generation",
       ["INSERT OR REPLACE INTO kv VALUES ('b', 'x', 2)"],
       ['kv b 3 {v="x" n=2}'],
     ],
     [
-      "gone and come, a new life",
+      "gone and come, a new generation",
       ["DELETE FROM kv WHERE k = 'b'", "INSERT INTO kv VALUES ('b', 'two', 2)"],
       ['kv b 3 {v="two" n=2}'],
     ],

@@ -21,7 +21,7 @@ function textOf(shape: ColumnShape, causalLength: number, sentinel: number, ids:
 }
 
 const id = fc.oneof(fc.integer({ min: 1, max: 200 }), fc.integer({ min: 1, max: 2 ** 40 }));
-const lifeAndIds = fc.record({
+const generationAndIds = fc.record({
   causalLength: fc.constantFrom(1, 1, 1, 3, 2 ** 33 + 1),
   sentinel: fc.oneof(fc.constant(0), id),
   ids: fc.oneof(
@@ -38,7 +38,7 @@ const lifeAndIds = fc.record({
 describe("clocks as texts", () => {
   test("CR1: a clock is read as it was written", () => {
     fc.assert(
-      fc.property(lifeAndIds, fc.nat(300), ({ causalLength, sentinel, ids }, born) => {
+      fc.property(generationAndIds, fc.nat(300), ({ causalLength, sentinel, ids }, born) => {
         const shape = shapeOf(ids.map((_, i) => (i === ids.length - 1 ? born : 0)));
         const text = textOf(shape, causalLength, sentinel, ids);
         expect(readClockText(shape, text)).toMatchObject({
@@ -55,11 +55,11 @@ describe("clocks as texts", () => {
     );
   });
 
-  test("CR36: a clock names the inserter of its life", () => {
+  test("CR36: a clock names the inserter of its generation", () => {
     fc.assert(
-      fc.property(lifeAndIds, fc.integer({ min: 1, max: 70_000 }), (life, inserter) => {
-        const shape = shapeOf(life.ids.map(() => 0));
-        const clock = { ...life, whole: 0, inserter };
+      fc.property(generationAndIds, fc.integer({ min: 1, max: 70_000 }), (generation, inserter) => {
+        const shape = shapeOf(generation.ids.map(() => 0));
+        const clock = { ...generation, whole: 0, inserter };
         expect(readClockText(shape, clockText(shape, clock))).toEqual(clock);
       }),
     );
@@ -67,7 +67,7 @@ describe("clocks as texts", () => {
 
   test("CR1: columns added to the table later count as unwritten", () => {
     fc.assert(
-      fc.property(lifeAndIds, fc.integer({ min: 1, max: 4 }), ({ ids }, more) => {
+      fc.property(generationAndIds, fc.integer({ min: 1, max: 4 }), ({ ids }, more) => {
         const last = Math.max(...ids, 1);
         const text = textOf(shapeOf(ids.map(() => 0)), 1, 0, ids);
         const wider = shapeOf([...ids.map(() => 0), ...Array.from({ length: more }, () => last)]);

@@ -44,7 +44,7 @@ test.each(Object.entries(tables))(
   "CR19: with %s, each cell ends with the value that was last assigned to it",
   (_, definition) => {
     const stores = ["a", "b", "c"].map((name) => open(name, [definition, others]));
-    // Row 1 has several lives. Where `u` is unique, rows 3 and 4 conflict, so that one stands aside.
+    // Row 1 has several generations. Where `u` is unique, rows 3 and 4 conflict, so that one stands aside.
     for (const [i, store] of stores.entries()) {
       sql(
         store,

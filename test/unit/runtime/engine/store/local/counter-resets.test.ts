@@ -203,7 +203,7 @@ test("CR30: a counter ends at its last reset plus the increments that this had n
 });
 
 test.each([false, true])(
-  "CR28: a reset in the transaction that inserts the row is its initial value (named lives: %s)",
+  "CR28: a reset in the transaction that inserts the row is its initial value (named generations: %s)",
   (isNamed) => {
     const stores = ["a", "b"].map((letter) => open(letter, [schema]));
     const write = (store: (typeof stores)[number]) =>

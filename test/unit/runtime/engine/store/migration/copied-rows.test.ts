@@ -95,7 +95,7 @@ test("SC12: the same change on both sides of a partition counts no value twice, 
 });
 
 test.each([0, 1])(
-  "SC12: a recreated column counts once in a row with two lives, and outlasts either (%i)",
+  "SC12: a recreated column counts once in a row with two generations, and outlasts either (%i)",
   (deleter) => {
     const plain = keyed("id", "n INTEGER");
     const { a, b, meet } = pair(plain, []);
@@ -112,7 +112,7 @@ test.each([0, 1])(
   },
 );
 
-test("SC12: a new key and a filled column make one life of each row", () => {
+test("SC12: a new key and a filled column make one generation of each row", () => {
   const { a, meet } = pair(keyed("id"), ["INSERT INTO t VALUES (1, 'a', 'x')"]);
   apply(a, keyed("k", "v TEXT, w INTEGER NOT NULL DEFAULT (abs(-4))"));
   expect(meet()).toEqual([[1, "a", "x", 4]]);

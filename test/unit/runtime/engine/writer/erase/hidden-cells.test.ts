@@ -1,8 +1,8 @@
-/** A purge overwrites the cells that a row with several lives does not show. */
+/** A purge overwrites the cells that a row with several generations does not show. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nodeId } from "../../../../../../core/base/ids.ts";
 import { installPolicies } from "../../../../../../core/crdt/custom-policy.ts";
-import { livesOf } from "../../../../../../core/crdt/slots.ts";
+import { generationsOf } from "../../../../../../core/crdt/slots.ts";
 import type { PurgeState } from "../../../../../../core/node/purge-state.ts";
 import type { Chunk } from "../../../../../../core/node/store.ts";
 import { HiddenCells } from "../../../../../../runtime/engine/writer/erase/hidden-cells.ts";
@@ -49,14 +49,14 @@ function erase(store: SqliteStore, hidden = new HiddenCells(store), steps = hidd
   return { written, kept: hidden.kept };
 }
 
-function livesIn(store: SqliteStore, k: string) {
+function generationsIn(store: SqliteStore, k: string) {
   const [row] = readRows(store.engine, store.engine.plans.get("t") as TablePlan, [[k]]);
-  return row === undefined ? [] : livesOf(row);
+  return row === undefined ? [] : generationsOf(row);
 }
 
-const valuesIn = (store: SqliteStore) => livesIn(store, "k").map(({ values }) => values[0]);
+const valuesIn = (store: SqliteStore) => generationsIn(store, "k").map(({ values }) => values[0]);
 
-/** Three lives of one row, of which an update has cleared the last. */
+/** Three generations of one row, of which an update has cleared the last. */
 function cleared(): [SqliteStore, SqliteStore, SqliteStore] {
   const stores = cluster(plain);
   stores.forEach((store, i) => run(store, t0 + 10 * i, `INSERT INTO t VALUES ('k', 'old ${i}')`));
@@ -79,7 +79,7 @@ test("CR41: one version replaces the hidden cells, and nobody can tell from the 
   expect(changes).toEqual([]);
   round(stores);
   expect(erase(a).written).toBe(0);
-  expect(a.engine.severalLives.get("t")?.size).toBe(0);
+  expect(a.engine.severalGenerations.get("t")?.size).toBe(0);
 });
 
 test.each([
@@ -221,7 +221,8 @@ test.each(Array.from({ length: 4 * depth }, (_, i) => i))(
       );
       for (const k of "0123")
         expect(
-          new Set(livesIn(store, k).map(({ values }) => JSON.stringify(values.slice(0, -1)))).size,
+          new Set(generationsIn(store, k).map(({ values }) => JSON.stringify(values.slice(0, -1))))
+            .size,
         ).toBeLessThan(2);
     }
   },

@@ -17,7 +17,7 @@ const insert = "INSERT INTO grants (who, what) VALUES ('ann', 'admin'), ('bob', 
 const set = (who: string, what: string): string =>
   `UPDATE grants SET what = '${what}' WHERE who = '${who}'`;
 
-describe.each(firstRows)("with %s first rows", (_lives, inserting) => {
+describe.each(firstRows)("with %s first rows", (_generations, inserting) => {
   function apart(schema = [grants]): Record<"centre" | "first" | "second", FileNode> {
     const [centre, first, second] = [
       new FileNode(schema),
