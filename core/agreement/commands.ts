@@ -1,7 +1,7 @@
 /** What can be asked of a group, and what it answers. */
 import type { ActorId } from "../base/ids.ts";
 import { utf8Length } from "../base/utf8.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import { limits } from "./config.ts";
 import {
   type Entry,

@@ -21,7 +21,7 @@ import {
   verbs,
   type VoterStatus,
 } from "./commands.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import { limits } from "./config.ts";
 import type { AgreementMessage, Announcement } from "./messages.ts";
 import type { Change, Entry, Group, Session, Position, VoterName } from "./state.ts";

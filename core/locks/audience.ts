@@ -1,8 +1,8 @@
 /** The members that must be asked for a lock, and how long each is waited for (LK02). */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
-import { answerMs, mayAnswer } from "../turn/patience.ts";
-import type { TurnView } from "../turn/port.ts";
+import { answerMs, mayAnswer } from "../migration-lock/patience.ts";
+import type { MigrationView } from "../migration-lock/port.ts";
 import type { MemberStatus } from "../members/member-view.ts";
 
 /** A node that asks is running. Within this time the member list says so too. */
@@ -11,7 +11,7 @@ const listedWithinMs = 15_000;
 export class Audience {
   /** As of the last `look`. */
   addresses = new Set<Address>();
-  readonly #view: TurnView;
+  readonly #view: MigrationView;
   readonly #startedMs: number;
   #members: ReadonlyMap<Address, MemberStatus> = new Map();
   /** The nodes that have asked while they were not listed as running, and how they were listed then. */
@@ -19,7 +19,7 @@ export class Audience {
   /** The members that were waited for in vain, and have sent nothing since. */
   readonly #givenUp = new Set<Address>();
 
-  constructor(view: TurnView, nowMs: number) {
+  constructor(view: MigrationView, nowMs: number) {
     this.#view = view;
     this.#startedMs = nowMs;
   }

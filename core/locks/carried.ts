@@ -1,6 +1,6 @@
 /** Remembers the versions that grants have waited for. What a session has read since the last new one is still current. */
 import type { ActorId } from "../base/ids.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 
 export class Carried {
   readonly #versions = new Map<ActorId, number>();

@@ -1,6 +1,6 @@
 /** Finds deadlocks that span nodes, by the edge chasing of Chandy, Misra and Haas (LK06). */
 import type { Address } from "../base/ids.ts";
-import { renewMs } from "../turn/patience.ts";
+import { renewMs } from "../migration-lock/patience.ts";
 import type { LockProbe } from "../wire/lock-messages.ts";
 import type { LockEffect } from "./port.ts";
 import { isEarlier } from "./precedence.ts";

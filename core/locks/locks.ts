@@ -7,13 +7,13 @@ import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Now } from "../node/event.ts";
-import { headsFor } from "../turn/listing.ts";
-import { isOverlong, renewMs } from "../turn/patience.ts";
-import type { OwnHeads, TurnView } from "../turn/port.ts";
-import type { Reach } from "../turn/reach.ts";
-import { turnTickMs } from "../turn/turn.ts";
+import { headsFor } from "../migration-lock/listing.ts";
+import { isOverlong, renewMs } from "../migration-lock/patience.ts";
+import type { OwnHeads, MigrationView } from "../migration-lock/port.ts";
+import type { Reach } from "../migration-lock/reach.ts";
+import { lockTickMs } from "../migration-lock/migration-lock.ts";
 import type { LockAsk, LockMessage, LockProbe } from "../wire/lock-messages.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import { Carried } from "./carried.ts";
 import { Deadlocks } from "./deadlocks.ts";
 import { LockTable, rivalsOf, tableOf } from "./lock-table.ts";
@@ -23,7 +23,7 @@ import { Audience } from "./audience.ts";
 import { LockRequest, type RequestHost } from "./request.ts";
 import { Takeovers } from "./takeovers.ts";
 
-export interface LockView extends TurnView {
+export interface LockView extends MigrationView {
   /** Whether the node must be rebuilt, so that no peer takes its versions. */
   readonly isOutdated: boolean;
   /** The node's last versions. @param committed those that clients know of, which may not have reached the replica yet */
@@ -83,7 +83,7 @@ export class Locks {
 
   /** How soon the host must call `tick`. */
   get tickMs(): number {
-    if (this.#unsettled.size > 0) return turnTickMs;
+    if (this.#unsettled.size > 0) return lockTickMs;
     return this.#requests.size + this.#waiters.size > 0 ? renewMs : Infinity;
   }
 

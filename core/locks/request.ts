@@ -8,12 +8,12 @@
 import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
-import { digestOf, type Listing } from "../turn/listing.ts";
-import { answerMs, catchUpMs, isOverlong, renewMs } from "../turn/patience.ts";
-import type { Reach } from "../turn/reach.ts";
-import type { TurnView } from "../turn/port.ts";
+import { digestOf, type Listing } from "../migration-lock/listing.ts";
+import { answerMs, catchUpMs, isOverlong, renewMs } from "../migration-lock/patience.ts";
+import type { Reach } from "../migration-lock/reach.ts";
+import type { MigrationView } from "../migration-lock/port.ts";
 import type { LockAnswer, LockFreed, Stance } from "../wire/lock-messages.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import type { Carried } from "./carried.ts";
 import type { LockEffect, LockOutcome, LockWish } from "./port.ts";
 import type { Audience } from "./audience.ts";
@@ -24,7 +24,7 @@ const queueMs = 1000;
 
 /** What the requests of one node share. */
 export interface RequestHost {
-  readonly view: TurnView;
+  readonly view: MigrationView;
   readonly audience: Audience;
   readonly majority: Reach;
   readonly carried: Carried;

@@ -1,7 +1,7 @@
 /** Keeps the notes of all bulletins for as long as this node's file may lack their rows (ST04). */
 import type { ActorId, Address } from "../base/ids.ts";
 import { maxNotesSize, type Note, sizeOfNotes } from "../wire/bulletin-messages.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import type { StallEffect } from "./port.ts";
 import { settleMs } from "./stall.ts";
 

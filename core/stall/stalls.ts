@@ -11,7 +11,7 @@ import {
   maxNotesSize,
   sizeOfNotes,
 } from "../wire/bulletin-messages.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import { Board } from "./board.ts";
 import { HeardNotes } from "./heard-notes.ts";
 import { type OwnNote, OwnNotes } from "./own-notes.ts";

@@ -5,7 +5,7 @@
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import type { Majority, WaitEffect } from "./port.ts";
 
 export interface MajorityCheck {

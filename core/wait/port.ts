@@ -1,6 +1,6 @@
 /** What the machines for clients' waits ask of their host, and what they tell it. */
 import type { Address } from "../base/ids.ts";
-import type { Reach } from "../turn/reach.ts";
+import type { Reach } from "../migration-lock/reach.ts";
 import type { HostMessage } from "../wire/host-messages.ts";
 
 export type WaitMessage = Extract<HostMessage, { kind: "askApplied" | "applied" }>;

@@ -5,7 +5,7 @@
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { Ledger } from "../sync/ledger.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 
 /** A moment in a node's run, as the number of versions that it held then. */
 export interface Position {

@@ -7,7 +7,7 @@ import { Backoff } from "../base/backoff.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Replica } from "../node/replica.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import { absentFrom, audienceOf, digestOf, isRegional, type PeersWanted } from "./audience.ts";
 import { type MajorityCheck, MajorityChecks } from "./majority-checks.ts";
 import type { Majority, WaitEffect, WaitMessage } from "./port.ts";

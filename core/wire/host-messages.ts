@@ -13,10 +13,10 @@ import {
   type Head,
   readHeads,
   writeHeads,
-  readTurnMessage,
-  type TurnMessage,
-  writeTurnMessage,
-} from "./turn-messages.ts";
+  readMigrationMessage,
+  type MigrationMessage,
+  writeMigrationMessage,
+} from "./migration-messages.ts";
 
 export interface Past {
   readonly actor: ActorId;
@@ -61,7 +61,7 @@ export type HostMessage =
    */
   | { readonly kind: "schema"; readonly id: number; readonly statements: readonly string[] }
   | { readonly kind: "ranges"; readonly message: RangeMessage }
-  | { readonly kind: "turn"; readonly message: TurnMessage }
+  | { readonly kind: "migration"; readonly message: MigrationMessage }
   | { readonly kind: "locks"; readonly message: LockMessage }
   /** Requests the peer's live queries that use any of these tables and views. */
   | { readonly kind: "askLive"; readonly id: number; readonly names: readonly string[] }
@@ -95,7 +95,7 @@ export const hostKinds = {
   askLive: 12,
   live: 13,
   ranges: 14,
-  turn: 15,
+  migration: 15,
   locks: 16,
   question: 17,
   answer: 18,
@@ -134,8 +134,8 @@ export function encodeHost(message: HostMessage): Uint8Array {
     w.list(message.statements, (statement) => w.string(statement));
   } else if (message.kind === "ranges") {
     writeRangeMessage(w, message.message);
-  } else if (message.kind === "turn") {
-    writeTurnMessage(w, message.message);
+  } else if (message.kind === "migration") {
+    writeMigrationMessage(w, message.message);
   } else if (message.kind === "locks") {
     writeLockMessage(w, message.message);
   } else if (message.kind === "askLive") {
@@ -200,9 +200,9 @@ export function decodeHost(bytes: Uint8Array): HostMessage | null {
       const message = readRangeMessage(r);
       return message && { kind: "ranges", message };
     }
-    case hostKinds.turn: {
-      const message = readTurnMessage(r);
-      return message && { kind: "turn", message };
+    case hostKinds.migration: {
+      const message = readMigrationMessage(r);
+      return message && { kind: "migration", message };
     }
     case hostKinds.locks: {
       const message = readLockMessage(r);

@@ -1,7 +1,7 @@
 /** The messages by which the sessions of different nodes exclude each other (`core/locks`). */
 import type { Address } from "../base/ids.ts";
 import type { Reader } from "./reader.ts";
-import { type Head, readHeads, readNames, writeHeads, writeNames } from "./turn-messages.ts";
+import { type Head, readHeads, readNames, writeHeads, writeNames } from "./migration-messages.ts";
 import { WireError } from "./wire-error.ts";
 import type { Writer } from "./writer.ts";
 
@@ -23,7 +23,7 @@ export interface LockAsk {
   readonly rank: number;
   readonly stance: Stance;
   readonly locks: readonly string[];
-  /** As in `TurnAsk`. */
+  /** As in `MigrationAsk`. */
   readonly digest: number;
   /** Null unless a holder has been paused since the member last agreed: then `takeovers` of that answer, or 0. */
   readonly since: number | null;

@@ -209,7 +209,7 @@ async function start(options: StartOptions, rebuilds: number): Promise<StartedAg
   const spans = collected === null ? noSpans : await startSpans(collected);
   const metrics = new NodeMetrics();
   const service = new ClientService({
-    turn: node.turn,
+    migrationLock: node.migrationLock,
     locks: node.locks,
     node,
     config: config.api,

@@ -38,7 +38,7 @@ import {
 import type { HandedOver } from "../../core/life-cycle/departure.ts";
 import type { PurgeReport } from "../client/wire/node-status.ts";
 import type { RevokeAnswer, RevokeRequest } from "../client/wire/revocation.ts";
-import type { NodeTurn } from "../engine/service/turn/node-turn.ts";
+import type { NodeMigrationLock } from "../engine/service/migration-lock/node-migration-lock.ts";
 import type { ClusterLocks } from "../engine/service/locks/cluster-locks.ts";
 import type { Unused } from "../engine/writer/rebuild/verify-snapshot.ts";
 import { NodeProblems } from "./problems/node-problems.ts";
@@ -68,7 +68,7 @@ export class LocalNode implements NodeService {
   /** Called when a client asks for something that may take memory. */
   asked: () => void = () => {};
   readonly live: LiveProcess;
-  readonly turn: NodeTurn;
+  readonly migrationLock: NodeMigrationLock;
   readonly locks: ClusterLocks;
   readonly notes: Notes;
   readonly overlay: CurrentOverlay;
@@ -86,7 +86,7 @@ export class LocalNode implements NodeService {
     this.#net = parts.net;
     this.joined = parts.state.join.promise;
     this.live = parts.live;
-    this.turn = parts.turn;
+    this.migrationLock = parts.migrationLock;
     this.locks = parts.locks;
     this.notes = parts.notes;
     this.overlay = parts.overlay;
@@ -175,7 +175,7 @@ export class LocalNode implements NodeService {
     if (isByClient && request.replay?.onlyReads !== true) this.#state.refuseIfClockIsWrong();
     const result = await (request.replay?.onlyReads === true
       ? this.#parts.readers.rehearse(request, request.replay)
-      : this.turn.fences.transact(request));
+      : this.migrationLock.fences.transact(request));
     if (result.type === "committed" && result.version !== null) {
       this.#parts.commits.add(result.author ?? this.actorId, result.version);
       // Locks carry what clients write, and not the node's own records.
@@ -184,7 +184,7 @@ export class LocalNode implements NodeService {
         this.agreement.wrote({ actor, version: result.version });
       }
       this.locks.committed((result.author ?? this.actorId) as ActorId, result.version);
-      if (result.author === undefined) this.turn.committed(result.version);
+      if (result.author === undefined) this.migrationLock.committed(result.version);
     }
     if (result.type === "failed") this.#parts.schema.learnFrom(result.error);
     else if (request.replay?.migration)
@@ -298,7 +298,7 @@ export class LocalNode implements NodeService {
   }
 
   terminateSession(id: number): Promise<string> {
-    return this.turn.terminate(id);
+    return this.migrationLock.terminate(id);
   }
 
   readonly isRevoked = this.#ofNet("isRevoked");

@@ -16,19 +16,22 @@ import type { SchemaSource } from "../../core/schema/schema-source.ts";
 import type { MemberList } from "./member-list.ts";
 import type { NetThread } from "./net-thread.ts";
 import type { OperatorCommand } from "../engine/service/operator-command.ts";
-import { Claim } from "../engine/service/turn/claim.ts";
-import { describeAbsent, type NodeTurn } from "../engine/service/turn/node-turn.ts";
+import { Claim } from "../engine/service/migration-lock/claim.ts";
+import {
+  describeAbsent,
+  type NodeMigrationLock,
+} from "../engine/service/migration-lock/node-migration-lock.ts";
 import type { StoredSchema } from "../engine/writer/messages.ts";
 import { TransactionError } from "../engine/service/transaction-error.ts";
-import { obstacleTo } from "../../core/turn/majority.ts";
-import type { Absentee, HeldTurn } from "../../core/turn/port.ts";
+import { obstacleTo } from "../../core/migration-lock/majority.ts";
+import type { Absentee, HeldMigrationLock } from "../../core/migration-lock/port.ts";
 
 export interface NodeSchemaOptions {
   readonly known: KnownSchema;
   /** Built-in schema sources. They are added to every schema that an operator gives, so that they are never dropped. */
   readonly builtIn: readonly SchemaSource[];
   readonly net: NetThread;
-  readonly turn: NodeTurn;
+  readonly migrationLock: NodeMigrationLock;
   readonly members: MemberList;
   readonly live: Pick<LiveProcess, "list">;
   /** This node's address; "" if it has none yet. */
@@ -38,8 +41,8 @@ export interface NodeSchemaOptions {
   readonly log: Logger;
 }
 
-/** How long a command waits for the turn. Longer than the turn waits for a member that is behind. */
-const turnMs = 90_000;
+/** How long a command waits for the migration lock. Longer than the lock waits for a member that is behind. */
+const lockWaitMs = 90_000;
 /** The pause after listed increments could not be added. */
 const addAgainMs = 30_000;
 
@@ -67,7 +70,7 @@ export class NodeSchema {
 
   /** Records the store's current schema. @param isOther whether it has changed */
   take({ history, ...schema }: StoredSchema, isOther: boolean): void {
-    if (history !== undefined) this.#options.turn.history = history;
+    if (history !== undefined) this.#options.migrationLock.history = history;
     this.#options.known.take(schema);
     if (isOther) this.differences.ownChanged(performance.now());
   }
@@ -109,25 +112,26 @@ export class NodeSchema {
   /** @returns one line per change made @throws ServiceError */
   async operate(command: OperatorCommand): Promise<readonly string[]> {
     if (command.type === "applyLeftOut")
-      return await this.#inTurn((claim) => this.#applyLeftOut(command, claim));
+      return await this.#underMigrationLock((claim) => this.#applyLeftOut(command, claim));
     if (command.type === "undoSchema")
-      return await this.#inTurn((claim) => this.#change(command, claim));
+      return await this.#underMigrationLock((claim) => this.#change(command, claim));
     if (command.type === "adoptRows")
-      return await this.#inTurn((claim) => this.#adopt(command, claim));
+      return await this.#underMigrationLock((claim) => this.#adopt(command, claim));
     if (command.type !== "changeSchema") return await this.#run(command, false);
     const schema = [...command.schema, ...this.#options.builtIn];
-    return await this.#inTurn((claim) => this.#change({ ...command, schema }, claim));
+    return await this.#underMigrationLock((claim) => this.#change({ ...command, schema }, claim));
   }
 
   async #change(
     given: Extract<OperatorCommand, { type: "changeSchema" | "undoSchema" }>,
     claim: Claim,
   ): Promise<readonly string[]> {
-    const { turn, members } = this.#options;
-    const { foreign } = turn.history;
+    const { migrationLock, members } = this.#options;
+    const { foreign } = migrationLock.history;
     const { converted, copied, uncounted, ...held } = await this.#fence(given, claim);
     const { absent, isCutOff } = held;
-    const check = (now: HeldTurn): void => refuseMinority(`the rows of ${copied.join(", ")}`, now);
+    const check = (now: HeldMigrationLock): void =>
+      refuseMinority(`the rows of ${copied.join(", ")}`, now);
     if (copied.length > 0) check(held);
     if (converted.length > 0 && absent.length > 0 && given.options.absent !== true)
       throw absentRefusal(converted, absent);
@@ -138,7 +142,7 @@ export class NodeSchema {
       throw uncountedRefusal(uncounted);
     if (copied.length > 0) check(await this.#announceCommit(claim));
     const notes = absent.length > 0 && claim.tables.size > 0 ? [absentNote(absent)] : [];
-    const command = turn.history.foreign === foreign ? given : overtaken(given);
+    const command = migrationLock.history.foreign === foreign ? given : overtaken(given);
     const news = await this.#run(command, isCutOff, notes);
     return given.options.destructive ? [...news, ...notes] : news;
   }
@@ -148,7 +152,7 @@ export class NodeSchema {
     command: Extract<OperatorCommand, { type: "applyLeftOut" }>,
     claim: Claim,
   ): Promise<readonly string[]> {
-    const check = (held: HeldTurn): void => {
+    const check = (held: HeldMigrationLock): void => {
       const allowed = command.options.absent ? "any" : "minority";
       const obstacle = obstacleTo({ converts: false, writes: true }, held, allowed);
       if (obstacle === null) return;
@@ -179,32 +183,34 @@ export class NodeSchema {
   }
 
   /** Asks all members again, and tells them that a commit follows (TU11). */
-  #announceCommit(claim: Claim): Promise<HeldTurn> {
+  #announceCommit(claim: Claim): Promise<HeldMigrationLock> {
     claim.isCommitting = true;
-    return this.#options.turn.hold(claim, turnMs);
+    return this.#options.migrationLock.hold(claim, lockWaitMs);
   }
 
   /** Resolves when this node has the members' writes to the tables that the command changes. */
   async #fence(command: OperatorCommand, claim: Claim) {
-    const { net, turn } = this.#options;
-    await turn.hold(claim, turnMs);
+    const { net, migrationLock } = this.#options;
+    await migrationLock.hold(claim, lockWaitMs);
     const { fenced, ...tables } = await net.call("tablesOf", command);
     for (const table of fenced) claim.tables.add(table);
-    return { ...tables, ...(await turn.hold(claim, turnMs)) };
+    return { ...tables, ...(await migrationLock.hold(claim, lockWaitMs)) };
   }
 
-  async #inTurn(work: (claim: Claim) => Promise<readonly string[]>): Promise<readonly string[]> {
-    const { turn } = this.#options;
+  async #underMigrationLock(
+    work: (claim: Claim) => Promise<readonly string[]>,
+  ): Promise<readonly string[]> {
+    const { migrationLock } = this.#options;
     const claim = new Claim();
     try {
       const news = await work(claim);
-      await turn.publish(claim);
+      await migrationLock.publish(claim);
       return news;
     } catch (error) {
       if (!(error instanceof TransactionError)) throw error;
-      throw new ServiceError("schema_refused", `nothing was changed: ${turn.fences.hint}`);
+      throw new ServiceError("schema_refused", `nothing was changed: ${migrationLock.fences.hint}`);
     } finally {
-      turn.end(claim);
+      migrationLock.end(claim);
     }
   }
 
@@ -217,7 +223,7 @@ export class NodeSchema {
     const reply = await this.#options.net.call("operate", command, isCutOff);
     if (reply.type === "refused")
       throw new ServiceError("schema_refused", [this.#named(reply), ...notes].join("; "));
-    this.#options.turn.committed(reply.head ?? 0);
+    this.#options.migrationLock.committed(reply.head ?? 0);
     await this.changed(reply.schema, reply.changed);
     return reply.news;
   }
@@ -256,7 +262,7 @@ export class NodeSchema {
  * --allow-absent wherever some host is always away, so that does not waive the majority.
  * @throws ServiceError
  */
-function refuseMinority(rows: string, held: HeldTurn): void {
+function refuseMinority(rows: string, held: HeldMigrationLock): void {
   const obstacle = obstacleTo({ converts: false, writes: true }, held, "minority");
   if (obstacle === null) return;
   const when =

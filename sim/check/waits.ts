@@ -7,7 +7,7 @@ import type { ActorId } from "../../core/base/ids.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { WaitResult } from "../../core/wait/port.ts";
 import type { WaitRequest } from "../../core/wait/waits.ts";
-import type { Head } from "../../core/wire/turn-messages.ts";
+import type { Head } from "../../core/wire/migration-messages.ts";
 import type { SimNode } from "../host/node.ts";
 import { type Packet, planeIndex } from "../network/packet.ts";
 import type { Check, CheckContext } from "../host/check.ts";

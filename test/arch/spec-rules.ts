@@ -17,7 +17,7 @@ export const protocolRooms = [
   "sync",
   "wait",
   "watch",
-  "turn",
+  "migration-lock",
   "wire",
 ];
 

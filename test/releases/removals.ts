@@ -27,4 +27,5 @@ export const removals: readonly RegExp[] = [
   /^Replica\.regional\.author is gone$/,
   /^Replica\.records\.seeds is gone$/,
   /^Replica\.records\.absenceAt\(.*\.life is gone$/,
+  /^Agent\.node\.turn is gone$/,
 ];

@@ -7,7 +7,7 @@ import {
   isRepeatable,
   type Result,
 } from "../../../core/agreement/commands.ts";
-import type { Head } from "../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../core/wire/migration-messages.ts";
 import { agreementConfig as config } from "../../../core/agreement/config.ts";
 import type { AgreementEffect, AgreementEvent, Stored } from "../../../core/agreement/messages.ts";
 import type { MirrorEvent } from "../../../core/agreement/mirror.ts";

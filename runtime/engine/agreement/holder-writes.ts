@@ -1,6 +1,6 @@
 /** A node's part in passing writes from one holder of a lock to the next: it reports its own, and waits for the others'. */
 import { failure, type Owed, type Result } from "../../../core/agreement/commands.ts";
-import type { Head } from "../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../core/wire/migration-messages.ts";
 import { limits } from "../../../core/agreement/config.ts";
 import type { HolderCommand } from "../../../core/agreement/holders.ts";
 import {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, failure, isForNode, type Result } from "../../../core/agreement/commands.ts";
 import { unlessThrown } from "../../../core/base/unless-thrown.ts";
-import type { Head } from "../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../core/wire/migration-messages.ts";
 import { checkpointKey, groupKey, parseCheckpoint } from "../../../core/agreement/checkpoint.ts";
 import { concernsHolders } from "../../../core/agreement/holders.ts";
 import { Mirror, type MirrorBatch, parseGroup } from "../../../core/agreement/mirror.ts";

@@ -18,7 +18,7 @@ import type { NetRequests } from "./thread/net-requests.ts";
 import type { Mention, OpenStore, StoredSchema, StoreInfo } from "../writer/messages.ts";
 import type { MemberInfo, NodeStatus, SchemaPlan } from "../service/node-service.ts";
 import type { LockCalls } from "../service/locks/cluster-locks.ts";
-import type { TurnCalls } from "../service/turn/node-turn.ts";
+import type { MigrationLockCalls } from "../service/migration-lock/node-migration-lock.ts";
 import type { Decree } from "../../../core/wire/decree-messages.ts";
 import type { Exclusion } from "../security/rulings.ts";
 import type { OwnNote } from "../../../core/stall/own-notes.ts";
@@ -139,7 +139,7 @@ export interface MainCalls {
 }
 
 /** All that the network thread asks of the main thread. */
-export interface CallsOfNet extends MainCalls, TurnCalls, LockCalls {
+export interface CallsOfNet extends MainCalls, MigrationLockCalls, LockCalls {
   /** Of the log of live queries. */
   erase(): Promise<void>;
   /** @param region that of the member that asks */

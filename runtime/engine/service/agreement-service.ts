@@ -1,6 +1,6 @@
 /** What front ends know of agreement. It checks no rights. */
 import type { Command, Result } from "../../../core/agreement/commands.ts";
-import type { Head } from "../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../core/wire/migration-messages.ts";
 import type { AgreementEffect, AgreementEvent } from "../../../core/agreement/messages.ts";
 import type { Group } from "../../../core/agreement/state.ts";
 import type { Address } from "../../../core/base/ids.ts";

@@ -71,7 +71,7 @@ import { TimeSlice } from "../../base/process/time-slice.ts";
 import type { PurgeReport } from "../../client/wire/node-status.ts";
 import type { RevokeAnswer, RevokeRequest } from "../../client/wire/revocation.ts";
 import type { ClusterLocks } from "./locks/cluster-locks.ts";
-import type { NodeTurn } from "./turn/node-turn.ts";
+import type { NodeMigrationLock } from "./migration-lock/node-migration-lock.ts";
 import type { DecreesAnswer, SignedDecree } from "../../client/wire/decrees.ts";
 import { sizeOfStatements } from "./query-rules.ts";
 import { isReadable, whenReadable } from "./readable.ts";
@@ -100,7 +100,7 @@ export interface ClientServiceOptions {
   /** Called when a statement is refused for lack of permission. */
   readonly denied: () => void;
   /** Only the node's main process has one, and only there can a transaction change the schema. */
-  readonly turn?: NodeTurn;
+  readonly migrationLock?: NodeMigrationLock;
   /** Likewise. Without them, locks hold among the sessions of this service. */
   readonly locks?: ClusterLocks;
   /** Overrides the limits of transactions over several round trips. */
@@ -173,7 +173,7 @@ export type ReadAnswer = (WholeResult & { readonly type: "whole" }) | OpenAnswer
 
 export class ClientService {
   readonly node: NodeService;
-  readonly turn: NodeTurn | undefined;
+  readonly migrationLock: NodeMigrationLock | undefined;
   readonly locks: ClusterLocks | undefined;
   readonly tokens: Authenticator;
   readonly slots: RequestSlots;
@@ -191,8 +191,16 @@ export class ClientService {
   readonly #host: TransactionHost;
   readonly #forgetSchema: () => void;
 
-  constructor({ node, config, mayBeOpen, denied, limits, turn, locks }: ClientServiceOptions) {
-    this.turn = turn;
+  constructor({
+    node,
+    config,
+    mayBeOpen,
+    denied,
+    limits,
+    migrationLock,
+    locks,
+  }: ClientServiceOptions) {
+    this.migrationLock = migrationLock;
     this.locks = locks;
     this.node = node;
     this.mayBeOpen = mayBeOpen;
@@ -208,7 +216,7 @@ export class ClientService {
     const room = { limits: { ...transactionLimits, ...limits }, bytes: 0, keptBytes: 0 };
     this.#host = {
       node,
-      turn,
+      migrationLock,
       locks,
       permissions,
       binder: this.#binder,

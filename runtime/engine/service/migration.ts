@@ -18,17 +18,17 @@ import type { Ran, RunOptions, TransactionHost } from "./open-transaction.ts";
 import type { Caller } from "./permissions.ts";
 import { cancelled, conflict, TransactionError } from "./transaction-error.ts";
 import { TransactionLog } from "./transaction-log.ts";
-import type { Claim } from "./turn/claim.ts";
+import type { Claim } from "./migration-lock/claim.ts";
 import {
   type MigratingClient,
   refusalFor,
   type TablesAtStake,
   tablesAtStake,
-} from "./turn/migration-work.ts";
-import type { NodeTurn } from "./turn/node-turn.ts";
+} from "./migration-lock/migration-work.ts";
+import type { NodeMigrationLock } from "./migration-lock/node-migration-lock.ts";
 import { assert } from "../../../core/base/assert.ts";
-import { type AllowedAbsence, obstacleTo } from "../../../core/turn/majority.ts";
-import type { HeldTurn } from "../../../core/turn/port.ts";
+import { type AllowedAbsence, obstacleTo } from "../../../core/migration-lock/majority.ts";
+import type { HeldMigrationLock } from "../../../core/migration-lock/port.ts";
 
 /** The text of the statement whose parameters are the cluster's next schema. It is valid only in a migration. */
 export const changeSchemaSql = "CHANGE SCHEMA";
@@ -36,8 +36,8 @@ export const changeSchemaSql = "CHANGE SCHEMA";
 /** Rewriting one large table can take all the time that a transaction has for running again. */
 const minReplays = 10;
 
-/** Keeps a commit from starting once the turn is lost. No client sees it. */
-const turnLost = new ServiceError("refused", "the migration has lost its turn");
+/** Keeps a commit from starting once the migration lock is lost. No client sees it. */
+const lockLost = new ServiceError("refused", "the migration has lost its lock");
 
 const newClient: MigratingClient = { read: [], shown: [], owesRecord: false };
 
@@ -57,22 +57,22 @@ export class Migration {
   readonly #host: TransactionHost;
   readonly #caller: Caller;
   readonly #start: Start;
-  readonly #turn: NodeTurn;
-  #held: HeldTurn = { absent: [], isCutOff: false, hasMajority: false, undecided: [] };
+  readonly #migrationLock: NodeMigrationLock;
+  #held: HeldMigrationLock = { absent: [], isCutOff: false, hasMajority: false, undecided: [] };
   #uses: ReplayReport["uses"];
-  /** The cluster's migrations and the claim's losses when this one began, and the losses when it last held the turn. */
-  readonly #atStart: { readonly history: NodeTurn["history"]; readonly losses: number };
+  /** The cluster's migrations and the claim's losses when this one began, and the losses when it last held the migration lock. */
+  readonly #atStart: { readonly history: NodeMigrationLock["history"]; readonly losses: number };
   #lossesWhenHeld = 0;
   /** Whether the writer may be keeping it. */
   #mayBeOpen = false;
 
   constructor(host: TransactionHost, caller: Caller, start: Start) {
-    assert(host.turn !== undefined, "migrations run in the node's main process");
-    this.#turn = host.turn;
+    assert(host.migrationLock !== undefined, "migrations run in the node's main process");
+    this.#migrationLock = host.migrationLock;
     this.#host = host;
     this.#caller = caller;
     this.#start = start;
-    this.#atStart = { history: host.turn.history, losses: start.claim.losses };
+    this.#atStart = { history: host.migrationLock.history, losses: start.claim.losses };
     this.log = new TransactionLog(host.room);
   }
 
@@ -98,14 +98,14 @@ export class Migration {
         one.sql === changeSchemaSql ? one : this.#host.binder.bind(one),
       );
       if (!commits) this.log.admit(statements, true);
-      return await this.#start.claim.during(() => this.#runInTurn(statements, options, commits));
+      return await this.#start.claim.during(() => this.#runUnderLock(statements, options, commits));
     } catch (error) {
       if (error instanceof ServiceError) return { results: [], error: this.#explained(error) };
       throw error;
     }
   }
 
-  async #runInTurn(
+  async #runUnderLock(
     statements: readonly Statement[],
     options: RunOptions,
     commits: boolean,
@@ -115,22 +115,22 @@ export class Migration {
       try {
         return await this.#runUntilSettled(statements, options, commits);
       } catch (error) {
-        if (error !== turnLost) throw error;
+        if (error !== lockLost) throw error;
       } finally {
         this.#start.claim.isCommitting = false;
       }
     }
   }
 
-  get #hasLostTurn(): boolean {
+  get #hasLostLock(): boolean {
     return this.#start.claim.losses !== this.#atStart.losses;
   }
 
   /** Running it again would fail again, unless the client learns why others could write. */
   #explained(error: ServiceError): ServiceError {
     const isConflict = error instanceof TransactionError && error.reason === "conflict";
-    if (!isConflict || !this.#hasLostTurn) return error;
-    const why = `the migration had lost its turn, because ${this.#start.claim.whyLost}`;
+    if (!isConflict || !this.#hasLostLock) return error;
+    const why = `the migration had lost its lock, because ${this.#start.claim.whyLost}`;
     return new TransactionError("conflict", `${error.message}: ${why}`, error.hint);
   }
 
@@ -214,18 +214,18 @@ export class Migration {
   async #hold({ lockTimeoutMs, timeoutMs, signal }: RunOptions): Promise<void> {
     const { claim } = this.#start;
     const limitMs = Math.min(lockTimeoutMs ?? Infinity, timeoutMs ?? Infinity);
-    this.#held = await this.#turn.hold(claim, limitMs, signal);
+    this.#held = await this.#migrationLock.hold(claim, limitMs, signal);
     this.#lossesWhenHeld = claim.losses;
     // The client's list of the migrations that have run may be outdated.
-    const [now, before] = [this.#turn.history, this.#atStart.history];
-    if (now.foreign !== before.foreign || (this.#hasLostTurn && !isDeepStrictEqual(now, before)))
+    const [now, before] = [this.#migrationLock.history, this.#atStart.history];
+    if (now.foreign !== before.foreign || (this.#hasLostLock && !isDeepStrictEqual(now, before)))
       throw conflict("schema change");
   }
 
   async #committed(results: Ran["results"]): Promise<Ran> {
     this.#mayBeOpen = false;
     this.log.truncate(0);
-    await this.#turn.publish(this.#start.claim);
+    await this.#migrationLock.publish(this.#start.claim);
     // Without a version, a wait covers the node's latest.
     return { results, error: null, committed: { version: null, tables: new Set() } };
   }
@@ -250,7 +250,7 @@ export class Migration {
     const cancel = (): void => withdrawal.withdraw(cancelled(), true);
     if (options.signal?.aborted) cancel();
     options.signal?.addEventListener("abort", cancel);
-    claim.lost = () => commits && withdrawal.withdraw(turnLost);
+    claim.lost = () => commits && withdrawal.withdraw(lockLost);
     if (claim.losses !== this.#lossesWhenHeld) claim.lost();
     const permit = (): void => {
       permissions.access(this.#caller, "admin");
@@ -261,7 +261,7 @@ export class Migration {
       const request = { statements, timeoutMs, withdrawal, schemaVersion, replay, limit, token };
       const result = await node.transact({ ...request, idempotencyKey: null });
       if (result.type === "committed") return result;
-      if (withdrawal.why === turnLost) throw turnLost;
+      if (withdrawal.why === lockLost) throw lockLost;
       if (result.error.code === "schema_changed") throw result.error;
       return result;
     }).finally(() => options.signal?.removeEventListener("abort", cancel));

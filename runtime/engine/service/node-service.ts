@@ -670,7 +670,7 @@ export interface NodeService {
   forgetMember(nameOrAddress: string, force?: boolean): Promise<readonly string[]>;
   /** Has the cluster purge all that its members hold now, and waits until they have erased it. @throws ServiceError */
   purge(timeoutMs: number): Promise<PurgeReport>;
-  /** Ends a session that has the turn to migrate, on whichever node. @returns what was done @throws ServiceError */
+  /** Ends a session that holds the migration lock, on whichever node. @returns what was done @throws ServiceError */
   terminateSession(id: number): Promise<string>;
   /** Takes one step of revoking a member. @throws ServiceError */
   revokeMember(request: RevokeRequest): Promise<RevokeAnswer>;

@@ -32,11 +32,11 @@ import { LockOwner } from "./locks/lock-owner.ts";
 import { cancelled, conflict, OutdatedTranslation, TransactionError } from "./transaction-error.ts";
 import { type LogEntry, type LogRoom, TransactionLog } from "./transaction-log.ts";
 import { maySetSequence } from "../../base/sqlite/text/sequence-calls.ts";
-import type { AllowedAbsence } from "../../../core/turn/majority.ts";
+import type { AllowedAbsence } from "../../../core/migration-lock/majority.ts";
 import { Migration } from "./migration.ts";
-import type { MigratingClient } from "./turn/migration-work.ts";
-import type { Claim } from "./turn/claim.ts";
-import type { NodeTurn } from "./turn/node-turn.ts";
+import type { MigratingClient } from "./migration-lock/migration-work.ts";
+import type { Claim } from "./migration-lock/claim.ts";
+import type { NodeMigrationLock } from "./migration-lock/node-migration-lock.ts";
 import { storedObjects } from "../../../core/schema/schema-source.ts";
 import { namesAny } from "./schema-service.ts";
 
@@ -87,7 +87,7 @@ export type UsedTables = Readonly<Record<"reads" | "writes", readonly string[]>>
 /** The parts of `ClientService` that all its transactions share. */
 export interface TransactionHost {
   readonly node: NodeService;
-  readonly turn: NodeTurn | undefined;
+  readonly migrationLock: NodeMigrationLock | undefined;
   readonly locks: ClusterLocks | undefined;
   readonly permissions: Permissions;
   readonly binder: ParameterBinder;
@@ -360,7 +360,7 @@ export class OpenTransaction {
   }
 
   async #sendUntilFree(call: Call): Promise<Ran> {
-    const { node, slots, holders, turn } = this.#host;
+    const { node, slots, holders, migrationLock } = this.#host;
     const { options, withdrawal } = call;
     let waitedMs = 0;
     for (let fromMs: number | undefined; ; waitedMs = machineMs() - fromMs) {
@@ -385,7 +385,8 @@ export class OpenTransaction {
       const limitMs = Math.min(options.timeoutMs ?? Infinity, options.lockTimeoutMs ?? Infinity);
       try {
         const leftMs = limitMs - waitedMs;
-        if (sent.fence !== undefined) await turn?.fences.changed(sent.fence, leftMs, signal);
+        if (sent.fence !== undefined)
+          await migrationLock?.fences.changed(sent.fence, leftMs, signal);
         else await this.#holder.owner.waitFor(owners, leftMs, signal);
       } catch (error) {
         if ((error as TransactionError).reason === "locked" && limitMs === options.timeoutMs)

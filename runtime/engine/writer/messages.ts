@@ -36,7 +36,7 @@ import type { History } from "../../../core/lineage/greeting.ts";
 import type { SavedLineage } from "../../../core/lineage/lineage.ts";
 import type { Revocation } from "../../../core/wire/revocation-messages.ts";
 import type { ChangeHistory } from "../store/migration/conversion/change-history.ts";
-import type { OwnHeads } from "../../../core/turn/port.ts";
+import type { OwnHeads } from "../../../core/migration-lock/port.ts";
 import type { Claim } from "../../../core/sequence/claims.ts";
 import type { Mandate } from "../../../core/sequence/stand-in.ts";
 
@@ -139,7 +139,7 @@ export type StoreCommand =
       readonly command: OperatorCommand;
       /** `return`: a schema change that needs large backfills only returns them. Run them, and repeat it with `done`. */
       readonly backfills?: "return" | "done";
-      /** See `HeldTurn`. */
+      /** See `HeldMigrationLock`. */
       readonly isCutOff?: boolean;
     }
   | { readonly type: "tablesOf"; readonly command: OperatorCommand }

@@ -2,7 +2,7 @@
 import { answerCall, type Call } from "../../base/process/rpc.ts";
 import { refusals } from "../../engine/writer/recovery.ts";
 import type { CallsOfNet, NetReport } from "../../engine/replication/net-messages.ts";
-import { turnCalls } from "../../engine/service/turn/node-turn.ts";
+import { migrationLockCalls } from "../../engine/service/migration-lock/node-migration-lock.ts";
 import type { LocalNode } from "../local-node.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { needsRebuild } from "./reported-state.ts";
@@ -114,7 +114,7 @@ function answer(node: LocalNode, parts: NodeParts, call: Call<CallsOfNet>): void
   const { net, options } = parts;
   const { name } = call;
   let target: Partial<CallsOfNet> | undefined = options.joining;
-  if (turnCalls.some((one) => one === name)) target = parts.turn;
+  if (migrationLockCalls.some((one) => one === name)) target = parts.migrationLock;
   else if (name === "tellHolder") target = parts.locks;
   else if (name === "erase") target = parts.live;
   else if (name === "answerMember") target = { answerMember: answererOf(node) };

@@ -17,9 +17,9 @@ import { StoreHealth } from "../store-health.ts";
 import { Gate, refusal } from "../gate.ts";
 import { NetThread } from "../net-thread.ts";
 import type { HandedOver } from "../../../core/life-cycle/departure.ts";
-import { NodeTurn } from "../../engine/service/turn/node-turn.ts";
+import { NodeMigrationLock } from "../../engine/service/migration-lock/node-migration-lock.ts";
 import { ClusterLocks } from "../../engine/service/locks/cluster-locks.ts";
-import { Fences } from "../../engine/service/turn/fences.ts";
+import { Fences } from "../../engine/service/migration-lock/fences.ts";
 import { CurrentOverlay } from "../../engine/readers/overlay.ts";
 import { Notes } from "../../engine/catalog/unstored/notes.ts";
 import { DamageWatch } from "../damage-watch.ts";
@@ -68,7 +68,7 @@ export class NodeParts {
   readonly damage: DamageWatch;
   readonly net: NetThread;
   readonly agreement: NodeAgreement;
-  readonly turn: NodeTurn;
+  readonly migrationLock: NodeMigrationLock;
   readonly locks: ClusterLocks;
   readonly schemas: NodeSchema;
   readonly trace: LiveTrace;
@@ -135,11 +135,11 @@ export class NodeParts {
       node,
       options.log,
     );
-    this.turn = new NodeTurn(
+    this.migrationLock = new NodeMigrationLock(
       new Fences(this.transactions, options.net.name),
       {
-        hold: (wish) => this.net.call("holdTurn", wish),
-        release: () => void this.net.call("releaseTurn"),
+        hold: (wish) => this.net.call("holdMigrationLock", wish),
+        release: () => void this.net.call("releaseMigrationLock"),
         terminate: (session) => void this.net.call("terminateSession", session),
         ready: () => this.gate.pass(),
       },
@@ -153,7 +153,7 @@ export class NodeParts {
       ready: () => this.gate.pass(),
     });
     this.schemas = new NodeSchema({
-      turn: this.turn,
+      migrationLock: this.migrationLock,
       known: this.schema,
       builtIn: options.net.schema.filter(({ builtIn }) => builtIn === true),
       net: this.net,

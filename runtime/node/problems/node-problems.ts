@@ -20,7 +20,7 @@ import { SchemaFiles } from "./schema-files.ts";
 import { schemaProblems } from "./schema.ts";
 import { sequenceProblems, writeProblems } from "./writes.ts";
 import { purgeProblems } from "./purges.ts";
-import { stallProblems, turnProblems } from "./stalls.ts";
+import { stallProblems, migrationLockProblems } from "./stalls.ts";
 
 /** Longer than `glanceAtVoters` takes. */
 const votersWaitMs = 3000;
@@ -68,7 +68,7 @@ export class NodeProblems {
       ...oldNodeProblems(net.oldNodes ?? []),
       ...olderMemberProblems(net.olderMembers ?? []),
       ...stallProblems(status.addr, members),
-      ...turnProblems(node.turn.fences.turn, status.schema.tables),
+      ...migrationLockProblems(node.migrationLock.fences.migrationLock, status.schema.tables),
       ...purgeProblems(net.purgeDelay ?? null, members),
       ...(hasOwnName ? sharedNameProblems(members) : []),
       ...writeProblems(status, members, Date.now()),

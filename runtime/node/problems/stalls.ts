@@ -2,10 +2,10 @@
 import { cannotStore } from "../../../core/stall/stall.ts";
 import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import type { MemberInfo } from "../../engine/service/node-service.ts";
-import type { OpenTurn } from "../../engine/service/turn/fences.ts";
+import type { OpenMigrationLock } from "../../engine/service/migration-lock/fences.ts";
 
 /** Most migrations are over by then. */
-const longTurnMs = 5000;
+const longHoldMs = 5000;
 
 export function* stallProblems(
   self: string,
@@ -30,19 +30,19 @@ export function* stallProblems(
 }
 
 /** @param tables the names of the node's tables. A fence has their ids, which differ after a rename */
-export function* turnProblems(
-  turn: OpenTurn | null,
+export function* migrationLockProblems(
+  migrationLock: OpenMigrationLock | null,
   tables: readonly string[],
 ): Generator<NodeProblem> {
-  if (turn === null || turn.forMs < longTurnMs) return;
-  const since = `has had the turn to migrate for ${Math.floor(turn.forMs / 1000)} s`;
-  const isNamed = turn.tables.every((id) => tables.includes(id));
-  const writes = ` and writes to ${isNamed ? listed(turn.tables) : "its tables"}`;
-  const message = `${turn.who} ${since}; other migrations${turn.tables.length > 0 ? writes : ""} wait`;
+  if (migrationLock === null || migrationLock.forMs < longHoldMs) return;
+  const since = `has held the migration lock for ${Math.floor(migrationLock.forMs / 1000)} s`;
+  const isNamed = migrationLock.tables.every((id) => tables.includes(id));
+  const writes = ` and writes to ${isNamed ? listed(migrationLock.tables) : "its tables"}`;
+  const message = `${migrationLock.who} ${since}; other migrations${migrationLock.tables.length > 0 ? writes : ""} wait`;
   const remedy =
-    turn.session === null
+    migrationLock.session === null
       ? "wait, or end the migration on that node"
-      : `wait, or run patina schema terminate ${turn.session} on any node`;
-  const publicMessage = `node ${turn.node} ${since}`;
+      : `wait, or run patina schema terminate ${migrationLock.session} on any node`;
+  const publicMessage = `node ${migrationLock.node} ${since}`;
   yield { ...problem("migration_blocking", message, remedy), publicMessage };
 }

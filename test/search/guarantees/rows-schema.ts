@@ -48,7 +48,7 @@ export const schemaRows: readonly Row[] = [
     bugs: [
       {
         name: "outdated-history-is-accepted",
-        file: "runtime/front/postgres/session/session-turn.ts",
+        file: "runtime/front/postgres/session/session-migration-lock.ts",
         find: "this.#hasChangedAnything = true;",
         replace: "this.#hasChangedAnything = true;\nreturn;",
         fault: "a tool migrates although another node has done so since it read its history",

@@ -69,7 +69,7 @@ export const sickHostsRows: readonly Row[] = [
       },
       {
         name: "idle-session-keeps-the-turn",
-        file: "runtime/engine/service/turn/node-turn.ts",
+        file: "runtime/engine/service/migration-lock/node-migration-lock.ts",
         find: "if (!claim.hasIdledTooLong) continue;",
         replace: "continue;",
         fault: "a session that idles in a migration blocks the table for ever",

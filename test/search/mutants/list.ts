@@ -17,7 +17,7 @@ import type { Mutant } from "./mutant.ts";
 import { revokeMutants } from "./list-revoke.ts";
 import { orderMutants } from "./list-order.ts";
 import { watchMutants } from "./list-watch.ts";
-import { turnMutants } from "./list-turn.ts";
+import { migrationLockMutants } from "./list-migration-lock.ts";
 
 export const mutants: readonly Mutant[] = [
   ...mergeMutants,
@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   ...syncMutants,
   ...orderMutants,
   ...watchMutants,
-  ...turnMutants,
+  ...migrationLockMutants,
   ...gossipMutants,
   ...regionMutants,
   ...waitMutants,

@@ -2,9 +2,9 @@
 import type { Address } from "../../../../core/base/ids.ts";
 import { Locks } from "../../../../core/locks/locks.ts";
 import type { LockEffect, LockOutcome, LockWish } from "../../../../core/locks/port.ts";
-import type { Reach } from "../../../../core/turn/reach.ts";
+import type { Reach } from "../../../../core/migration-lock/reach.ts";
 import type { LockMessage } from "../../../../core/wire/lock-messages.ts";
-import type { Head } from "../../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../../core/wire/migration-messages.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 import { SystemRng } from "../../../base/process/random.ts";
 import type { LifeCycleHost } from "./peers/life-cycle-host.ts";

@@ -1,5 +1,5 @@
 /** Tells the main thread when the node loses or regains a majority (MR06), so that an answer can say so without asking. */
-import type { Reach } from "../../../../core/turn/reach.ts";
+import type { Reach } from "../../../../core/migration-lock/reach.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 
 /** Members change in bursts, and each look reads all of them. */

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import { WireError } from "../../../../core/wire/wire-error.ts";
 import type { Transport, TransportTls } from "../../transport/transport.ts";
-import type { Head } from "../../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../../core/wire/migration-messages.ts";
 import type { LazyHost } from "../../agreement/lazy-host.ts";
 import type { Signing } from "./signatures/signing.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
@@ -55,9 +55,9 @@ import type { RevocationHost } from "./peers/revocation-host.ts";
 import type { RevokeAnswer, RevokeRequest } from "../../../client/wire/revocation.ts";
 import { LockHost } from "./lock-host.ts";
 import type { LockOutcome, LockWish } from "../../../../core/locks/port.ts";
-import { TurnHost } from "./turn-host.ts";
-import type { TurnWish } from "../../../../core/turn/asker.ts";
-import type { Absentee, HeldTurn } from "../../../../core/turn/port.ts";
+import { MigrationLockHost } from "./migration-lock-host.ts";
+import type { MigrationRequest } from "../../../../core/migration-lock/asker.ts";
+import type { Absentee, HeldMigrationLock } from "../../../../core/migration-lock/port.ts";
 import type { Decree } from "../../../../core/wire/decree-messages.ts";
 import type { DecreesAnswer } from "../../../client/wire/decrees.ts";
 import type { Authority } from "../../security/authority.ts";
@@ -122,7 +122,7 @@ export class NetRequests {
   /** Runs clients' waits; null until the replica exists. */
   #waits: WaitDriver | null = null;
   readonly #waitTimers = new DueTimers((token) => this.#waits?.timer(token));
-  #turn: TurnHost | null = null;
+  #migrationLock: MigrationLockHost | null = null;
   #majorityWatch: MajorityWatch | null = null;
   #locks: LockHost | null = null;
   #poll: MemberPoll | null = null;
@@ -136,7 +136,7 @@ export class NetRequests {
     );
     this.clocks = new ClockHost(
       parts,
-      () => this.#turn?.reach.lostForMs(performance.now()) === null,
+      () => this.#migrationLock?.reach.lostForMs(performance.now()) === null,
     );
   }
 
@@ -153,10 +153,10 @@ export class NetRequests {
 
   start(host: ReplicaHost, lifeCycleHost: LifeCycleHost, main: MainThread): void {
     assert(this.#waits === null, "the network thread starts one replica");
-    this.#turn = new TurnHost(host, lifeCycleHost, main, (to, message) =>
-      this.#send(to, { kind: "turn", message }),
+    this.#migrationLock = new MigrationLockHost(host, lifeCycleHost, main, (to, message) =>
+      this.#send(to, { kind: "migration", message }),
     );
-    const majority = this.#turn.reach;
+    const majority = this.#migrationLock.reach;
     this.#waits = new WaitDriver({
       replica: host.replica,
       join: lifeCycleHost.lifeCycle,
@@ -201,27 +201,31 @@ export class NetRequests {
     this.#locks?.holdsUp(id, owners);
   }
 
-  async holdTurn(wish: TurnWish): Promise<HeldTurn | null> {
-    const turn = (await this.#turn?.hold(wish)) ?? null;
-    if (turn === null) return null;
+  async holdMigrationLock(wish: MigrationRequest): Promise<HeldMigrationLock | null> {
+    const migrationLock = (await this.#migrationLock?.hold(wish)) ?? null;
+    if (migrationLock === null) return null;
     // Only the decrees tell a successor from a node that merely shares the name.
     const marked = (one: Absentee): Absentee =>
       this.#parts.decrees?.hasSuccessor(one.address) === true ? { ...one, isReplaced: true } : one;
-    return { ...turn, absent: turn.absent.map(marked), undecided: turn.undecided.map(marked) };
+    return {
+      ...migrationLock,
+      absent: migrationLock.absent.map(marked),
+      undecided: migrationLock.undecided.map(marked),
+    };
   }
 
-  releaseTurn(): void {
-    this.#turn?.release();
+  releaseMigrationLock(): void {
+    this.#migrationLock?.release();
   }
 
   terminateSession(id: number): void {
-    this.#turn?.terminate(id);
+    this.#migrationLock?.terminate(id);
   }
 
   /** Call when a member has come, gone or ended. */
   membersChanged(): void {
     this.ranges.membersChanged();
-    this.#turn?.membersChanged();
+    this.#migrationLock?.membersChanged();
     this.clocks.membersChanged();
     this.#parts.purges?.schedule.retrySoon();
     this.#majorityWatch?.membersChanged();
@@ -249,7 +253,7 @@ export class NetRequests {
 
   stop(): void {
     this.#waitTimers.stop();
-    this.#turn?.stop();
+    this.#migrationLock?.stop();
     this.#majorityWatch?.stop();
     this.#locks?.stop();
     this.agreement?.loaded?.close();
@@ -313,7 +317,7 @@ export class NetRequests {
     if (message === null || this.questions.heard(performance.now(), from, message)) return;
     if (this.snapshots?.heard(from, name, message) === true) return;
     this.#poll?.heard(from, message);
-    if (message.kind === "turn") this.#turn?.heard(from, message.message);
+    if (message.kind === "migration") this.#migrationLock?.heard(from, message.message);
     if (message.kind === "locks") this.#locks?.heard(from, message.message);
     if (message.kind === "ranges") this.ranges.heard(from, message.message);
     if (message.kind === "applied" || message.kind === "askApplied")
@@ -328,7 +332,7 @@ export class NetRequests {
   /** Call when versions of this actor were applied. */
   moved(actor: ActorId): void {
     this.#waits?.moved(actor);
-    this.#turn?.moved();
+    this.#migrationLock?.moved();
     this.#locks?.moved();
   }
 

@@ -1,7 +1,7 @@
 /** Extends the locks of this node's sessions to the other members (`core/locks`). */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { LockOutcome, LockWish } from "../../../../core/locks/port.ts";
-import type { Head } from "../../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../../core/wire/migration-messages.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import { limitedWait } from "./limited-wait.ts";
 import type { LockOwner } from "./lock-owner.ts";

@@ -1,8 +1,8 @@
 /** Keeps clients from writing the tables that a migration uses, on this node or another (TU03). */
-import type { OwnHeads } from "../../../../core/turn/port.ts";
+import type { OwnHeads } from "../../../../core/migration-lock/port.ts";
 import type { Engine } from "./engine.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
-import type { Head } from "../../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../../core/wire/migration-messages.ts";
 import type { CapturedChanges } from "../capture/capture.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 

@@ -133,7 +133,7 @@ export class OwnVersions {
   }
 
   /**
-   * Records that left-out writes were applied. To the turn this is a migration, so the next holder waits for it.
+   * Records that left-out writes were applied. To the migration lock this is a migration, so the next holder waits for it.
    * @param also runs in the same transaction
    */
   writeApplied(wallMs: number, records: readonly Applied[], also: () => void): CommitOutcome {

@@ -20,7 +20,7 @@ import { type TablesUsed, tablesUsed } from "../../../base/sqlite/analysis/opene
 import { explain } from "../../../base/sqlite/analysis/bytecode.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
 import { outlineUpdates, outlineWrite } from "../../../../core/sql/outline-write.ts";
-import { isLockTable } from "../../service/turn/history-tables.ts";
+import { isLockTable } from "../../service/migration-lock/history-tables.ts";
 import { wordsOf } from "../../../../core/sql/token-lists.ts";
 
 /** The replicated tables that the nodes themselves write for service discovery. */

@@ -32,7 +32,7 @@ export class OpenMigration implements KeptRehearsal {
   /** That of its last statement. */
   seed: string | undefined;
   readonly chunks: Chunk[] = [];
-  /** See `HeldTurn`. */
+  /** See `HeldMigrationLock`. */
   isCutOff = false;
   hasAbsentees = false;
   /** See `TransactRequest`. */

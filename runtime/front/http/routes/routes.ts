@@ -243,7 +243,7 @@ export const routes: readonly Route[] = [
     answer: ["Changes", "The adopted rows"],
   }),
   post("/v1/schema/terminate", "admin", operations.terminate, {
-    summary: "Ends a PostgreSQL session that has the turn to migrate, on whichever node it runs",
+    summary: "Ends a PostgreSQL session that has the migration lock, on whichever node it runs",
     body: operations.terminateBody,
     answer: ["Changes", "What was done"],
   }),

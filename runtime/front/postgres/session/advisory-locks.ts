@@ -6,7 +6,7 @@ import type { ClusterLocks, Grant } from "../../../engine/service/locks/cluster-
 import { LockOwner } from "../../../engine/service/locks/lock-owner.ts";
 import { PgError } from "../errors.ts";
 import type { AdvisoryCall } from "../sql/statement.ts";
-import type { SessionTurn } from "./session-turn.ts";
+import type { SessionMigrationLock } from "./session-migration-lock.ts";
 
 const maxLocks = 10_000;
 /** A node's migrations take turns. No client can name this lock, since it has three keys. */
@@ -27,7 +27,7 @@ interface LockingSession {
 export class AdvisoryLocks {
   /** The session's row locks have the same owner, so that a deadlock between the two kinds is found. */
   readonly owner = new LockOwner();
-  readonly turn: SessionTurn;
+  readonly migrationLock: SessionMigrationLock;
   readonly #table: LockTable<LockOwner>;
   readonly #session: LockingSession;
   /** How often each was taken. */
@@ -39,8 +39,12 @@ export class AdvisoryLocks {
   /** Whether the schema lock is among the transaction's, but free for others. */
   #isSuspended = false;
 
-  constructor(table: LockTable<LockOwner>, turn: SessionTurn, session: LockingSession) {
-    this.turn = turn;
+  constructor(
+    table: LockTable<LockOwner>,
+    migrationLock: SessionMigrationLock,
+    session: LockingSession,
+  ) {
+    this.migrationLock = migrationLock;
     this.#table = table;
     this.#session = session;
   }
@@ -94,7 +98,7 @@ export class AdvisoryLocks {
     }
   }
 
-  /** Frees the schema lock for other sessions while this one has lost its turn. */
+  /** Frees the schema lock for other sessions while this one has lost its migration lock. */
   suspend(): void {
     if (!this.#ofTransaction.has(schemaLockName)) return;
     this.#isSuspended = true;
@@ -139,10 +143,10 @@ export class AdvisoryLocks {
       waits,
       timeoutMs,
       signal,
-      waiting: () => this.turn.waitsForLock(),
+      waiting: () => this.migrationLock.waitsForLock(),
       // Any other holder may be the very one that keeps the writer busy.
       stalled: (member) => {
-        if (!this.turn.isMigrating) return;
+        if (!this.migrationLock.isMigrating) return;
         const why = `its node is stalled, and node ${member} is waiting for advisory lock ${key}`;
         this.#session.terminate(why);
       },
@@ -161,7 +165,7 @@ export class AdvisoryLocks {
       this.#table.take(lock, this.owner);
     } else if (!(isOfTransaction ? this.#ofTransaction : this.#ofSession).has(lock)) {
       this.#table.take(lock, this.owner);
-      if (lock !== schemaLockName) this.turn.locked();
+      if (lock !== schemaLockName) this.migrationLock.locked();
     }
     if (isOfTransaction) this.#ofTransaction.add(lock);
     else this.#ofSession.set(lock, (this.#ofSession.get(lock) ?? 0) + 1);
@@ -187,6 +191,6 @@ export class AdvisoryLocks {
     this.#table.release(lock, this.owner);
     this.owner.released();
     if (lock === schemaLockName) this.#isSuspended = false;
-    else this.turn.unlocked();
+    else this.migrationLock.unlocked();
   }
 }

@@ -11,7 +11,7 @@ import { notSupported, PgError } from "../errors.ts";
 import { as, unsupported } from "../sql/tree.ts";
 import type { SessionState } from "./state.ts";
 import { draftSchema } from "./transaction.ts";
-import { checkCurrent, takeTurnAlone } from "./migrating.ts";
+import { checkCurrent, takeMigrationLockAlone } from "./migrating.ts";
 
 /** @returns the command tag @throws PgError, ServiceError */
 export async function runDdl(session: SessionState, tree: Node): Promise<string> {
@@ -23,9 +23,9 @@ export async function runDdl(session: SessionState, tree: Node): Promise<string>
     });
   if ((as(tree, "IndexStmt") ?? as(tree, "DropStmt"))?.concurrent && transaction.isBlock)
     throw new PgError("25001", "CONCURRENTLY cannot run inside a transaction block");
-  const { turn, holdsExclusive } = transaction.advisory;
-  if (transaction.draft === null) await takeTurnAlone(session);
-  turn.ran("definition");
+  const { migrationLock, holdsExclusive } = transaction.advisory;
+  if (transaction.draft === null) await takeMigrationLockAlone(session);
+  migrationLock.ran("definition");
   const before = transaction.draft ?? {
     objects: partsOf(session.schema.statements).objects,
     unsent: null,

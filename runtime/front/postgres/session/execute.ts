@@ -73,7 +73,7 @@ async function askCatalog(
   const { parameterOids } = portal.prepared;
   const request = { sql: query.text, parameterOids, parameterFormats, values, resultFormats };
   const signal = session.interrupt.arm(session.timeoutMs);
-  session.transaction.advisory.turn.reads({ sql: request.sql, parameters: values }, null);
+  session.transaction.advisory.migrationLock.reads({ sql: request.sql, parameters: values }, null);
   const { rows } = await catalog.execute(request, session.who, signal);
   if (rows.length === 0) refuseToDenyDatabase(query, session.database);
   portal.open({ rows: rows as Value[][], columns: null, tag: (count) => `SELECT ${count}` });

@@ -1,7 +1,7 @@
-/** Decides which of a session's statements need the turn to migrate, and which make their transaction a migration (TU13). */
+/** Decides which of a session's statements need the migration lock, and which make their transaction a migration (TU13). */
 import { idOf } from "../../../../core/crdt/schema.ts";
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
-import { isHistoryTable } from "../../../engine/service/turn/history-tables.ts";
+import { isHistoryTable } from "../../../engine/service/migration-lock/history-tables.ts";
 import { partsOf } from "../constraints.ts";
 import type { Query, Translated } from "../sql/statement.ts";
 import { schemaLock } from "./advisory-locks.ts";
@@ -11,33 +11,33 @@ import { draftSchema } from "./transaction.ts";
 
 type Write = Pick<Query, "verb" | "table">;
 
-/** Takes the turn for the rest of the transaction. The node's other sessions may share it. @throws ServiceError */
-function takeTurn(session: SessionState): Promise<void> {
+/** Takes the migration lock for the rest of the transaction. The node's other sessions may share it. @throws ServiceError */
+function takeMigrationLock(session: SessionState): Promise<void> {
   const { transaction, interrupt, settings, connection } = session;
-  const { turn } = transaction.advisory;
+  const { migrationLock } = transaction.advisory;
   const timeoutMs = settings.milliseconds("lock_timeout") ?? Infinity;
-  return turn.take(timeoutMs, interrupt.arm(session.timeoutMs), (message) => {
+  return migrationLock.take(timeoutMs, interrupt.arm(session.timeoutMs), (message) => {
     session.notice("00000", message);
     connection.flush();
   });
 }
 
-/** As `takeTurn`, and no other session of the node migrates meanwhile. @throws PgError, ServiceError */
-export async function takeTurnAlone(session: SessionState): Promise<void> {
+/** As `takeMigrationLock`, and no other session of the node migrates meanwhile. @throws PgError, ServiceError */
+export async function takeMigrationLockAlone(session: SessionState): Promise<void> {
   const { transaction, interrupt, settings } = session;
   const timeoutMs = settings.milliseconds("lock_timeout");
   await transaction.advisory.call(schemaLock, timeoutMs, interrupt.arm(session.timeoutMs));
-  await takeTurn(session);
+  await takeMigrationLock(session);
 }
 
-/** Whether the session migrates, and its transaction has not taken the turn yet. */
-export function lacksTurn({ transaction }: SessionState): boolean {
-  const { turn } = transaction.advisory;
-  return !turn.isTaken && turn.isMigrating;
+/** Whether the session migrates, and its transaction has not taken the migration lock yet. */
+export function lacksMigrationLock({ transaction }: SessionState): boolean {
+  const { migrationLock } = transaction.advisory;
+  return !migrationLock.isTaken && migrationLock.isMigrating;
 }
 
-/** Translates a statement of a session that `lacksTurn`. If it uses a table, the schema must be that of the turn. */
-export async function planInTurn(
+/** Translates a statement of a session that `lacksMigrationLock`. If it uses a table, the schema must be that of the migration lock. */
+export async function planUnderLock(
   session: SessionState,
   source: Source,
   oids: readonly number[],
@@ -48,11 +48,11 @@ export async function planInTurn(
   } catch {
     // Its table may come with a migration that the node does not have yet.
   }
-  await takeTurn(session);
+  await takeMigrationLock(session);
   return await source(oids);
 }
 
-/** DDL is left out: it is translated when it runs, and takes the turn then. */
+/** DDL is left out: it is translated when it runs, and takes the migration lock then. */
 function usesTables(plan: Translated): boolean {
   if (plan.kind === "query") return plan.verb !== "SELECT" || plan.reads?.length !== 0;
   return ["catalog", "copyIn", "copyOut", "truncate", "lock"].includes(plan.kind);
@@ -61,8 +61,8 @@ function usesTables(plan: Translated): boolean {
 /** Whether `joinMigration` must come before this statement. */
 export function belongsToMigration(session: SessionState, statement: Write): boolean {
   const { transaction, pipeline, shared, caller } = session;
-  const { turn, holdsExclusive } = transaction.advisory;
-  if (turn.isMigrating) return true;
+  const { migrationLock, holdsExclusive } = transaction.advisory;
+  if (migrationLock.isMigrating) return true;
   if (statement.verb === "SELECT" || !isHistoryTable(statement.table ?? "")) return false;
   // It records what has committed already, and must not be refused.
   const isAlone = !transaction.isBlock && pipeline.isEmpty && !holdsExclusive;
@@ -76,13 +76,13 @@ export async function joinMigration(
 ): Promise<void> {
   if (verb === "SELECT") return await fenceForRead(session, reads);
   const { transaction, pipeline } = session;
-  const { turn } = transaction.advisory;
+  const { migrationLock } = transaction.advisory;
   if (transaction.draft === null) {
     await pipeline.settle(false);
-    await takeTurnAlone(session);
+    await takeMigrationLockAlone(session);
   }
   const name = foldCase(table ?? "");
-  turn.ran(isHistoryTable(name) ? "record" : "write");
+  migrationLock.ran(isHistoryTable(name) ? "record" : "write");
   await checkCurrent(session, verb === "INSERT" ? name : null);
   if (transaction.draft !== null) return;
   const { statements } = session.schema;
@@ -90,16 +90,16 @@ export async function joinMigration(
   transaction.setDraft({ ...draftSchema(statements), objects, unsent: null });
 }
 
-/** See `SessionTurn.checkCurrent`. @throws ServiceError */
+/** See `SessionMigrationLock.checkCurrent`. @throws ServiceError */
 export function checkCurrent(
   session: SessionState,
   inserted: string | null,
   failsIfRepeated = false,
 ): Promise<void> {
   const { transaction, interrupt } = session;
-  const { turn } = transaction.advisory;
-  return turn.checkCurrent(inserted, failsIfRepeated, async () => {
-    const mergedMs = await turn.fences.mergedMs(interrupt.signal(session.timeoutMs));
+  const { migrationLock } = transaction.advisory;
+  return migrationLock.checkCurrent(inserted, failsIfRepeated, async () => {
+    const mergedMs = await migrationLock.fences.mergedMs(interrupt.signal(session.timeoutMs));
     const views = partsOf(session.schema.statements).objects.filter(({ kind }) => kind === "view");
     // A view may stand for any table.
     for (const { name } of views) mergedMs.set(foldCase(name), Infinity);
@@ -114,7 +114,7 @@ export function checkCurrent(
 async function fenceForRead(session: SessionState, tables: readonly string[]): Promise<void> {
   const { transaction } = session;
   if (transaction.draft !== null || !transaction.isBlock || transaction.isReadOnly) return;
-  const { claim } = transaction.advisory.turn;
+  const { claim } = transaction.advisory.migrationLock;
   const { size } = claim.tables;
   for (const { kind, name, local, sql } of partsOf(session.schema.statements).objects) {
     // A look at the service catalog must not keep every host's checks out of the files.
@@ -122,5 +122,5 @@ async function fenceForRead(session: SessionState, tables: readonly string[]): P
     const parsed = tables.includes(foldCase(name)) ? parseSchema([sql]) : null;
     for (const table of parsed?.ok ? parsed.tables : []) claim.tables.add(idOf(table));
   }
-  if (claim.tables.size > size) await takeTurn(session);
+  if (claim.tables.size > size) await takeMigrationLock(session);
 }

@@ -3,7 +3,7 @@ import { recordedPart } from "../../../engine/store/history/row-codec.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
 import { afterwards } from "../../../engine/service/permissions.ts";
-import { isHistoryTable } from "../../../engine/service/turn/history-tables.ts";
+import { isHistoryTable } from "../../../engine/service/migration-lock/history-tables.ts";
 import { sizeOfStatements } from "../../../engine/service/query-rules.ts";
 import { notSupported } from "../errors.ts";
 import { checkSize } from "../offload/jobs.ts";
@@ -102,9 +102,9 @@ export async function runQuery(
 /** Notes a query of tables as something by which the client may decide to migrate. */
 function noted(session: SessionState, { verb, reads }: Query, statement: Statement): Statement {
   if (verb !== "SELECT" || reads?.length === 0) return statement;
-  const { turn } = session.transaction.advisory;
-  turn.reads(statement, reads ?? null);
-  if (reads?.some(isHistoryTable) && session.mayMigrate) turn.readsHistory();
+  const { migrationLock } = session.transaction.advisory;
+  migrationLock.reads(statement, reads ?? null);
+  if (reads?.some(isHistoryTable) && session.mayMigrate) migrationLock.readsHistory();
   return statement;
 }
 

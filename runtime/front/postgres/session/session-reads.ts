@@ -5,7 +5,7 @@
 import type { Statement } from "../../../engine/service/node-service.ts";
 import { sizeOfStatements } from "../../../engine/service/query-rules.ts";
 import { plainValue } from "../../../engine/service/request-fingerprint.ts";
-import { isHistoryTable } from "../../../engine/service/turn/history-tables.ts";
+import { isHistoryTable } from "../../../engine/service/migration-lock/history-tables.ts";
 
 /** Beyond these a query is not told from others, so running it again does not make up for the earlier run. */
 const maxQueries = 256;

@@ -19,7 +19,7 @@ import { bindingOf, checkBinding, checkUnchanged, resolved } from "./binding.ts"
 import { caughtInsertOf, runCaughtInsert } from "./caught-insert.ts";
 import { type Dialect, dialects } from "./dialects.ts";
 import { execute } from "./execute.ts";
-import { lacksTurn, planInTurn } from "./migrating.ts";
+import { lacksMigrationLock, planUnderLock } from "./migrating.ts";
 import { Portal, type Prepared, type Source, unbound } from "./portal.ts";
 import { shownColumns } from "./settings.ts";
 import { SessionState } from "./state.ts";
@@ -86,7 +86,7 @@ export class Session {
       state.pipeline.clear();
       state.transaction.rollback();
       state.transaction.advisory.unlockAll();
-      state.transaction.advisory.turn.closed();
+      state.transaction.advisory.migrationLock.closed();
       state.closePortals();
       state.statements.clear();
       state.listening.stop(null);
@@ -181,7 +181,7 @@ export class Session {
     for (const portal of reading) if (portal.controller.signal.aborted) portal.close();
     const error = shared.errorOf(first, this.#state.schema);
     const missing = missingTable.exec(error.message)?.[1];
-    if (missing !== undefined) transaction.advisory.turn.missed(foldCase(missing));
+    if (missing !== undefined) transaction.advisory.migrationLock.missed(foldCase(missing));
     transaction.fail();
     shared.counts.pg_errors_total++;
     if (error.code === "40001") shared.counts.pg_serialization_failures_total++;
@@ -258,7 +258,9 @@ export class Session {
     transaction.enter();
     if (source === null) return null;
     if (transaction.state === "failed") return planAfterFailure(source, oids);
-    return lacksTurn(this.#state) ? planInTurn(this.#state, source, oids) : source(oids);
+    return lacksMigrationLock(this.#state)
+      ? planUnderLock(this.#state, source, oids)
+      : source(oids);
   }
 
   async #prepare(

@@ -1,6 +1,6 @@
 /** A session's run-time parameters: SET, SHOW and RESET. Only those listed here exist, and custom ones with a dot. */
 import { nearest } from "../../../../core/base/nearest.ts";
-import type { AllowedAbsence } from "../../../../core/turn/majority.ts";
+import type { AllowedAbsence } from "../../../../core/migration-lock/majority.ts";
 import { catalogVersion } from "../system-catalogs/catalog.ts";
 import { notSupported, PgError } from "../errors.ts";
 import { type Encoding, encodingName, encodings } from "../wire/encodings.ts";

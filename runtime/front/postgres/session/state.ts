@@ -17,8 +17,8 @@ import { Named, type Portal, type Prepared } from "./portal.ts";
 import { Settings } from "./settings.ts";
 import { Transaction } from "./transaction.ts";
 import { assert } from "../../../../core/base/assert.ts";
-import { SessionTurn } from "./session-turn.ts";
-import type { ClaimSession } from "../../../engine/service/turn/claim.ts";
+import { SessionMigrationLock } from "./session-migration-lock.ts";
+import type { ClaimSession } from "../../../engine/service/migration-lock/claim.ts";
 
 /** Each holds rows, and perhaps a reader's snapshot. */
 const maxOpenPortals = 16;
@@ -63,7 +63,7 @@ export class SessionState implements SessionFacts {
     this.settings = new Settings(this.user, readonly, () => this.mayMigrate);
     connection.out.encoding = () => this.settings.encoding;
     const { service, channels } = shared;
-    assert(service.turn !== undefined, "sessions run in the node's main process");
+    assert(service.migrationLock !== undefined, "sessions run in the node's main process");
     this.transaction = new Transaction(
       service,
       caller,
@@ -72,7 +72,12 @@ export class SessionState implements SessionFacts {
       this.holder("notifications and savepoints"),
       new AdvisoryLocks(
         shared.advisoryLocks,
-        new SessionTurn(service.turn, this.#asClaimant(), () => this.#isDeclared, shared.lastLook),
+        new SessionMigrationLock(
+          service.migrationLock,
+          this.#asClaimant(),
+          () => this.#isDeclared,
+          shared.lastLook,
+        ),
         {
           cluster: () => (this.settings.locksCluster ? service.locks : undefined),
           warn: (message) => this.warn("01000", message),

@@ -110,8 +110,8 @@ export class Transaction {
   }
 
   setDraft(draft: Drafted): void {
-    const { turn } = this.advisory;
-    this.#migration ??= this.#statements.migrate(turn.claim, turn.client);
+    const { migrationLock } = this.advisory;
+    this.#migration ??= this.#statements.migrate(migrationLock.claim, migrationLock.client);
     this.#draft = draft;
   }
 
@@ -134,7 +134,7 @@ export class Transaction {
     if (this.state !== "none") return;
     this.state = "implicit";
     this.startedMs = Date.now();
-    this.advisory.turn.transactionBegan();
+    this.advisory.migrationLock.transactionBegan();
     this.#changesAtStart = this.#settings.changes;
   }
 
@@ -209,7 +209,7 @@ export class Transaction {
     );
     if (results.length > 0) this.#draft &&= { ...draft, unsent: null };
     if (isLast && error === null) {
-      this.advisory.turn.owesRecord = migration.owesRecord;
+      this.advisory.migrationLock.owesRecord = migration.owesRecord;
       this.#endMigration();
       this.#open?.rollback();
       this.#open = null;
@@ -322,7 +322,7 @@ export class Transaction {
     this.#endMigration();
     this.#open?.rollback();
     this.advisory.releaseFrom(0);
-    this.advisory.turn.transactionEnded();
+    this.advisory.migrationLock.transactionEnded();
     this.#open = null;
   }
 

@@ -97,7 +97,7 @@ test("TU13: sessions that declare themselves run a migration once without failin
     );
     expect(await outcomeOf(one, record("note", "steps"), "COMMIT")).toBe("ok");
 
-    // What a block has read stays as it is, and connections that stay in a pool give the turn back.
+    // What a block has read stays as it is, and connections that stay in a pool give the migration lock back.
     const other = cluster.host(1).session();
     await one.query("BEGIN; SELECT * FROM items");
     expect(await outcomeOf(other, "SET LOCAL lock_timeout = 100; DELETE FROM items")).toMatch(
@@ -163,7 +163,7 @@ test("TU13: a transaction that turns out to be a migration covers the rows that 
     expect(await outcomeOf(a, record("gone"), "COMMIT")).toMatch(/^40001/);
   }));
 
-test("TU13: under an advisory lock the turn outlasts a pause after a mark, but not a life of ordinary writes", () =>
+test("TU13: under an advisory lock the migration lock outlasts a pause after a mark, but not a life of ordinary writes", () =>
   withNodes(3, async (cluster, a, b) => {
     await cluster.stop(2);
     await a.query(`SELECT pg_advisory_lock(1); ${record("begun")}`);

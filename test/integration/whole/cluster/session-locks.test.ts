@@ -211,7 +211,7 @@ test("LK01, TU13: tools with a lock and any history migrate once, and none fails
     expect((await Promise.all(sessions.map(tool))).toSorted()).toEqual(["found", "found", "ran"]);
   }));
 
-test("LK01, TU13: a session that waits for a lock leaves the turn to its holder", () =>
+test("LK01, TU13: a session that waits for a lock leaves the migration lock to its holder", () =>
   onAll(async (a) => {
     const tool = cluster.host(1).session("migrate");
     await a.query("SELECT pg_advisory_lock(7)");

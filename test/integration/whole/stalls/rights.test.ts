@@ -1,4 +1,4 @@
-/** Only progress keeps a right: the turn to migrate, a vote on numbers, a place in a wait. */
+/** Only progress keeps a right: the migration lock, a vote on numbers, a place in a wait. */
 import { expect, test } from "vitest";
 import type { WholeHost } from "../../../../runtime/lab/whole/hosts/host.ts";
 import { onWholeNodes, partition, runningCluster, sleep } from "../../../support/whole-cluster.ts";
@@ -101,7 +101,7 @@ test("ST01: a long write makes no node unready or exit, and a full disk only whi
     expect(await a.isReady()).toBe(true);
   }));
 
-test("TU08: a session that idles loses its turn, and goes on if nothing has changed for it", () =>
+test("TU08: a session that idles loses its migration lock, and goes on if nothing has changed for it", () =>
   onWholeNodes(two, async ([a, b]) => {
     const session = a.session();
     await session.query(`BEGIN; ${addColumn}`);
@@ -110,7 +110,7 @@ test("TU08: a session that idles loses its turn, and goes on if nothing has chan
     expect(await b.rows("SELECT note FROM items")).toEqual([["seen"]]);
   }));
 
-test("TU08: a tool that computes between its statements keeps the turn, for as long as it has said", () =>
+test("TU08: a tool that computes between its statements keeps the migration lock, for as long as it has said", () =>
   onWholeNodes(two, async ([a, b]) => {
     const session = a.session();
     await session.query(`BEGIN; ${addColumn}`);
@@ -128,7 +128,7 @@ test.each([
   ["a write has changed what it read", 1, "INSERT INTO items VALUES (1, 1)"],
   ["another node has migrated", 1, "CREATE INDEX late ON other (id)"],
   ["another session of its node has migrated", 0, "CREATE INDEX late ON other (id)"],
-])("TU08: a session that has lost its turn fails, and says why, if %s", (_, n, sql) =>
+])("TU08: a session that has lost its migration lock fails, and says why, if %s", (_, n, sql) =>
   onWholeNodes(two, async (hosts) => {
     const session = hosts[0].session();
     await session.query("SET patina.idle_in_migration_timeout = '2s'");
@@ -140,7 +140,7 @@ test.each([
   }),
 );
 
-test("TU08: a node that stalls gives up the turn, and its queued commit takes it again", () =>
+test("TU08: a node that stalls gives up the migration lock, and its queued commit takes it again", () =>
   onWholeNodes(two, async ([a, b]) => {
     const session = a.session();
     await session.query(`BEGIN; ${addColumn}`);

@@ -5,14 +5,14 @@ import { Locks } from "../../../../core/locks/locks.ts";
 import type { LockEffect, LockOutcome } from "../../../../core/locks/port.ts";
 import type { Now } from "../../../../core/node/event.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
-import { noRolls } from "../../../../core/turn/electors.ts";
-import { Reach } from "../../../../core/turn/reach.ts";
-import { answerMs } from "../../../../core/turn/patience.ts";
-import { ReplicaView } from "../../../../core/turn/replica-view.ts";
-import { turnTickMs } from "../../../../core/turn/turn.ts";
+import { noRolls } from "../../../../core/migration-lock/electors.ts";
+import { Reach } from "../../../../core/migration-lock/reach.ts";
+import { answerMs } from "../../../../core/migration-lock/patience.ts";
+import { ReplicaView } from "../../../../core/migration-lock/replica-view.ts";
+import { lockTickMs } from "../../../../core/migration-lock/migration-lock.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
 import type { LockMessage } from "../../../../core/wire/lock-messages.ts";
-import type { Head } from "../../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../../core/wire/migration-messages.ts";
 import { Fleet, isReady, type Script } from "../../../../sim/fleet/fleet.ts";
 import type { Check } from "../../../../sim/host/check.ts";
 import type { SimNode } from "../../../../sim/host/node.ts";
@@ -106,7 +106,7 @@ export class LockingFleet implements Check {
   }
 
   *#host(node: SimNode): Script {
-    for (; ; yield turnTickMs) {
+    for (; ; yield lockTickMs) {
       if (node.runState !== "running" || !node.live) continue;
       const process = this.#processes.get(node) ?? this.#start(node);
       this.#step(process, (now) => process.locks.tick(now));
@@ -157,7 +157,7 @@ export class LockingFleet implements Check {
   *#work(process: Process, holdMs: number): Script {
     const untilMs = this.#fleet.nowMs + holdMs;
     const isLost = () => process.requests.values().some(({ outcome }) => outcome === "lost");
-    while (this.#fleet.nowMs < untilMs && !isLost()) yield Math.min(holdMs, turnTickMs);
+    while (this.#fleet.nowMs < untilMs && !isLost()) yield Math.min(holdMs, lockTickMs);
     yield* this.#untilRunning(process);
     if (!this.#isAlive(process)) return;
     const state = { isDone: false };
@@ -168,7 +168,7 @@ export class LockingFleet implements Check {
   }
 
   *#untilRunning(process: Process): Script {
-    while (this.#isAlive(process) && process.node.runState !== "running") yield turnTickMs;
+    while (this.#isAlive(process) && process.node.runState !== "running") yield lockTickMs;
   }
 
   #release(process: Process, id: number): void {

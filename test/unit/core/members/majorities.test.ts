@@ -1,7 +1,7 @@
 /** The histories in `docs/internals/decisions/majorities.md`, in which one list of electors would not do for all. */
 import { expect, test } from "vitest";
 import { Cluster as Allocators, list } from "../sequence/cluster.ts";
-import { ChangingFleet } from "../turn/changing-fleet.ts";
+import { ChangingFleet } from "../migration-lock/changing-fleet.ts";
 import { Fleet, forgetAfterMs } from "./fleet.ts";
 
 /** Of hosts 0, 1 and 2, the first is lost. Only host 1 has heard that it was about to commit. Then 3 and 4 join. */
@@ -24,7 +24,7 @@ function migrationsAfterLoss(isCommitting: boolean): ChangingFleet {
 test("SQ08, TU15: a commit of unknown outcome holds up the renewal of the electors, but not of the witnesses", () => {
   const outcomes = [false, true].map((isCommitting) => {
     const fleet = migrationsAfterLoss(isCommitting);
-    const { electors } = fleet.hosts[4]!.turn.rolls.inForce;
+    const { electors } = fleet.hosts[4]!.migrationLock.rolls.inForce;
     fleet.change(fleet.hosts[1]!, { state: "down" });
     return [electors, fleet.migrates(fleet.hosts[4]!)];
   });

@@ -52,7 +52,7 @@ function completed(
     catalogFailure: null,
     members: () => members,
     agreement: { group: null, catalog: null },
-    turn: { fences: { turn: null } },
+    migrationLock: { fences: { migrationLock: null } },
     live: { list: async () => [] },
   };
   return new NodeProblems(node as unknown as LocalNode).addTo(statusWith(changes), {

@@ -1,7 +1,7 @@
 /**
  * The peers that this node knew, in a file beside its database. It contacts them after a restart, so that even the node
  * that all others name as their bootstrap node can find the cluster. The file is optional: if anything is wrong with it, the node
- * starts without it. It also holds the records of members (`core/members`), the electors of migrations (`core/turn`), and
+ * starts without it. It also holds the records of members (`core/members`), the electors of migrations (`core/migration-lock`), and
  * whether the members refuse this node, or have been reseeded without it.
  */
 import { open, rename } from "node:fs/promises";
@@ -14,7 +14,7 @@ import type { FormerMember } from "../../../../../core/members/record.ts";
 import type { ReseedNotice } from "../../../../../core/life-cycle/missed-reseed.ts";
 import { protocolVersion } from "../../../../../core/swim/protocol-version.ts";
 import { maxRemembered, sampleMembers } from "../../../../../core/swim/remembered-members.ts";
-import type { Rolls } from "../../../../../core/wire/turn-messages.ts";
+import type { Rolls } from "../../../../../core/wire/migration-messages.ts";
 import { parseHostPort } from "../../../transport/address.ts";
 import { syncFolderLater } from "../../../store/file/sync.ts";
 

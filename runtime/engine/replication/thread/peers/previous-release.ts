@@ -6,8 +6,8 @@ import type { Address } from "../../../../../core/base/ids.ts";
 import type { Now } from "../../../../../core/node/event.ts";
 import type { Replica } from "../../../../../core/node/replica.ts";
 import { protocolOf } from "../../../../../core/swim/identity.ts";
-import { mayAnswer } from "../../../../../core/turn/patience.ts";
-import { ReplicaView } from "../../../../../core/turn/replica-view.ts";
+import { mayAnswer } from "../../../../../core/migration-lock/patience.ts";
+import { ReplicaView } from "../../../../../core/migration-lock/replica-view.ts";
 import { encodeHost, type HostMessage, hostKinds } from "../../../../../core/wire/host-messages.ts";
 import type { MemberStatus } from "../../../../../core/members/member-view.ts";
 
@@ -16,7 +16,7 @@ const previousProtocolVersion = 1;
 /** That release expects these kinds as the tail of an `askSchema` whose id is beyond those of real questions. */
 const disguises = [
   { kind: hostKinds.ranges, head: encodeHost({ kind: "askSchema", id: 2 ** 48 }) },
-  { kind: hostKinds.turn, head: encodeHost({ kind: "askSchema", id: 2 ** 48 + 1 }) },
+  { kind: hostKinds.migration, head: encodeHost({ kind: "askSchema", id: 2 ** 48 + 1 }) },
 ];
 
 /** A peer that is not listed may run that release, and this one understands it too. */

@@ -1,5 +1,5 @@
-/** Tells the turn to migrate (`core/turn`) which changes of the cluster's schema a node has. */
-import type { Head } from "../../../../../core/wire/turn-messages.ts";
+/** Tells the migration lock (`core/migration-lock`) which changes of the cluster's schema a node has. */
+import type { Head } from "../../../../../core/wire/migration-messages.ts";
 import type { Engine } from "../../database/engine.ts";
 import { conversionKind, schemaTable } from "../../../../../core/schema/schema-rows.ts";
 import { typedSchemaTable } from "../../schema/cluster-sources.ts";

@@ -51,7 +51,7 @@ export class LeftOutWrites {
     return [...new Set(tables)];
   }
 
-  /** Call while the node holds the turn. @returns also a `failureLine` for each entry that remains in the list */
+  /** Call while the node holds the migration lock. @returns also a `failureLine` for each entry that remains in the list */
   apply(ids: readonly number[], options: LeftOutOptions) {
     const { fence } = this.#store.engine;
     const applied = this.#applied();

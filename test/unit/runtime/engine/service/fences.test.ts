@@ -1,9 +1,12 @@
-/** Which session a member names when several sessions of one node share its turn to migrate. */
+/** Which session a member names when several sessions of one node share its migration lock. */
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Claim, type ClaimSession } from "../../../../../runtime/engine/service/turn/claim.ts";
-import { fenceNames, Fences } from "../../../../../runtime/engine/service/turn/fences.ts";
+import {
+  Claim,
+  type ClaimSession,
+} from "../../../../../runtime/engine/service/migration-lock/claim.ts";
+import { fenceNames, Fences } from "../../../../../runtime/engine/service/migration-lock/fences.ts";
 
 function newFences(): Fences {
   const fence = { set: async () => ({}), interruptMigration() {} };
@@ -26,7 +29,7 @@ test("TU09: the session that has fenced tables is named, among any that only wai
         ...namesOf(7, ["items"]),
         ...Array.from({ length: after }, (_, i) => namesOf(20 + i, [])).flat(),
       ]);
-      expect(fences.turn).toMatchObject({ node: "n1", session: 7, tables: ["items"] });
+      expect(fences.migrationLock).toMatchObject({ node: "n1", session: 7, tables: ["items"] });
     }),
   );
 });
@@ -38,11 +41,11 @@ test.each([[["items"]], [[]]])(
     const idler = namesOf(7, tables);
     await fences.set("n1", idler);
     await sleep(5);
-    const forMs = fences.turn?.forMs ?? Infinity;
+    const forMs = fences.migrationLock?.forMs ?? Infinity;
     for (const names of [[...idler, ...namesOf(8, [])], idler]) {
       await fences.set("n1", names);
-      expect(fences.turn?.session).toBe(7);
-      expect(fences.turn?.forMs).toBeGreaterThanOrEqual(forMs);
+      expect(fences.migrationLock?.session).toBe(7);
+      expect(fences.migrationLock?.forMs).toBeGreaterThanOrEqual(forMs);
     }
   },
 );

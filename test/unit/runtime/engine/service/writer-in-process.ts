@@ -24,7 +24,7 @@ import { type Caller, operator } from "../../../../../runtime/engine/service/per
 import { type PlainResult, resultOf } from "../../../../../runtime/engine/service/result.ts";
 import { TransactionError } from "../../../../../runtime/engine/service/transaction-error.ts";
 import { NodeStore } from "../../../../../runtime/engine/writer/process/node-store.ts";
-import { loneTurn } from "../../../../support/lone-turn.ts";
+import { loneMigrationLock } from "../../../../support/lone-migration-lock.ts";
 
 export type Given = string | readonly [sql: string, ...parameters: Value[]];
 
@@ -61,7 +61,7 @@ export function serviceOf(
   limits: ClientServiceOptions["limits"] = {},
 ): ClientService {
   return new ClientService({
-    turn: loneTurn(),
+    migrationLock: loneMigrationLock(),
     node: { onSchema: () => () => {}, ...node } as unknown as NodeService,
     config: { tokens: [], maxConcurrent: 1000, maxStreams: 10 },
     mayBeOpen: true,

@@ -32,7 +32,7 @@ import { deep } from "../../../../../depth.ts";
 import { SmallNode } from "../../../../../integration/http/small-node.ts";
 import { suiteFolder } from "../../../../../support/folders.ts";
 import * as wire from "../../../../../support/pg-wire-client.ts";
-import { loneTurn } from "../../../../../support/lone-turn.ts";
+import { loneMigrationLock } from "../../../../../support/lone-migration-lock.ts";
 
 const { int32, message, startup, WireClient } = wire;
 const dir = suiteFolder();
@@ -54,7 +54,7 @@ function configOf(text: string, ...set: string[]): NodeConfig {
 async function served(tokens: readonly TokenConfig[] = [], more = "") {
   const config = configOf(`[api.pg]\naddr = "127.0.0.1:0"\n${more}`);
   const service = new ClientService({
-    turn: loneTurn(),
+    migrationLock: loneMigrationLock(),
     node,
     config: { ...config.api, tokens },
     mayBeOpen: true,

@@ -1,6 +1,11 @@
 /** The migrating node's part: it collects the members' grants and their writes (TU01, TU02, TU05, TU08). */
-import type { Head, TurnAnswer, TurnAsk, TurnTerminate } from "../wire/turn-messages.ts";
-import { type Absentee, leaseMs, type TurnEffect, type TurnView } from "./port.ts";
+import type {
+  Head,
+  MigrationAnswer,
+  MigrationAsk,
+  MigrationTerminate,
+} from "../wire/migration-messages.ts";
+import { type Absentee, leaseMs, type MigrationEffect, type MigrationView } from "./port.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
@@ -12,7 +17,7 @@ import { digestOf, type Listing } from "./listing.ts";
 import { answerMs, catchUpMs, isOverlong, mayAnswer, renewMs } from "./patience.ts";
 import type { MemberStatus } from "../members/member-view.ts";
 
-export interface TurnWish extends Pick<TurnAsk, "names" | "after"> {
+export interface MigrationRequest extends Pick<MigrationAsk, "names" | "after"> {
   /** Whether clients' writes wait for the fence, and so for every member that this node waits for. */
   readonly blocksWrites?: boolean;
   /** Announces a commit (TU11). The next wish without this must have the migration in `after`. */
@@ -23,7 +28,7 @@ type Lateness = Extract<Absentee["why"], "unreachable" | "behind">;
 
 /** Allows for clocks that run at different rates, and for the time to a commit. */
 const trustedMs = leaseMs - 2000;
-/** Nodes that have waited for the same turn must not all ask everybody at once. */
+/** Nodes that have waited for the same lock must not all ask everybody at once. */
 const backOffMsPerMember = 10;
 /** Several ticks. Otherwise two rivals retry in step, and the senior always finds that the junior has granted itself. */
 const rivalBackOffMs = 400;
@@ -36,7 +41,7 @@ type Phase =
 
 /** What one member has answered in this round. */
 interface Asked {
-  state: TurnAnswer["state"] | "asked";
+  state: MigrationAnswer["state"] | "asked";
   askedMs: number;
   /** The time of the oldest request without an answer; null if there is none. */
   unansweredMs: number | null;
@@ -48,24 +53,24 @@ interface Asked {
 }
 
 export class Asker {
-  readonly #view: TurnView;
+  readonly #view: MigrationView;
   readonly #electors: Electors;
   readonly #rng: Rng;
   readonly #id: number;
   #round = 0;
-  #wish: TurnWish | null = null;
+  #wish: MigrationRequest | null = null;
   #phase: Phase = { kind: "idle" };
   #listing: Listing = { when: "never" };
   #isAwaited = false;
   #notBeforeMs = 0;
   #members: readonly MemberStatus[] = [];
   readonly #asked = new Map<Address, Asked>();
-  /** All that may have granted this turn, in any round. */
+  /** All that may have granted this lock, in any round. */
   readonly #grantors = new Set<Address>();
-  /** The members that were waited for in vain, also in earlier turns, and have announced no stall. */
+  /** The members that were waited for in vain, also in earlier locks, and have announced no stall. */
   readonly #givenUp = new Map<Address, Lateness>();
 
-  constructor(view: TurnView, electors: Electors, rng: Rng) {
+  constructor(view: MigrationView, electors: Electors, rng: Rng) {
     this.#view = view;
     this.#electors = electors;
     this.#rng = rng;
@@ -81,7 +86,7 @@ export class Asker {
   }
 
   /** Repeating a wish only confirms that the grants still hold. */
-  hold(now: Now, wish: TurnWish, out: TurnEffect[]): void {
+  hold(now: Now, wish: MigrationRequest, out: MigrationEffect[]): void {
     if (this.#phase.kind === "idle") this.#queueUp(now);
     if (JSON.stringify(wish) !== JSON.stringify(this.#wish)) this.#nextRound();
     this.#wish = wish;
@@ -89,14 +94,14 @@ export class Asker {
     this.tick(now, out);
   }
 
-  release(out: TurnEffect[]): void {
+  release(out: MigrationEffect[]): void {
     this.#giveBack(out);
     this.#phase = { kind: "idle" };
     this.#wish = null;
     this.#isAwaited = false;
   }
 
-  answered(now: Now, from: Address, answer: TurnAnswer, out: TurnEffect[]): void {
+  answered(now: Now, from: Address, answer: MigrationAnswer, out: MigrationEffect[]): void {
     const asked = this.#asked.get(from);
     if (asked === undefined || answer.id !== this.#id || answer.round !== this.#round) return;
     const wasRefused = isRefusal(asked.state);
@@ -117,11 +122,11 @@ export class Asker {
     this.settle(now.monoMs, out);
   }
 
-  terminate({ id, session }: TurnTerminate, out: TurnEffect[]): void {
+  terminate({ id, session }: MigrationTerminate, out: MigrationEffect[]): void {
     if (id === this.#id) out.push({ type: "terminate", session });
   }
 
-  tick(now: Now, out: TurnEffect[]): void {
+  tick(now: Now, out: MigrationEffect[]): void {
     if (this.#wish === null || now.monoMs < this.#notBeforeMs) return;
     this.#members = this.#view.members(now);
     const running = new Set(this.#members.filter(mayAnswer).map(({ address }) => address));
@@ -133,8 +138,8 @@ export class Asker {
     this.settle(now.monoMs, out);
   }
 
-  /** Reports the turn as held once each member has granted it or is absent. Call when versions were applied. */
-  settle(nowMs: number, out: TurnEffect[]): void {
+  /** Reports the lock as held once each member has granted it or is absent. Call when versions were applied. */
+  settle(nowMs: number, out: MigrationEffect[]): void {
     if (!this.#isAwaited || !this.#hasGranted(nowMs, this.#view.self)) return;
     const present: Pick<MemberStatus, "elector">[] = [this.#view];
     const absent: Absentee[] = [];
@@ -155,13 +160,13 @@ export class Asker {
     this.#phase = { kind: "holding" };
     const doubts = new Set(this.#asked.values().flatMap((asked) => asked.doubts));
     const isMajority = hasMajority(this.#electors.rolls, present, absent);
-    const turn = {
+    const migrationLock = {
       absent,
       isCutOff: (isAlone || !isMajority) && isCutOff(present.length, absent),
       hasMajority: isMajority,
       undecided: absent.filter(({ address }) => doubts.has(address)),
     };
-    out.push({ type: "held", turn });
+    out.push({ type: "held", migrationLock });
   }
 
   /** The digest does not cover members that were expected to answer. Their last writes may have reached only others. */
@@ -205,8 +210,8 @@ export class Asker {
     return isOverlong(nowMs, stall, this.#blocksWrites) ? stall : null;
   }
 
-  /** Leaves the turn to the others (TU08). A request goes on waiting, unless only an operator can end the stall. */
-  #standDown(stall: Stall, out: TurnEffect[]): void {
+  /** Leaves the lock to the others (TU08). A request goes on waiting, unless only an operator can end the stall. */
+  #standDown(stall: Stall, out: MigrationEffect[]): void {
     if (this.#phase.kind === "holding" || stall.cause === "failing") {
       this.release(out);
       out.push({ type: "lost", stall });
@@ -221,7 +226,7 @@ export class Asker {
   }
 
   /** The node's own grant comes first, so that those who wait for a holder send nothing. */
-  #askAll(nowMs: number, out: TurnEffect[]): void {
+  #askAll(nowMs: number, out: MigrationEffect[]): void {
     const { self } = this.#view;
     this.#askIfDue(nowMs, self, out);
     if (this.#phase.kind === "waiting" && !this.#hasGranted(nowMs, self)) return;
@@ -229,8 +234,8 @@ export class Asker {
       if (mayAnswer(member)) this.#askIfDue(nowMs, member.address, out);
   }
 
-  #askIfDue(nowMs: number, to: Address, out: TurnEffect[]): void {
-    assert(this.#wish !== null, "only a node that wants the turn asks for it");
+  #askIfDue(nowMs: number, to: Address, out: MigrationEffect[]): void {
+    assert(this.#wish !== null, "only a node that wants the migration lock asks for it");
     const asked = this.#asked.get(to) ?? notAsked(nowMs);
     const isRetry = this.#isAwaited && isRefusal(asked.state) && asked.unansweredMs === null;
     if (!isRetry && nowMs - asked.askedMs < renewMs) return;
@@ -240,7 +245,7 @@ export class Asker {
     asked.askedMs = nowMs;
     this.#asked.set(to, asked);
     this.#grantors.add(to);
-    const message: TurnAsk = {
+    const message: MigrationAsk = {
       kind: "ask",
       names: this.#wish.names,
       after: this.#wish.after,
@@ -259,14 +264,14 @@ export class Asker {
     this.#phase = { kind: "waiting", sinceWallMs: wallMs };
   }
 
-  #giveWay(now: Now, backOffMs: number, out: TurnEffect[]): void {
+  #giveWay(now: Now, backOffMs: number, out: MigrationEffect[]): void {
     if (this.#phase.kind === "holding") this.#queueUp(now);
     this.#giveBack(out);
     const maxMs = backOffMs + backOffMsPerMember * this.#members.length;
     this.#notBeforeMs = now.monoMs + this.#rng.unit() * maxMs;
   }
 
-  #giveBack(out: TurnEffect[]): void {
+  #giveBack(out: MigrationEffect[]): void {
     const message = { kind: "release", id: this.#id, round: this.#round } as const;
     for (const to of this.#grantors) out.push({ type: "send", to, message });
     this.#grantors.clear();
@@ -284,8 +289,8 @@ export class Asker {
 }
 
 /** The lower rank wins, so a holder outranks all that wait. */
-function rankOf(phase: Phase): TurnAsk["rank"] {
-  assert(phase.kind !== "idle", "only a node that wants the turn has a rank");
+function rankOf(phase: Phase): MigrationAsk["rank"] {
+  assert(phase.kind !== "idle", "only a node that wants the migration lock has a rank");
   return phase.kind === "holding" ? 0 : Math.max(1, Math.floor(phase.sinceWallMs));
 }
 

@@ -1,14 +1,18 @@
-/** Runs `core/turn` beside simulated replicas, whose clients write one table and migrate it again and again. */
+/** Runs `core/migration-lock` beside simulated replicas, whose clients write one table and migrate it again and again. */
 import type { Address } from "../../../../core/base/ids.ts";
 import type { Now } from "../../../../core/node/event.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
-import type { TurnWish } from "../../../../core/turn/asker.ts";
-import { obstacleTo } from "../../../../core/turn/majority.ts";
-import { type HeldTurn, leaseMs, type TurnEffect } from "../../../../core/turn/port.ts";
-import { ReplicaView } from "../../../../core/turn/replica-view.ts";
-import { Turn, turnTickMs } from "../../../../core/turn/turn.ts";
+import type { MigrationRequest } from "../../../../core/migration-lock/asker.ts";
+import { obstacleTo } from "../../../../core/migration-lock/majority.ts";
+import {
+  type HeldMigrationLock,
+  leaseMs,
+  type MigrationEffect,
+} from "../../../../core/migration-lock/port.ts";
+import { ReplicaView } from "../../../../core/migration-lock/replica-view.ts";
+import { MigrationLock, lockTickMs } from "../../../../core/migration-lock/migration-lock.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
-import type { Head, Rolls } from "../../../../core/wire/turn-messages.ts";
+import type { Head, Rolls } from "../../../../core/wire/migration-messages.ts";
 import { Fleet, isReady, type Script } from "../../../../sim/fleet/fleet.ts";
 import type { Check } from "../../../../sim/host/check.ts";
 import type { SimNode } from "../../../../sim/host/node.ts";
@@ -20,11 +24,11 @@ import { defineScenario } from "../../../../sim/scenario/parse.ts";
 interface Process {
   readonly node: SimNode;
   readonly view: ReplicaView;
-  readonly turn: Turn;
+  readonly migrationLock: MigrationLock;
   readonly startedMs: number;
   fence: { readonly holder: Address | null; readonly names: readonly string[] };
   /** Called once, with the next `held`. */
-  held: ((turn: HeldTurn) => void) | null;
+  held: ((migrationLock: HeldMigrationLock) => void) | null;
   written: Head;
 }
 
@@ -32,7 +36,8 @@ const seedsRows = { converts: false, writes: true };
 
 export class MigratingFleet implements Check {
   readonly problems: string[] = [];
-  readonly migrations: (HeldTurn & { readonly node: number; readonly atMs: number })[] = [];
+  readonly migrations: (HeldMigrationLock & { readonly node: number; readonly atMs: number })[] =
+    [];
   /** The migrations that were allowed to write rows. Each must have seen all earlier ones. */
   readonly allowed: Head[] = [];
   /** Called when such a migration begins to commit. */
@@ -59,10 +64,10 @@ export class MigratingFleet implements Check {
     for (const node of world.nodes) this.#fleet.run(this.#host(node));
   }
 
-  /** The names of the nodes that still want, hold or grant the turn. */
+  /** The names of the nodes that still want, hold or grant the migration lock. */
   get busy(): string[] {
     return [...this.#processes.values()]
-      .filter(({ turn, fence }) => turn.isActive || fence.names.length > 0)
+      .filter(({ migrationLock, fence }) => migrationLock.isActive || fence.names.length > 0)
       .map(({ node }) => node.name);
   }
 
@@ -76,12 +81,12 @@ export class MigratingFleet implements Check {
   }
 
   *#host(node: SimNode): Script {
-    for (; ; yield turnTickMs) {
+    for (; ; yield lockTickMs) {
       if (node.runState !== "running" || !node.live) continue;
       const process = this.#processes.get(node) ?? this.#start(node);
       this.#step(process, (now) => {
-        process.turn.membersChanged(now);
-        return process.turn.tick(now);
+        process.migrationLock.membersChanged(now);
+        return process.migrationLock.tick(now);
       });
       if (this.#fleet.nowMs < this.#untilMs && this.#rng.below(4) === 0)
         this.#write(process, () => process.fence.names.length === 0);
@@ -93,7 +98,7 @@ export class MigratingFleet implements Check {
     const process: Process = {
       node,
       view,
-      turn: new Turn(view, this.#rng, this.#saved.get(node)),
+      migrationLock: new MigrationLock(view, this.#rng, this.#saved.get(node)),
       startedMs: this.#fleet.nowMs,
       fence: { holder: null, names: [] },
       held: null,
@@ -118,41 +123,41 @@ export class MigratingFleet implements Check {
       // Now and then a migration outlasts a lease.
       yield this.#rng.below(this.#rng.below(20) === 0 ? 2 * leaseMs : 300);
       const state = { isOver: false };
-      const commit = (turn: HeldTurn): void =>
-        this.#commit(process, turn, () => (state.isOver = true));
+      const commit = (migrationLock: HeldMigrationLock): void =>
+        this.#commit(process, migrationLock, () => (state.isOver = true));
       yield* this.#hold(process, { names: ["kv"], commits: true }, commit);
-      while (this.#isAlive(process) && !state.isOver) yield turnTickMs;
+      while (this.#isAlive(process) && !state.isOver) yield lockTickMs;
       const { written } = process;
-      yield* this.#hold(process, { names: [], after: [written] }, (turn) => {
-        for (const { view, node } of this.#present(process, turn))
+      yield* this.#hold(process, { names: [], after: [written] }, (migrationLock) => {
+        for (const { view, node } of this.#present(process, migrationLock))
           this.#demand(view.holds(written), `${node.name} lifts its fence without the migration`);
       });
-      this.#step(process, (now) => process.turn.release(now));
+      this.#step(process, (now) => process.migrationLock.release(now));
     }
   }
 
   *#hold(
     process: Process,
-    wish: Omit<TurnWish, "after"> & Partial<TurnWish>,
-    held: (turn: HeldTurn) => void = () => {},
+    wish: Omit<MigrationRequest, "after"> & Partial<MigrationRequest>,
+    held: (migrationLock: HeldMigrationLock) => void = () => {},
   ): Script {
-    while (this.#isAlive(process) && process.node.runState !== "running") yield turnTickMs;
+    while (this.#isAlive(process) && process.node.runState !== "running") yield lockTickMs;
     process.held = held;
     this.#step(process, (now) =>
-      process.turn.hold(now, { after: this.#migrationsAt(process), ...wish }),
+      process.migrationLock.hold(now, { after: this.#migrationsAt(process), ...wish }),
     );
     while (this.#isAlive(process) && process.held !== null) yield 10;
   }
 
-  #commit(process: Process, turn: HeldTurn, done: () => void): void {
+  #commit(process: Process, migrationLock: HeldMigrationLock, done: () => void): void {
     const { view, node: own } = process;
-    for (const { node, fence, written } of this.#present(process, turn)) {
+    for (const { node, fence, written } of this.#present(process, migrationLock)) {
       const isFenced = fence.holder === view.self && fence.names.includes("kv");
       this.#demand(isFenced, `${own.name} migrates without a fence on ${node.name}`);
       this.#demand(view.holds(written), `${own.name} migrates without a write of ${node.name}`);
     }
-    this.migrations.push({ ...turn, node: own.n, atMs: this.#fleet.nowMs });
-    const isAllowed = obstacleTo(seedsRows, turn, "none") === null;
+    this.migrations.push({ ...migrationLock, node: own.n, atMs: this.#fleet.nowMs });
+    const isAllowed = obstacleTo(seedsRows, migrationLock, "none") === null;
     if (!isAllowed) return done();
     const isCurrent = this.allowed.every((head) => view.holds(head));
     this.#demand(isCurrent, `${own.name} may migrate, and lacks an earlier migration`);
@@ -170,7 +175,7 @@ export class MigratingFleet implements Check {
   }
 
   /** The other nodes that are not named as absent. One that has just restarted has forgotten its grant (TU04). */
-  #present(own: Process, { absent }: HeldTurn): Process[] {
+  #present(own: Process, { absent }: HeldMigrationLock): Process[] {
     return [...this.#processes.values()].filter(
       ({ node, startedMs }) =>
         node !== own.node &&
@@ -187,36 +192,36 @@ export class MigratingFleet implements Check {
     return this.#processes.get(process.node) === process;
   }
 
-  #step(process: Process, input: (now: Now) => TurnEffect[]): void {
+  #step(process: Process, input: (now: Now) => MigrationEffect[]): void {
     if (!this.#isAlive(process)) return;
     const { nowMs } = this.#fleet;
     const now = { monoMs: nowMs + process.node.clock.originMs, wallMs: nowMs };
     for (const effect of input(now)) this.#carryOut(process, effect);
   }
 
-  #carryOut(process: Process, effect: TurnEffect): void {
-    const { node, turn, held } = process;
+  #carryOut(process: Process, effect: MigrationEffect): void {
+    const { node, migrationLock, held } = process;
     if (effect.type === "held") {
       process.held = null;
-      held?.(effect.turn);
+      held?.(effect.migrationLock);
     } else if (effect.type === "fence") {
       process.fence = effect;
       const answer = (now: Now) =>
-        turn.fenced(now, effect.token, {
+        migrationLock.fenced(now, effect.token, {
           shared: process.written,
           regional: null,
           migrations: this.#migrationsAt(process),
         });
       node.submit({ type: "work", ops: () => [], done: () => this.#step(process, answer) });
     } else if (effect.type === "save") {
-      this.#saved.set(node, turn.rolls);
-      this.#step(process, (now) => turn.saved(now, effect, this.#migrationsAt(process)));
+      this.#saved.set(node, migrationLock.rolls);
+      this.#step(process, (now) => migrationLock.saved(now, effect, this.#migrationsAt(process)));
     } else if (effect.type === "send") {
-      const sent = decodeHost(encodeHost({ kind: "turn", message: effect.message }));
-      this.#fleet.send(node, effect.to, "turn", (receiver) => {
+      const sent = decodeHost(encodeHost({ kind: "migration", message: effect.message }));
+      this.#fleet.send(node, effect.to, "migration", (receiver) => {
         const peer = this.#processes.get(receiver);
-        if (peer !== undefined && sent?.kind === "turn")
-          this.#step(peer, (now) => peer.turn.message(now, node.address, sent.message));
+        if (peer !== undefined && sent?.kind === "migration")
+          this.#step(peer, (now) => peer.migrationLock.message(now, node.address, sent.message));
       });
     }
   }

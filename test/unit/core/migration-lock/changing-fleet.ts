@@ -1,11 +1,15 @@
-/** Runs `core/turn` without replicas, so that hosts come and go far faster than migrations spread. */
+/** Runs `core/migration-lock` without replicas, so that hosts come and go far faster than migrations spread. */
 import { type Address, actorId } from "../../../../core/base/ids.ts";
 import type { Now } from "../../../../core/node/event.ts";
-import { obstacleTo } from "../../../../core/turn/majority.ts";
-import type { HeldTurn, TurnEffect, TurnView } from "../../../../core/turn/port.ts";
-import { Turn, turnTickMs } from "../../../../core/turn/turn.ts";
+import { obstacleTo } from "../../../../core/migration-lock/majority.ts";
+import type {
+  HeldMigrationLock,
+  MigrationEffect,
+  MigrationView,
+} from "../../../../core/migration-lock/port.ts";
+import { MigrationLock, lockTickMs } from "../../../../core/migration-lock/migration-lock.ts";
 import { decodeHost, encodeHost } from "../../../../core/wire/host-messages.ts";
-import type { Head, Rolls } from "../../../../core/wire/turn-messages.ts";
+import type { Head, Rolls } from "../../../../core/wire/migration-messages.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import type { MemberStatus } from "../../../../core/members/member-view.ts";
 
@@ -19,7 +23,7 @@ export interface Host {
   state: "up" | "down" | "stopped" | "ended";
   held: number;
   saved?: Rolls;
-  turn: Turn;
+  migrationLock: MigrationLock;
 }
 
 const addressOf = ({ elector }: Host) => String(elector) as Address;
@@ -56,32 +60,32 @@ export class ChangingFleet {
   }
 
   restart(host: Host): void {
-    host.turn = new Turn(this.#viewOf(host), this.rng, host.saved);
+    host.migrationLock = new MigrationLock(this.#viewOf(host), this.rng, host.saved);
     this.change(host, { state: "up" });
   }
 
   change(host: Host, changes: Partial<Pick<Host, "side" | "state">>): void {
     Object.assign(host, changes);
-    for (const { turn } of this.running) turn.membersChanged(this.#now);
+    for (const { migrationLock } of this.running) migrationLock.membersChanged(this.#now);
   }
 
   beginMigration(host: Host): void {
     this.#migrating.add(host);
     const wish = { names: [], after: headsOf(host), commits: true };
-    this.#carryOut(host, host.turn.hold(this.#now, wish));
+    this.#carryOut(host, host.migrationLock.hold(this.#now, wish));
   }
 
   /** Whether a migration that writes rows commits on this host. */
   migrates(host: Host): boolean {
     const before = this.committed;
     this.beginMigration(host);
-    for (let ms = 0; this.#migrating.has(host) && ms < 100_000; ms += turnTickMs)
-      this.run(turnTickMs);
+    for (let ms = 0; this.#migrating.has(host) && ms < 100_000; ms += lockTickMs)
+      this.run(lockTickMs);
     return this.committed > before;
   }
 
   run(ms: number): void {
-    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += turnTickMs) {
+    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += lockTickMs) {
       for (const step of this.#underWay.splice(0)) {
         if (this.rng.below(3) === 0) this.#underWay.push(step);
         else step();
@@ -91,8 +95,8 @@ export class ChangingFleet {
         const peer = running[this.rng.below(running.length)]!;
         if (peer.side === host.side && this.rng.unit() < this.syncChance)
           host.held = Math.max(host.held, peer.held);
-        if (host.turn.isActive || host.turn.dueMs <= this.#nowMs)
-          this.#carryOut(host, host.turn.tick(this.#now));
+        if (host.migrationLock.isActive || host.migrationLock.dueMs <= this.#nowMs)
+          this.#carryOut(host, host.migrationLock.tick(this.#now));
       }
     }
   }
@@ -101,7 +105,7 @@ export class ChangingFleet {
     return { monoMs: this.#nowMs, wallMs: this.#nowMs };
   }
 
-  #viewOf(host: Host): TurnView {
+  #viewOf(host: Host): MigrationView {
     const memberOf = (other: Host): MemberStatus[] => {
       if (other === host || other.state === "ended") return [];
       const state = other.side === host.side ? other.state : "down";
@@ -121,49 +125,50 @@ export class ChangingFleet {
   }
 
   /** Gives the host's present process an input some ticks from now. */
-  #later(host: Host, input: (turn: Turn) => TurnEffect[]): void {
-    const { turn } = host;
+  #later(host: Host, input: (migrationLock: MigrationLock) => MigrationEffect[]): void {
+    const { migrationLock } = host;
     this.#underWay.push(() => {
-      if (host.state === "up" && host.turn === turn) this.#carryOut(host, input(turn));
+      if (host.state === "up" && host.migrationLock === migrationLock)
+        this.#carryOut(host, input(migrationLock));
     });
   }
 
-  #carryOut(host: Host, effects: readonly TurnEffect[]): void {
+  #carryOut(host: Host, effects: readonly MigrationEffect[]): void {
     for (const effect of effects) {
-      if (effect.type === "held") this.#commit(host, effect.turn);
+      if (effect.type === "held") this.#commit(host, effect.migrationLock);
       else if (effect.type === "send") this.#send(host, effect);
       else if (effect.type === "fence") {
         const own = { shared: { actor, version: 0 }, regional: null };
-        this.#later(host, (turn) =>
-          turn.fenced(this.#now, effect.token, { ...own, migrations: headsOf(host) }),
+        this.#later(host, (migrationLock) =>
+          migrationLock.fenced(this.#now, effect.token, { ...own, migrations: headsOf(host) }),
         );
       } else if (effect.type === "save") {
-        this.#later(host, (turn) => {
-          host.saved = turn.rolls;
-          return turn.saved(this.#now, effect, headsOf(host));
+        this.#later(host, (migrationLock) => {
+          host.saved = migrationLock.rolls;
+          return migrationLock.saved(this.#now, effect, headsOf(host));
         });
       }
     }
   }
 
-  #send(from: Host, { to, message }: Extract<TurnEffect, { type: "send" }>): void {
+  #send(from: Host, { to, message }: Extract<MigrationEffect, { type: "send" }>): void {
     const peer = this.hosts[Number(to)]!;
-    const bytes = encodeHost({ kind: "turn", message });
+    const bytes = encodeHost({ kind: "migration", message });
     const sent = decodeHost(bytes);
     this.sentBytes += bytes.length;
-    this.#later(peer, (turn) =>
-      peer.side === from.side && sent?.kind === "turn"
-        ? turn.message(this.#now, addressOf(from), sent.message)
+    this.#later(peer, (migrationLock) =>
+      peer.side === from.side && sent?.kind === "migration"
+        ? migrationLock.message(this.#now, addressOf(from), sent.message)
         : [],
     );
   }
 
-  #commit(host: Host, turn: HeldTurn): void {
+  #commit(host: Host, migrationLock: HeldMigrationLock): void {
     this.#migrating.delete(host);
-    if (obstacleTo({ converts: false, writes: true }, turn, "none") === null) {
+    if (obstacleTo({ converts: false, writes: true }, migrationLock, "none") === null) {
       if (host.held < this.committed) this.repeated++;
       host.held = ++this.committed;
     }
-    this.#carryOut(host, host.turn.release(this.#now));
+    this.#carryOut(host, host.migrationLock.release(this.#now));
   }
 }

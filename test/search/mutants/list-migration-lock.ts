@@ -1,21 +1,21 @@
-/** Faults in the turn to migrate. */
+/** Faults under the migration lock. */
 import type { Mutant } from "./mutant.ts";
 
-const byNemesis = { sim: [], tests: ["test/unit/core/turn/nemesis.test.ts"] };
-const byChanges = { sim: [], tests: ["test/unit/core/turn/electors.test.ts"] };
+const byNemesis = { sim: [], tests: ["test/unit/core/migration-lock/nemesis.test.ts"] };
+const byChanges = { sim: [], tests: ["test/unit/core/migration-lock/electors.test.ts"] };
 
-export const turnMutants: readonly Mutant[] = [
+export const migrationLockMutants: readonly Mutant[] = [
   {
     name: "turn-granted-twice",
-    file: "core/turn/grantor.ts",
+    file: "core/migration-lock/grantor.ts",
     find: "grant !== null && grant.holder !== from",
     replace: "grant !== null && false",
-    fault: "a member grants the turn to a second node",
+    fault: "a member grants the migration lock to a second node",
     ...byNemesis,
   },
   {
     name: "turn-without-writes",
-    file: "core/turn/asker.ts",
+    file: "core/migration-lock/asker.ts",
     find: "return asked.lacking.length === 0;",
     replace: "return true;",
     fault: "a migration does not wait for the members' writes",
@@ -23,7 +23,7 @@ export const turnMutants: readonly Mutant[] = [
   },
   {
     name: "turn-fence-lifted-early",
-    file: "core/turn/grantor.ts",
+    file: "core/migration-lock/grantor.ts",
     find: "!grant.ask.after.every((head) => this.#view.holds(head))",
     replace: "false",
     fault: "a member's clients write again before it has the migration",
@@ -31,15 +31,15 @@ export const turnMutants: readonly Mutant[] = [
   },
   {
     name: "turn-kept-by-the-dead",
-    file: "core/turn/grantor.ts",
+    file: "core/migration-lock/grantor.ts",
     find: "nowMs >= this.#grant.untilMs",
     replace: "false",
-    fault: "a node that dies in its turn keeps it",
+    fault: "a node that dies under its migration lock keeps it",
     ...byNemesis,
   },
   {
     name: "turn-of-a-minority",
-    file: "core/turn/asker.ts",
+    file: "core/migration-lock/asker.ts",
     find: "hasMajority: isMajority",
     replace: "hasMajority: true",
     fault: "both sides of a partition write rows in a migration",
@@ -47,7 +47,7 @@ export const turnMutants: readonly Mutant[] = [
   },
   {
     name: "turn-without-doubts",
-    file: "core/turn/grantor.ts",
+    file: "core/migration-lock/grantor.ts",
     find: "if (ask.commits) this.#doubts",
     replace: "if (false) this.#doubts",
     fault: "the others repeat a migration whose node was cut off as it committed",
@@ -55,7 +55,7 @@ export const turnMutants: readonly Mutant[] = [
   },
   {
     name: "turn-roll-pending-is-ignored",
-    file: "core/turn/majority.ts",
+    file: "core/migration-lock/majority.ts",
     find: "[rolls.inForce, ...rolls.pending]",
     replace: "[rolls.inForce]",
     fault: "members that have missed the outcome of a renewal migrate by the old roll",
@@ -63,7 +63,7 @@ export const turnMutants: readonly Mutant[] = [
   },
   {
     name: "turn-roll-without-migrations",
-    file: "core/turn/renewal.ts",
+    file: "core/migration-lock/renewal.ts",
     find: " && receipt.migrations.every(isNamed)",
     replace: "",
     fault: "new electors lack a migration that the old ones knew",
@@ -71,7 +71,7 @@ export const turnMutants: readonly Mutant[] = [
   },
   {
     name: "turn-roll-despite-doubts",
-    file: "core/turn/turn.ts",
+    file: "core/migration-lock/migration-lock.ts",
     find: "knowsOutcomes && ",
     replace: "",
     fault: "new electors do not know of a commit that was announced to the old ones",
@@ -79,7 +79,7 @@ export const turnMutants: readonly Mutant[] = [
   },
   {
     name: "turn-roll-is-not-stored",
-    file: "core/turn/turn.ts",
+    file: "core/migration-lock/migration-lock.ts",
     find: "    this.#electors.learn(rolls);\n  }",
     replace: "  }",
     fault: "members that restart count all members again",
@@ -87,7 +87,7 @@ export const turnMutants: readonly Mutant[] = [
   },
   {
     name: "turn-roll-is-not-granted",
-    file: "core/turn/grantor.ts",
+    file: "core/migration-lock/grantor.ts",
     find: "ask.rollsDigest === this.#electors.digest",
     replace: "true",
     fault: "a node that was away migrates by an old roll",

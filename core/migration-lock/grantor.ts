@@ -1,14 +1,19 @@
-/** A member's part: it grants the turn to one node at a time, and fences what that node names (TU01 to TU04). */
+/** A member's part: it grants the migration lock to one node at a time, and fences what that node names (TU01 to TU04). */
 import type { Address } from "../base/ids.ts";
-import type { Head, TurnAnswer, TurnAsk, TurnRelease } from "../wire/turn-messages.ts";
+import type {
+  Head,
+  MigrationAnswer,
+  MigrationAsk,
+  MigrationRelease,
+} from "../wire/migration-messages.ts";
 import type { Doubts } from "./doubts.ts";
 import type { Electors } from "./electors.ts";
 import { headsFor } from "./listing.ts";
-import { type FencedHeads, leaseMs, type TurnEffect, type TurnView } from "./port.ts";
+import { type FencedHeads, leaseMs, type MigrationEffect, type MigrationView } from "./port.ts";
 
 interface Grant {
   readonly holder: Address;
-  ask: TurnAsk;
+  ask: MigrationAsk;
   untilMs: number;
   /** That of the fence for this round; null while the member lacks `ask.after`. */
   token: number | null;
@@ -17,13 +22,13 @@ interface Grant {
 }
 
 export class Grantor {
-  readonly #view: TurnView;
+  readonly #view: MigrationView;
   readonly #doubts: Doubts;
   readonly #electors: Electors;
   #grant: Grant | null = null;
   #lastToken = 0;
 
-  constructor(view: TurnView, doubts: Doubts, electors: Electors) {
+  constructor(view: MigrationView, doubts: Doubts, electors: Electors) {
     this.#view = view;
     this.#doubts = doubts;
     this.#electors = electors;
@@ -33,7 +38,7 @@ export class Grantor {
     return this.#grant?.holder ?? null;
   }
 
-  asked(nowMs: number, from: Address, ask: TurnAsk, out: TurnEffect[]): void {
+  asked(nowMs: number, from: Address, ask: MigrationAsk, out: MigrationEffect[]): void {
     const grant = this.#grant;
     if (grant !== null && grant.holder !== from) {
       const { rank } = grant.ask;
@@ -54,13 +59,13 @@ export class Grantor {
     }
   }
 
-  released(from: Address, { id, round }: TurnRelease, out: TurnEffect[]): void {
+  released(from: Address, { id, round }: MigrationRelease, out: MigrationEffect[]): void {
     const grant = this.#grant;
     if (grant?.holder === from && grant.ask.id === id && grant.ask.round <= round) this.#end(out);
   }
 
   /** Passes an operator's order on to the holder. */
-  terminate(session: number, out: TurnEffect[]): void {
+  terminate(session: number, out: MigrationEffect[]): void {
     if (this.#grant === null) return;
     const { holder: to, ask } = this.#grant;
     const message = { kind: "terminate", id: ask.id, round: ask.round, session } as const;
@@ -68,7 +73,7 @@ export class Grantor {
   }
 
   /** Call when versions were applied. */
-  moved(out: TurnEffect[]): void {
+  moved(out: MigrationEffect[]): void {
     const grant = this.#grant;
     if (grant === null || grant.token !== null) return;
     if (!grant.ask.after.every((head) => this.#view.holds(head))) return;
@@ -77,19 +82,19 @@ export class Grantor {
     out.push({ type: "fence", token: grant.token, holder: grant.holder, names: grant.ask.names });
   }
 
-  fenced(token: number, own: FencedHeads, out: TurnEffect[]): void {
+  fenced(token: number, own: FencedHeads, out: MigrationEffect[]): void {
     const grant = this.#grant;
     if (grant?.token !== token) return;
     grant.heads = this.#headsFor(grant, own);
     out.push(this.#answerFor(grant));
   }
 
-  tick(nowMs: number, out: TurnEffect[]): void {
+  tick(nowMs: number, out: MigrationEffect[]): void {
     if (this.#grant !== null && nowMs >= this.#grant.untilMs) this.#end(out);
     else this.moved(out);
   }
 
-  #answerFor({ holder, ask, heads }: Grant): TurnEffect {
+  #answerFor({ holder, ask, heads }: Grant): MigrationEffect {
     if (heads === null) return answer(holder, ask, "pending");
     const rolls = ask.rollsDigest === this.#electors.digest ? null : this.#electors.rolls;
     return answer(holder, ask, "granted", { heads, doubts: this.#doubts.nodes, rolls });
@@ -100,7 +105,7 @@ export class Grantor {
     return [...headsFor(this.#view, holder, own, ask.digest), ...own.migrations];
   }
 
-  #end(out: TurnEffect[]): void {
+  #end(out: MigrationEffect[]): void {
     this.#grant = null;
     out.push({ type: "fence", token: ++this.#lastToken, holder: null, names: [] });
   }
@@ -108,9 +113,13 @@ export class Grantor {
 
 function answer(
   to: Address,
-  { id, round, sentMs }: TurnAsk,
-  state: TurnAnswer["state"],
-  known: Pick<TurnAnswer, "heads" | "doubts" | "rolls"> = { heads: [], doubts: [], rolls: null },
-): TurnEffect {
+  { id, round, sentMs }: MigrationAsk,
+  state: MigrationAnswer["state"],
+  known: Pick<MigrationAnswer, "heads" | "doubts" | "rolls"> = {
+    heads: [],
+    doubts: [],
+    rolls: null,
+  },
+): MigrationEffect {
   return { type: "send", to, message: { kind: "answer", id, round, sentMs, state, ...known } };
 }

@@ -1,16 +1,16 @@
-/** A replica's members and versions, as the turn needs them. */
-import type { OwnHeads, TurnView } from "./port.ts";
+/** A replica's members and versions, as the migration lock needs them. */
+import type { OwnHeads, MigrationView } from "./port.ts";
 import type { Replica } from "../node/replica.ts";
 import type { LifeCycle } from "../life-cycle/life-cycle.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
-import type { Head } from "../wire/turn-messages.ts";
+import type { Head } from "../wire/migration-messages.ts";
 import { hashText } from "../base/hash.ts";
 import type { Stall } from "../stall/stall.ts";
 import type { MemberStatus } from "../members/member-view.ts";
 import { electorOf } from "../members/record.ts";
 
-export class ReplicaView implements TurnView {
+export class ReplicaView implements MigrationView {
   protected readonly replica: Replica;
   readonly #lifeCycle: Pick<LifeCycle, "state">;
 

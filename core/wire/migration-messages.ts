@@ -1,4 +1,4 @@
-/** The messages by which nodes take turns to migrate (`core/turn`). */
+/** The messages by which nodes pass the migration lock (`core/migration-lock`). */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Writer } from "./writer.ts";
 import type { Reader } from "./reader.ts";
@@ -23,7 +23,7 @@ export interface Rolls {
 }
 
 /** Requests a grant, changes its fence or renews its lease. */
-export interface TurnAsk {
+export interface MigrationAsk {
   readonly kind: "ask";
   /** Identifies the asker's process. */
   readonly id: number;
@@ -45,10 +45,10 @@ export interface TurnAsk {
   readonly rollsDigest: number;
 }
 
-/** `pending`: the member is catching up. `busy` and `yield`: it has granted the turn to a junior or a senior asker. */
+/** `pending`: the member is catching up. `busy` and `yield`: it has granted the migration lock to a junior or a senior asker. */
 const answerStates = ["granted", "pending", "busy", "yield"] as const;
 
-export interface TurnAnswer extends Pick<TurnAsk, "id" | "round" | "sentMs"> {
+export interface MigrationAnswer extends Pick<MigrationAsk, "id" | "round" | "sentMs"> {
   readonly kind: "answer";
   readonly state: (typeof answerStates)[number];
   /** With `granted`: what the asker must hold. */
@@ -59,29 +59,29 @@ export interface TurnAnswer extends Pick<TurnAsk, "id" | "round" | "sentMs"> {
   readonly rolls: Rolls | null;
 }
 
-export interface TurnRelease extends Pick<TurnAsk, "id" | "round"> {
+export interface MigrationRelease extends Pick<MigrationAsk, "id" | "round"> {
   readonly kind: "release";
 }
 
-/** An operator's order to the holder of the turn, whose request `id` and `round` name. */
-export interface TurnTerminate extends Pick<TurnAsk, "id" | "round"> {
+/** An operator's order to the holder of the migration lock, whose request `id` and `round` name. */
+export interface MigrationTerminate extends Pick<MigrationAsk, "id" | "round"> {
   readonly kind: "terminate";
   readonly session: number;
 }
 
 /** Asks what became of the commit that this request announced. */
-export interface TurnInquiry extends Pick<TurnAsk, "id" | "round"> {
+export interface MigrationInquiry extends Pick<MigrationAsk, "id" | "round"> {
   readonly kind: "inquiry";
 }
 
 /** The commit is over. Whoever holds these versions has the migration, if there is one. */
-export interface TurnOutcome extends Pick<TurnAsk, "id" | "round"> {
+export interface MigrationOutcome extends Pick<MigrationAsk, "id" | "round"> {
   readonly kind: "outcome";
   readonly heads: readonly Head[];
 }
 
 /** Asks a member to store these rolls. */
-export interface RollOffer extends Pick<TurnAsk, "id" | "round"> {
+export interface RollOffer extends Pick<MigrationAsk, "id" | "round"> {
   readonly kind: "offer";
   readonly rolls: Rolls;
   /** The migrations that the new electors must hold. */
@@ -89,7 +89,7 @@ export interface RollOffer extends Pick<TurnAsk, "id" | "round"> {
 }
 
 /** The member has stored the offer's rolls. */
-export interface RollReceipt extends Pick<TurnAsk, "id" | "round"> {
+export interface RollReceipt extends Pick<MigrationAsk, "id" | "round"> {
   readonly kind: "receipt";
   /** Its own, if it knows more than the offer. */
   readonly rolls: Rolls | null;
@@ -99,15 +99,15 @@ export interface RollReceipt extends Pick<TurnAsk, "id" | "round"> {
   readonly migrations: readonly Head[];
 }
 
-export type TurnMessage =
+export type MigrationMessage =
   | RollOffer
   | RollReceipt
-  | TurnAsk
-  | TurnAnswer
-  | TurnRelease
-  | TurnTerminate
-  | TurnInquiry
-  | TurnOutcome;
+  | MigrationAsk
+  | MigrationAnswer
+  | MigrationRelease
+  | MigrationTerminate
+  | MigrationInquiry
+  | MigrationOutcome;
 
 /** The order is the format: only append. */
 const kinds = [
@@ -125,7 +125,7 @@ const maxNameBytes = 65_536;
 /** Leaves room for the next term in a varint. */
 const maxTerm = 2 ** 48;
 
-export function writeTurnMessage(w: Writer, message: TurnMessage): void {
+export function writeMigrationMessage(w: Writer, message: MigrationMessage): void {
   w.u8(kinds.indexOf(message.kind));
   w.varint(message.id);
   w.varint(message.round);
@@ -158,7 +158,7 @@ export function writeTurnMessage(w: Writer, message: TurnMessage): void {
 }
 
 /** Null for a kind that is not known here. @throws WireError */
-export function readTurnMessage(r: Reader): TurnMessage | null {
+export function readMigrationMessage(r: Reader): MigrationMessage | null {
   const kind = kinds[r.u8()];
   if (kind === undefined) return null;
   const id = r.varint();

@@ -1,11 +1,15 @@
-/** Shares the node's turn to migrate (`core/turn`) among its sessions and its operators' commands. */
-import type { TurnWish } from "../../../../core/turn/asker.ts";
-import type { Absentee, FencedHeads, HeldTurn } from "../../../../core/turn/port.ts";
+/** Shares the node's migration lock (`core/migration-lock`) among its sessions and its operators' commands. */
+import type { MigrationRequest } from "../../../../core/migration-lock/asker.ts";
+import type {
+  Absentee,
+  FencedHeads,
+  HeldMigrationLock,
+} from "../../../../core/migration-lock/port.ts";
 import { fenceNames, type Fences } from "./fences.ts";
 import type { ChangeHistory } from "../../store/migration/conversion/change-history.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Stall } from "../../../../core/stall/stall.ts";
-import type { Head } from "../../../../core/wire/turn-messages.ts";
+import type { Head } from "../../../../core/wire/migration-messages.ts";
 import { ServiceError } from "../node-service.ts";
 import { cancelled } from "../transaction-error.ts";
 import { Claim } from "./claim.ts";
@@ -17,29 +21,35 @@ const idleCheckMs = 250;
 const idled = "it idled for longer than patina.idle_in_migration_timeout";
 
 interface Network {
-  /** @returns null if the turn was released or lost first */
-  hold(wish: TurnWish): Promise<HeldTurn | null>;
+  /** @returns null if the migration lock was released or lost first */
+  hold(wish: MigrationRequest): Promise<HeldMigrationLock | null>;
   release(): void;
-  /** Has the node that holds the turn end this session. */
+  /** Has the node that holds the migration lock end this session. */
   terminate(session: number): void;
   /** A node that is still joining does not know the members. @throws ServiceError */
   ready(): Promise<void>;
 }
 
 /** What the network thread asks of the main thread, through which all clients' writes pass. */
-export type TurnCalls = Pick<NodeTurn, (typeof turnCalls)[number]>;
-export const turnCalls = ["fence", "migrations", "catchUp", "lostTurn", "endSession"] as const;
+export type MigrationLockCalls = Pick<NodeMigrationLock, (typeof migrationLockCalls)[number]>;
+export const migrationLockCalls = [
+  "fence",
+  "migrations",
+  "catchUp",
+  "lostMigrationLock",
+  "endSession",
+] as const;
 
-export class NodeTurn {
+export class NodeMigrationLock {
   readonly fences: Fences;
   history: ChangeHistory = { latest: [], foreign: 0 };
   readonly #network: Network;
   readonly #actor: () => ActorId;
   readonly #claims = new Set<Claim>();
-  /** The last version that the node has committed during its turn, and the last that the members must have. */
+  /** The last version that the node has committed while it held the migration lock, and the last that the members must have. */
   #written: Head | null = null;
   #published: Head | null = null;
-  /** Why the node has last lost the turn. */
+  /** Why the node has last lost the migration lock. */
   #stall: Stall | null = null;
   #idleCheck: NodeJS.Timeout | undefined;
 
@@ -61,7 +71,7 @@ export class NodeTurn {
     claim: Claim,
     timeoutMs: number,
     signal: AbortSignal = new AbortController().signal,
-  ): Promise<HeldTurn> {
+  ): Promise<HeldMigrationLock> {
     return claim.during(async () => {
       await this.#network.ready();
       const untilMs = performance.now() + timeoutMs;
@@ -70,12 +80,12 @@ export class NodeTurn {
         await claim.session?.resume(untilMs - performance.now(), signal);
         this.#claims.add(claim);
         this.#idleCheck ??= setInterval(() => this.#endIdleClaims(), idleCheckMs).unref();
-        const turn = await this.fences.limited(
+        const migrationLock = await this.fences.limited(
           this.#holdAll(),
           untilMs - performance.now(),
           signal,
         );
-        if (claim.losses === losses) return turn ?? Promise.reject(cancelled());
+        if (claim.losses === losses) return migrationLock ?? Promise.reject(cancelled());
         if (this.#stall?.cause === "failing") throw cannotMigrate(this.#stall);
       }
     });
@@ -86,7 +96,7 @@ export class NodeTurn {
     claim.tables.clear();
     claim.isCommitting = false;
     this.#published = this.#written;
-    // It keeps the turn for slow members after the caller has gone on.
+    // It keeps the migration lock for slow members after the caller has gone on.
     const delivery = new Claim();
     this.#claims.add(delivery);
     const delivered = this.#holdAll().finally(() => this.end(delivery));
@@ -99,13 +109,16 @@ export class NodeTurn {
     else this.#network.release();
   }
 
-  /** Ends a session that has the turn, on whichever node. @returns what was done @throws ServiceError */
+  /** Ends a session that holds the migration lock, on whichever node. @returns what was done @throws ServiceError */
   async terminate(id: number): Promise<string> {
     const { fences } = this;
     const who = fences.describeSession(id);
     if (who === null)
-      throw new ServiceError("not_found", `no such session has the turn to migrate: ${id}`, {
-        hint: fences.turn === null ? "no migration is running" : `${fences.turn.who} has it`,
+      throw new ServiceError("not_found", `no such session holds the migration lock: ${id}`, {
+        hint:
+          fences.migrationLock === null
+            ? "no migration is running"
+            : `${fences.migrationLock.who} has it`,
       });
     this.#network.terminate(id);
     const untilMs = performance.now() + terminateMs;
@@ -113,7 +126,7 @@ export class NodeTurn {
       while (fences.describeSession(id) !== null)
         await fences.changed(fences.generation, untilMs - performance.now());
     } catch {
-      const why = `${who} still has the turn after ${terminateMs / 1000} s`;
+      const why = `${who} still holds the migration lock after ${terminateMs / 1000} s`;
       throw new ServiceError("timeout", why, { hint: "try again, or stop that node" });
     }
     return `terminated ${who}`;
@@ -137,7 +150,7 @@ export class NodeTurn {
     this.fences.catchUp();
   }
 
-  lostTurn(stall: Stall): void {
+  lostMigrationLock(stall: Stall): void {
     this.#stall = stall;
     for (const claim of this.#claims) claim.lose(`its node was stalled: ${stall.detail}`);
     this.#claims.clear();
@@ -160,7 +173,7 @@ export class NodeTurn {
     this.#idleCheck = undefined;
   }
 
-  #holdAll(): Promise<HeldTurn | null> {
+  #holdAll(): Promise<HeldMigrationLock | null> {
     const claims = [...this.#claims];
     const own = this.#published === null ? [] : [this.#published];
     return this.#network.hold({

@@ -3,7 +3,7 @@
  * Keidar and Dolev, "Dynamic Voting for Consistent Primary Components", PODC 1997.
  */
 import { hashText } from "../base/hash.ts";
-import type { Roll, Rolls } from "../wire/turn-messages.ts";
+import type { Roll, Rolls } from "../wire/migration-messages.ts";
 
 /** Until a first roll is in force, all members are electors. */
 export const noRolls: Rolls = { inForce: { term: 0, electors: [] }, pending: [] };

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { pick } from "../../../../sim/kernel/rng.ts";
 import { ChangingFleet } from "./changing-fleet.ts";
 
-const seeds = Number(process.env["TURN_SEEDS"] ?? 8);
+const seeds = Number(process.env["MIGRATION_LOCK_SEEDS"] ?? 8);
 
 test.each(["down", "stopped", "ended"] as const)(
   "TU15: a fleet still migrates after most hosts that it has had are %s",
@@ -66,7 +66,7 @@ test("TU14: after most electors are lost at once, the others migrate when those 
 test("TU15: a settled fleet sends nothing and sets no timer, and a restart renews nothing", () => {
   const fleet = new ChangingFleet(5);
   const host = fleet.hosts[0]!;
-  const { rolls } = host.turn;
+  const { rolls } = host.migrationLock;
   fleet.change(host, { state: "stopped" });
   fleet.run(30_000);
   fleet.restart(host);
@@ -74,7 +74,8 @@ test("TU15: a settled fleet sends nothing and sets no timer, and a restart renew
   const { sentBytes } = fleet;
   fleet.run(120_000);
   expect(fleet.sentBytes).toBe(sentBytes);
-  for (const { turn } of fleet.hosts) expect([turn.rolls, turn.dueMs]).toEqual([rolls, Infinity]);
+  for (const { migrationLock } of fleet.hosts)
+    expect([migrationLock.rolls, migrationLock.dueMs]).toEqual([rolls, Infinity]);
 });
 
 /** Leaves host 2 without a migration of host 0. Host 1 holds it, or has only heard that it was about to commit. */
@@ -123,11 +124,11 @@ function disturb(fleet: ChangingFleet): void {
   else if (step === "join" && fleet.hosts.length < 9) {
     // The member that it joins through is not cut off from it in its first moments.
     const newcomer = fleet.join(host.side);
-    newcomer.saved = host.turn.rolls;
+    newcomer.saved = host.migrationLock.rolls;
     fleet.restart(newcomer);
   }
   // The guarantee does not cover the restart of a member that awaits the outcome of a commit.
-  else if (!host.turn.isActive) fleet.restart(host);
+  else if (!host.migrationLock.isActive) fleet.restart(host);
   fleet.run(rng.below(pick(rng, [300, 1500, 4000])));
 }
 
@@ -143,7 +144,7 @@ test(
       for (const host of fleet.hosts) fleet.change(host, { side: 0 });
       fleet.run(200_000);
       expect([fleet.migrates(fleet.hosts[0]!), fleet.repeated], `seed ${seed}`).toEqual([true, 0]);
-      const { inForce, pending } = fleet.hosts[0]!.turn.rolls;
+      const { inForce, pending } = fleet.hosts[0]!.migrationLock.rolls;
       expect([inForce.electors.length, pending], `seed ${seed}`).toEqual([fleet.hosts.length, []]);
       renewals += inForce.term;
     }

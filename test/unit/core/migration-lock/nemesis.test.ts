@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import { MigratingFleet } from "./migrating-fleet.ts";
 
-const seeds = Number(process.env["TURN_SEEDS"] ?? 8);
+const seeds = Number(process.env["MIGRATION_LOCK_SEEDS"] ?? 8);
 const network = { latencyMs: { min: 1, max: 40 }, loss: 0.05, duplicate: 0.01 };
 
 function finish(scenario: object, seed: string) {
@@ -13,7 +13,7 @@ function finish(scenario: object, seed: string) {
   return fleet.migrations;
 }
 
-test("TU01, TU02, TU03: twenty nodes that migrate at once all get a turn, with nobody absent", () => {
+test("TU01, TU02, TU03: twenty nodes that migrate at once all get a migration lock, with nobody absent", () => {
   const migrations = finish({ nodes: 20 }, "crowd");
   expect(new Set(migrations.map(({ node }) => node)).size).toBe(20);
   expect(migrations.flatMap(({ absent }) => absent)).toEqual([]);
@@ -30,7 +30,7 @@ test(
   seeds * 5000,
 );
 
-test("TU04: a node that dies in its turn does not keep it", () => {
+test("TU04: a node that dies under its migration lock does not keep it", () => {
   const fleet = new MigratingFleet({}, "death", 60_000);
   let atMs = 0;
   while (fleet.migrations.length === 0) fleet.run.step(1000 * (atMs += 10));

@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { address } from "../../core/base/ids.ts";
-import { isCutOff, isMajority, obstacleTo } from "../../core/turn/majority.ts";
-import type { Absentee, HeldTurn } from "../../core/turn/port.ts";
-import { refusalFor } from "../../runtime/engine/service/turn/migration-work.ts";
+import { isCutOff, isMajority, obstacleTo } from "../../core/migration-lock/majority.ts";
+import type { Absentee, HeldMigrationLock } from "../../core/migration-lock/port.ts";
+import { refusalFor } from "../../runtime/engine/service/migration-lock/migration-work.ts";
 
 type Why = Absentee["why"];
 
@@ -16,7 +16,7 @@ const absentee = (reason: Why, i = 0): Absentee => ({
   why: reason,
 });
 
-function turnOf(present: number, reasons: readonly Why[], undecided = 0): HeldTurn {
+function lockOf(present: number, reasons: readonly Why[], undecided = 0): HeldMigrationLock {
   const absent = reasons.map(absentee);
   return {
     absent,
@@ -26,8 +26,8 @@ function turnOf(present: number, reasons: readonly Why[], undecided = 0): HeldTu
   };
 }
 
-test("TU10: two turns with a majority have a member in common, unless each side has seen all of the other stop", () => {
-  // How each of two turns counts the member.
+test("TU10: two migration locks with a majority have a member in common, unless each side has seen all of the other stop", () => {
+  // How each of two migration locks counts the member.
   const member = fc.oneof(
     fc.tuple(fc.constant("present" as const), why),
     fc.tuple(why, fc.constant("present" as const)),
@@ -39,7 +39,7 @@ test("TU10: two turns with a majority have a member in common, unless each side 
       const sides = [0, 1].map((side) => {
         const absent = members.map((one) => one[side]!).filter((one) => one !== "present");
         const present = members.length - absent.length;
-        const hasMajority = present > 0 && turnOf(present, absent).hasMajority;
+        const hasMajority = present > 0 && lockOf(present, absent).hasMajority;
         return {
           hasMajority,
           isWitness: absent.every((one) => one === "stopped"),
@@ -63,8 +63,8 @@ test("TU10: a member that is no longer absent never takes a permission away", ()
       work,
       allowed,
       (present, absent, what, level) => {
-        if (obstacleTo(what, turnOf(present, absent), level) === null)
-          expect(obstacleTo(what, turnOf(present + 1, absent.slice(1)), level)).toBeNull();
+        if (obstacleTo(what, lockOf(present, absent), level) === null)
+          expect(obstacleTo(what, lockOf(present + 1, absent.slice(1)), level)).toBeNull();
       },
     ),
     { numRuns: 2000, seed: 88 },
@@ -79,7 +79,7 @@ test.each<[string, number, Why[], boolean]>([
   ["two of three", 2, ["stalled"], true],
   ["two of four, while only one other is stopped", 2, ["stopped", "down"], false],
 ])("TU10: whether %s is a majority", (_, present, absent, expected) => {
-  expect(turnOf(present, absent).hasMajority).toBe(expected);
+  expect(lockOf(present, absent).hasMajority).toBe(expected);
 });
 
 test("TU10: a stop that a node remembers from an earlier run decides no tie", () => {
@@ -87,14 +87,18 @@ test("TU10: a stop that a node remembers from an earlier run decides no tie", ()
 });
 
 test("TU10, TU11: what each setting of patina.allow_absent lets a migration do", () => {
-  const turns = [
-    turnOf(3, []),
-    turnOf(2, ["down"]),
-    turnOf(2, ["down"], 1),
-    turnOf(1, ["down", "down"]),
+  const migrationLocks = [
+    lockOf(3, []),
+    lockOf(2, ["down"]),
+    lockOf(2, ["down"], 1),
+    lockOf(1, ["down", "down"]),
   ];
   const row = (converts: boolean, writes: boolean, allowed: "none" | "minority" | "any") =>
-    turns.map((turn) => obstacleTo({ converts, writes }, turn, allowed)?.kind ?? "ok").join(" ");
+    migrationLocks
+      .map(
+        (migrationLock) => obstacleTo({ converts, writes }, migrationLock, allowed)?.kind ?? "ok",
+      )
+      .join(" ");
   expect(row(false, false, "none")).toBe("ok ok ok ok");
   expect(row(false, true, "none")).toBe("ok ok undecided minority");
   expect(row(true, false, "none")).toBe("ok absent absent absent");
@@ -103,11 +107,15 @@ test("TU10, TU11: what each setting of patina.allow_absent lets a migration do",
 });
 
 test("TU10: a refusal without a majority warns of both ways in which the migration could run twice", () => {
-  const hintOf = (kind: "absent" | "minority", turn: HeldTurn) =>
-    refusalFor({ kind, members: turn.absent }, { converted: ["a"], written: ["a"] }, turn).hint;
+  const hintOf = (kind: "absent" | "minority", migrationLock: HeldMigrationLock) =>
+    refusalFor(
+      { kind, members: migrationLock.absent },
+      { converted: ["a"], written: ["a"] },
+      migrationLock,
+    ).hint;
   for (const kind of ["absent", "minority"] as const)
-    expect(hintOf(kind, turnOf(1, ["down", "down"]))).toMatch(
+    expect(hintOf(kind, lockOf(1, ["down", "down"]))).toMatch(
       /effect twice.*forget only .*may have run the migration/,
     );
-  expect(hintOf("absent", turnOf(2, ["down"]))).not.toMatch(/twice|may have run/);
+  expect(hintOf("absent", lockOf(2, ["down"]))).not.toMatch(/twice|may have run/);
 });

@@ -1,8 +1,8 @@
 /** Which versions a member names, so that the node that asks it also finds the last writes of absent actors (TU02). */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
-import type { Head } from "../wire/turn-messages.ts";
-import type { OwnHeads, TurnView } from "./port.ts";
+import type { Head } from "../wire/migration-messages.ts";
+import type { OwnHeads, MigrationView } from "./port.ts";
 
 /** When a member must list all its heads in this round. */
 export type Listing =
@@ -27,7 +27,7 @@ export function digestOf(listing: Listing): number {
 
 /** What the asker must hold before this member's answer counts. */
 export function headsFor(
-  view: TurnView,
+  view: MigrationView,
   asker: Address,
   { shared, regional }: OwnHeads,
   digest: number,

@@ -1,26 +1,26 @@
-/** Runs the state machine for the turn to migrate (`core/turn`) with real timers and the transport. */
-import type { HeldTurn, TurnEffect } from "../../../../core/turn/port.ts";
-import { Turn, turnTickMs } from "../../../../core/turn/turn.ts";
+/** Runs the state machine for the migration lock (`core/migration-lock`) with real timers and the transport. */
+import type { HeldMigrationLock, MigrationEffect } from "../../../../core/migration-lock/port.ts";
+import { MigrationLock, lockTickMs } from "../../../../core/migration-lock/migration-lock.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import type { Address } from "../../../../core/base/ids.ts";
-import type { TurnMessage } from "../../../../core/wire/turn-messages.ts";
+import type { MigrationMessage } from "../../../../core/wire/migration-messages.ts";
 import type { LifeCycleHost } from "./peers/life-cycle-host.ts";
 import type { KnownPeers } from "./peers/known-peers.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
-import { Reach } from "../../../../core/turn/reach.ts";
-import { ReplicaView } from "../../../../core/turn/replica-view.ts";
+import { Reach } from "../../../../core/migration-lock/reach.ts";
+import { ReplicaView } from "../../../../core/migration-lock/replica-view.ts";
 import { SystemRng } from "../../../base/process/random.ts";
-import type { TurnWish } from "../../../../core/turn/asker.ts";
+import type { MigrationRequest } from "../../../../core/migration-lock/asker.ts";
 import type { MainThread } from "../net-messages.ts";
 import { readClocks } from "../../../base/process/clock.ts";
 
-export class TurnHost {
+export class MigrationLockHost {
   readonly reach: Reach;
-  readonly #machine: Turn;
+  readonly #machine: MigrationLock;
   readonly #host: ReplicaHost;
   readonly #main: MainThread;
-  readonly #send: (to: Address, message: TurnMessage) => void;
-  readonly #waiting: ((turn: HeldTurn | null) => void)[] = [];
+  readonly #send: (to: Address, message: MigrationMessage) => void;
+  readonly #waiting: ((migrationLock: HeldMigrationLock | null) => void)[] = [];
   readonly #known: KnownPeers;
   readonly #alarm = new Alarm(() => this.#carryOut(this.#machine.tick(readClocks())));
   #isStopped = false;
@@ -29,10 +29,10 @@ export class TurnHost {
     host: ReplicaHost,
     { lifeCycle, known }: LifeCycleHost,
     main: MainThread,
-    send: (to: Address, message: TurnMessage) => void,
+    send: (to: Address, message: MigrationMessage) => void,
   ) {
     const view = new ReplicaView(host.replica, lifeCycle);
-    this.#machine = new Turn(view, new SystemRng(), known.rolls);
+    this.#machine = new MigrationLock(view, new SystemRng(), known.rolls);
     this.reach = new Reach(host.replica, () => this.#machine.rolls);
     this.#host = host;
     this.#main = main;
@@ -52,8 +52,8 @@ export class TurnHost {
     this.#setAlarm();
   }
 
-  /** @returns null if the turn was released first, which the main thread also does when it is lost */
-  hold(wish: TurnWish): Promise<HeldTurn | null> {
+  /** @returns null if the migration lock was released first, which the main thread also does when it is lost */
+  hold(wish: MigrationRequest): Promise<HeldMigrationLock | null> {
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
       this.#carryOut(this.#machine.hold(readClocks(), wish));
@@ -69,7 +69,7 @@ export class TurnHost {
     this.#carryOut(this.#machine.terminate(readClocks(), session));
   }
 
-  heard(from: Address, message: TurnMessage): void {
+  heard(from: Address, message: MigrationMessage): void {
     this.#carryOut(this.#machine.message(readClocks(), from, message));
   }
 
@@ -77,17 +77,17 @@ export class TurnHost {
     if (this.#machine.isActive) this.#carryOut(this.#machine.moved(readClocks()));
   }
 
-  #answer(turn: HeldTurn | null): void {
-    for (const resolve of this.#waiting.splice(0)) resolve(turn);
+  #answer(migrationLock: HeldMigrationLock | null): void {
+    for (const resolve of this.#waiting.splice(0)) resolve(migrationLock);
   }
 
-  #carryOut(effects: readonly TurnEffect[]): void {
+  #carryOut(effects: readonly MigrationEffect[]): void {
     this.#known.rolls = this.#machine.rolls;
     for (const effect of effects) {
       if (effect.type === "send") this.#send(effect.to, effect.message);
-      else if (effect.type === "held") this.#answer(effect.turn);
+      else if (effect.type === "held") this.#answer(effect.migrationLock);
       else if (effect.type === "catchUp") void this.#main.call("catchUp");
-      else if (effect.type === "lost") void this.#main.call("lostTurn", effect.stall);
+      else if (effect.type === "lost") void this.#main.call("lostMigrationLock", effect.stall);
       else if (effect.type === "terminate") void this.#main.call("endSession", effect.session);
       else if (effect.type === "save") void this.#save(effect);
       else void this.#fence(effect);
@@ -96,18 +96,22 @@ export class TurnHost {
   }
 
   #setAlarm(): void {
-    const tickMs = this.#machine.isActive ? performance.now() + turnTickMs : Infinity;
+    const tickMs = this.#machine.isActive ? performance.now() + lockTickMs : Infinity;
     const dueMs = Math.min(tickMs, this.#machine.dueMs);
     if (!this.#isStopped && dueMs < this.#alarm.dueMs) this.#alarm.set(dueMs);
   }
 
-  async #save(effect: Extract<TurnEffect, { type: "save" }>): Promise<void> {
+  async #save(effect: Extract<MigrationEffect, { type: "save" }>): Promise<void> {
     if (!(await this.#known.saveRolls())) return;
     const migrations = await this.#main.call("migrations");
     this.#carryOut(this.#machine.saved(readClocks(), effect, migrations));
   }
 
-  async #fence({ token, holder, names }: Extract<TurnEffect, { type: "fence" }>): Promise<void> {
+  async #fence({
+    token,
+    holder,
+    names,
+  }: Extract<MigrationEffect, { type: "fence" }>): Promise<void> {
     const { membership } = this.#host.replica;
     const isOther = holder !== null && holder !== membership.identity.address;
     const name = isOther ? (membership.memberOf(holder)?.name ?? holder) : null;

@@ -49,7 +49,7 @@ test.each([
   ["without DDL", "UPDATE items SET price = price * 2", "12.00"],
 ])("TU01: a migration %s that two nodes begin at once runs once", (name, step, sum) =>
   run(async () => {
-    // The locks differ, so only the turn keeps the two apart.
+    // The locks differ, so only the migration lock keeps the two apart.
     for (const [key, client] of [a, b].entries())
       await client.query(`SELECT pg_advisory_lock(${key})`);
     const migrate = (client: PgSession) =>

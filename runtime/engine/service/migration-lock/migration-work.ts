@@ -1,11 +1,11 @@
 /** Tells a migration's own record from the rows for which it needs other members, and words the refusals (TU10). */
 import { unreachable } from "../../../../core/base/assert.ts";
-import type { Obstacle } from "../../../../core/turn/majority.ts";
-import type { HeldTurn } from "../../../../core/turn/port.ts";
+import type { Obstacle } from "../../../../core/migration-lock/majority.ts";
+import type { HeldMigrationLock } from "../../../../core/migration-lock/port.ts";
 import type { ReplayReport } from "../node-service.ts";
 import { TransactionError } from "../transaction-error.ts";
 import { isHistoryTable } from "./history-tables.ts";
-import { describeAbsent } from "./node-turn.ts";
+import { describeAbsent } from "./node-migration-lock.ts";
 
 /** What the session did before its transaction became a migration. Names are folded. */
 export interface MigratingClient {
@@ -39,7 +39,7 @@ function isOnlyRecord(
 export function refusalFor(
   { kind, members }: Obstacle,
   { converted, written }: TablesAtStake,
-  { hasMajority }: HeldTurn,
+  { hasMajority }: HeldMigrationLock,
 ): TransactionError {
   const who = describeAbsent(members);
   const tables = [...new Set([...converted, ...written])].join(", ");

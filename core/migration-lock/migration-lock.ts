@@ -2,8 +2,8 @@
  * Lets one node at a time migrate, over all rows that the reachable members have. This state machine runs beside the
  * replica and only reads from it. See `DESIGN.md`.
  */
-import type { FencedHeads, TurnEffect, TurnView } from "./port.ts";
-import { Asker, type TurnWish } from "./asker.ts";
+import type { FencedHeads, MigrationEffect, MigrationView } from "./port.ts";
+import { Asker, type MigrationRequest } from "./asker.ts";
 import { Doubts } from "./doubts.ts";
 import { digestOf, Electors, noRolls } from "./electors.ts";
 import { Grantor } from "./grantor.ts";
@@ -11,13 +11,19 @@ import { Renewal } from "./renewal.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Now } from "../node/event.ts";
 import type { Address } from "../base/ids.ts";
-import type { Head, RollOffer, Rolls, TurnInquiry, TurnMessage } from "../wire/turn-messages.ts";
+import type {
+  Head,
+  RollOffer,
+  Rolls,
+  MigrationInquiry,
+  MigrationMessage,
+} from "../wire/migration-messages.ts";
 
 /** How often the host calls `tick` while the machine `isActive`. */
-export const turnTickMs = 100;
+export const lockTickMs = 100;
 
-export class Turn {
-  readonly #view: TurnView;
+export class MigrationLock {
+  readonly #view: MigrationView;
   readonly #asker: Asker;
   readonly #grantor: Grantor;
   readonly #doubts: Doubts;
@@ -25,7 +31,7 @@ export class Turn {
   readonly #renewal: Renewal;
 
   /** @param rolls those that the node's last run has stored */
-  constructor(view: TurnView, rng: Rng, rolls: Rolls = noRolls) {
+  constructor(view: MigrationView, rng: Rng, rolls: Rolls = noRolls) {
     this.#view = view;
     this.#asker = new Asker(view, this.#electors, rng);
     this.#doubts = new Doubts(view);
@@ -47,34 +53,34 @@ export class Turn {
     return this.#asker.isActive || this.#grantor.holder !== null || this.#doubts.nodes.length > 0;
   }
 
-  /** Takes the turn, or changes what it fences. The effect `held` follows, unless `release` or `lost` comes first. */
-  hold(now: Now, wish: TurnWish): TurnEffect[] {
+  /** Takes the lock, or changes what it fences. The effect `held` follows, unless `release` or `lost` comes first. */
+  hold(now: Now, wish: MigrationRequest): MigrationEffect[] {
     return this.#run(now, (out) => this.#asker.hold(now, wish, out));
   }
 
-  release(now: Now): TurnEffect[] {
+  release(now: Now): MigrationEffect[] {
     return this.#run(now, (out) => this.#asker.release(out));
   }
 
-  /** Has the node that holds the turn end one of its sessions (TU09). */
-  terminate(now: Now, session: number): TurnEffect[] {
+  /** Has the node that holds the lock end one of its sessions (TU09). */
+  terminate(now: Now, session: number): MigrationEffect[] {
     return this.#run(now, (out) => this.#grantor.terminate(session, out));
   }
 
-  message(now: Now, from: Address, message: TurnMessage): TurnEffect[] {
+  message(now: Now, from: Address, message: MigrationMessage): MigrationEffect[] {
     return this.#run(now, (out) => this.#deliver(now, from, message, out));
   }
 
-  fenced(now: Now, token: number, own: FencedHeads): TurnEffect[] {
+  fenced(now: Now, token: number, own: FencedHeads): MigrationEffect[] {
     return this.#run(now, (out) => this.#grantor.fenced(token, own, out));
   }
 
   /** @param migrations as in `FencedHeads`, and read after the effect was given */
   saved(
     now: Now,
-    { to, receipt }: Extract<TurnEffect, { type: "save" }>,
+    { to, receipt }: Extract<MigrationEffect, { type: "save" }>,
     migrations: readonly Head[],
-  ): TurnEffect[] {
+  ): MigrationEffect[] {
     return this.#run(now, (out) =>
       out.push({ type: "send", to, message: { ...receipt, migrations } }),
     );
@@ -86,14 +92,14 @@ export class Turn {
   }
 
   /** Call when versions were applied or committed. */
-  moved(now: Now): TurnEffect[] {
+  moved(now: Now): MigrationEffect[] {
     return this.#run(now, (out) => {
       this.#grantor.moved(out);
       this.#asker.settle(now.monoMs, out);
     });
   }
 
-  tick(now: Now): TurnEffect[] {
+  tick(now: Now): MigrationEffect[] {
     return this.#run(now, (out) => {
       this.#grantor.tick(now.monoMs, out);
       this.#doubts.tick(now, this.#grantor.holder, out);
@@ -102,7 +108,7 @@ export class Turn {
     });
   }
 
-  #deliver(now: Now, from: Address, message: TurnMessage, out: TurnEffect[]): void {
+  #deliver(now: Now, from: Address, message: MigrationMessage, out: MigrationEffect[]): void {
     if ("rolls" in message) this.#learn(now, message.rolls);
     if (message.kind === "ask") this.#grantor.asked(now.monoMs, from, message, out);
     else if (message.kind === "release") this.#grantor.released(from, message, out);
@@ -123,7 +129,7 @@ export class Turn {
   #takeOffer(
     to: Address,
     { id, round, rolls: offered, after }: RollOffer,
-    out: TurnEffect[],
+    out: MigrationEffect[],
   ): void {
     const rolls = digestOf(offered) === this.#electors.digest ? null : this.rolls;
     const knowsOutcomes = this.#doubts.nodes.length === 0 && !this.#mayBeCommitting;
@@ -131,12 +137,12 @@ export class Turn {
     out.push({ type: "save", to, receipt: { kind: "receipt", id, round, rolls, isCurrent } });
   }
 
-  /** A stalled store may still be working on a commit, although the node has lost the turn. */
+  /** A stalled store may still be working on a commit, although the node has lost the lock. */
   get #mayBeCommitting(): boolean {
     return this.#asker.isCommitting || this.#view.stallOf(this.#view.self) !== null;
   }
 
-  #tellOutcome(to: Address, { id, round }: TurnInquiry, out: TurnEffect[]): void {
+  #tellOutcome(to: Address, { id, round }: MigrationInquiry, out: MigrationEffect[]): void {
     if (this.#mayBeCommitting) return;
     out.push({
       type: "send",
@@ -146,10 +152,10 @@ export class Turn {
   }
 
   /** A node is a member like any other, but its messages to itself need no network. */
-  #run(now: Now, work: (out: TurnEffect[]) => void): TurnEffect[] {
+  #run(now: Now, work: (out: MigrationEffect[]) => void): MigrationEffect[] {
     const { self } = this.#view;
-    const all: TurnEffect[] = [];
-    const forHost: TurnEffect[] = [];
+    const all: MigrationEffect[] = [];
+    const forHost: MigrationEffect[] = [];
     work(all);
     // The loop also visits the effects that it adds.
     for (const effect of all) {

@@ -1,11 +1,11 @@
-/** One user of the node's turn to migrate: a session, or an operator's command. */
+/** One user of the node's migration lock: a session, or an operator's command. */
 
 /** The client's session behind a claim. */
 export interface ClaimSession {
   readonly id: number;
   /** Who it is, for operators on all nodes. */
   describe(): string;
-  /** How long it keeps the turn while it sends no statement; null for no limit. */
+  /** How long it keeps the migration lock while it sends no statement; null for no limit. */
   idleLimitMs(): number | null;
   /** Lets the node's other sessions migrate, until `resume`. */
   suspend(): void;
@@ -14,14 +14,14 @@ export interface ClaimSession {
   terminate(): void;
 }
 
-/** Changes of `tables` and `isCommitting` take effect with the next `NodeTurn.hold`. */
+/** Changes of `tables` and `isCommitting` take effect with the next `NodeMigrationLock.hold`. */
 export class Claim {
   /** By id. */
   readonly tables = new Set<string>();
   /** From before a migration that needs a majority commits, until the outcome is known (TU11). */
   isCommitting = false;
   readonly session: ClaimSession | null;
-  /** How often it has lost the turn, and why it did last. Others may have written and migrated meanwhile (TU08). */
+  /** How often it has lost the migration lock, and why it did last. Others may have written and migrated meanwhile (TU08). */
   losses = 0;
   whyLost = "";
   /** Called at each loss. */

@@ -4,7 +4,7 @@
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
-import type { Rolls } from "../wire/turn-messages.ts";
+import type { Rolls } from "../wire/migration-messages.ts";
 import { isMajorityAmong, winsTieAmong } from "./majority.ts";
 import type { MemberStatus } from "../members/member-view.ts";
 import { electorOf } from "../members/record.ts";

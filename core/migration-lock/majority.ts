@@ -1,7 +1,7 @@
-/** Decides what a migration may commit with the members that have granted its turn (TU07, TU10). */
+/** Decides what a migration may commit with the members that have granted its migration lock (TU07, TU10). */
 import { unreachable } from "../base/assert.ts";
-import type { Roll, Rolls } from "../wire/turn-messages.ts";
-import type { Absentee, HeldTurn } from "./port.ts";
+import type { Roll, Rolls } from "../wire/migration-messages.ts";
+import type { Absentee, HeldMigrationLock } from "./port.ts";
 import type { MemberStatus } from "../members/member-view.ts";
 
 /** Which members may be absent from a migration that needs them: none, fewer than half, or any. */
@@ -81,7 +81,7 @@ export function isMajority(present: number, absent: readonly Absentee[]): boolea
   return absent.every(({ why, isRecalled }) => why === "stopped" && isRecalled !== true);
 }
 
-/** See `HeldTurn.isCutOff`. */
+/** See `HeldMigrationLock.isCutOff`. */
 export function isCutOff(present: number, absent: readonly Absentee[]): boolean {
   const apart = absent.filter(isApart).length;
   if (present > 1) return apart >= present;
@@ -96,7 +96,7 @@ export function isApart({ why }: Absentee): boolean {
 /** Why the migration may not commit; null if it may. */
 export function obstacleTo(
   { converts, writes }: MigrationWork,
-  { absent, hasMajority, undecided }: HeldTurn,
+  { absent, hasMajority, undecided }: HeldMigrationLock,
   allowed: AllowedAbsence,
 ): Obstacle | null {
   if (!converts && !writes) return null;

@@ -4,10 +4,10 @@ import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import { type Rng, shuffle } from "../base/rng.ts";
 import type { Now } from "../node/event.ts";
-import type { Head, RollOffer, RollReceipt } from "../wire/turn-messages.ts";
+import type { Head, RollOffer, RollReceipt } from "../wire/migration-messages.ts";
 import type { Electors } from "./electors.ts";
 import { isMajorityAmong } from "./majority.ts";
-import type { TurnEffect, TurnView } from "./port.ts";
+import type { MigrationEffect, MigrationView } from "./port.ts";
 import type { MemberStatus } from "../members/member-view.ts";
 
 /** Fewer could not go on without any one of them. */
@@ -33,7 +33,7 @@ interface Attempt {
 export class Renewal {
   /** When `tick` has work to do. */
   dueMs = 0;
-  readonly #view: TurnView;
+  readonly #view: MigrationView;
   readonly #electors: Electors;
   readonly #rng: Rng;
   readonly #id: number;
@@ -44,7 +44,7 @@ export class Renewal {
   #differsSinceMs = Infinity;
   readonly #pause = new Backoff(reviewMs, longestPauseMs);
 
-  constructor(view: TurnView, electors: Electors, rng: Rng) {
+  constructor(view: MigrationView, electors: Electors, rng: Rng) {
     this.#view = view;
     this.#electors = electors;
     this.#rng = rng;
@@ -56,7 +56,7 @@ export class Renewal {
     if (this.#attempt === null) this.dueMs = Math.min(this.dueMs, nowMs + reviewMs);
   }
 
-  tick(now: Now, out: TurnEffect[]): void {
+  tick(now: Now, out: MigrationEffect[]): void {
     if (now.monoMs < this.dueMs) return;
     if (this.#attempt !== null) this.#conclude(now, this.#attempt, out);
     else if (this.#view.isReady) this.#review(now, out);
@@ -64,7 +64,7 @@ export class Renewal {
   }
 
   /** Call after the receipt's rolls have been learnt. */
-  received(now: Now, from: Address, receipt: RollReceipt, out: TurnEffect[]): void {
+  received(now: Now, from: Address, receipt: RollReceipt, out: MigrationEffect[]): void {
     const attempt = this.#attempt;
     if (receipt.id !== this.#id || attempt?.offer.round !== receipt.round) return;
     if (attempt.awaited.delete(from)) attempt.receipts.set(from, receipt);
@@ -74,7 +74,7 @@ export class Renewal {
       this.dueMs = Math.min(this.dueMs, now.monoMs + this.#pause.ms);
   }
 
-  #review(now: Now, out: TurnEffect[]): void {
+  #review(now: Now, out: MigrationEffect[]): void {
     const members = this.#members(now);
     const running = members.filter((member) => this.#isRunning(member));
     if (!this.#hasAsked) this.#askForRolls(running, out);
@@ -116,14 +116,19 @@ export class Renewal {
   }
 
   /** A node that is new, or has been away, must not decide by what it knew. */
-  #askForRolls(running: readonly MemberStatus[], out: TurnEffect[]): void {
+  #askForRolls(running: readonly MemberStatus[], out: MigrationEffect[]): void {
     const peers = running.filter(({ address }) => address !== this.#view.self);
     shuffle(peers, this.#rng);
     this.#hasAsked = peers.length > 0;
     this.#offer(peers.slice(0, fewMembers), [], out);
   }
 
-  #begin(now: Now, to: readonly MemberStatus[], after: readonly Head[], out: TurnEffect[]): void {
+  #begin(
+    now: Now,
+    to: readonly MemberStatus[],
+    after: readonly Head[],
+    out: MigrationEffect[],
+  ): void {
     assert(this.#attempt === null, "a node makes one attempt at a time");
     assert(this.#electors.rolls.pending.length > 0, "an attempt has a roll to put in force");
     this.#attempt = {
@@ -135,7 +140,7 @@ export class Renewal {
     this.dueMs = now.monoMs + receiptMs + this.#pause.ms;
   }
 
-  #conclude(now: Now, { offer, digest, receipts }: Attempt, out: TurnEffect[]): void {
+  #conclude(now: Now, { offer, digest, receipts }: Attempt, out: MigrationEffect[]): void {
     this.#attempt = null;
     this.dueMs = now.monoMs + this.#pause.ms;
     if (digest !== this.#electors.digest || !this.#view.isReady) return;
@@ -156,7 +161,11 @@ export class Renewal {
     else this.#pause.double();
   }
 
-  #offer(members: readonly MemberStatus[], after: readonly Head[], out: TurnEffect[]): RollOffer {
+  #offer(
+    members: readonly MemberStatus[],
+    after: readonly Head[],
+    out: MigrationEffect[],
+  ): RollOffer {
     const { rolls } = this.#electors;
     const message = { kind: "offer", id: this.#id, round: ++this.#round, rolls, after } as const;
     for (const { address: to } of members) out.push({ type: "send", to, message });

@@ -1,14 +1,14 @@
-/** What the machines of the turn read from their node, and what they ask of its host. */
+/** What the machines of the migration lock read from their node, and what they ask of its host. */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
-import type { Head, RollReceipt, TurnMessage } from "../wire/turn-messages.ts";
+import type { Head, RollReceipt, MigrationMessage } from "../wire/migration-messages.ts";
 import type { Stall } from "../stall/stall.ts";
 import type { MemberStatus } from "../members/member-view.ts";
 
 /** A grant ends this long after the last request for it. */
 export const leaseMs = 5000;
 
-export interface TurnView {
+export interface MigrationView {
   readonly self: Address;
   readonly elector: number;
   /** Whether the node knows the members, and is not stopping. */
@@ -37,14 +37,14 @@ export interface FencedHeads extends OwnHeads {
   readonly migrations: readonly Head[];
 }
 
-/** A member that takes no part in a turn. Its writes may be missing, and it may go on writing. */
+/** A member that takes no part in a lock. Its writes may be missing, and it may go on writing. */
 export interface Absentee extends Omit<MemberStatus, "state"> {
   readonly why: "down" | "stopped" | "unreachable" | "stalled" | "behind";
   /** Set by the node's host if a later member runs under this one's name (MR05). */
   readonly isReplaced?: boolean;
 }
 
-export interface HeldTurn {
+export interface HeldMigrationLock {
   readonly absent: readonly Absentee[];
   /** Whether the members that may be running without this node are at least as many as those with it. */
   readonly isCutOff: boolean;
@@ -53,9 +53,9 @@ export interface HeldTurn {
   readonly undecided: readonly Absentee[];
 }
 
-export type TurnEffect =
+export type MigrationEffect =
   /** A message to send reliably. */
-  | { readonly type: "send"; readonly to: Address; readonly message: TurnMessage }
+  | { readonly type: "send"; readonly to: Address; readonly message: MigrationMessage }
   /** Make writes to exactly these names wait, and then call `fenced`. `holder` is null when a grant ends. */
   | {
       readonly type: "fence";
@@ -63,7 +63,7 @@ export type TurnEffect =
       readonly holder: Address | null;
       readonly names: readonly string[];
     }
-  /** Store `Turn.rolls` durably, and then call `saved`. If that fails, the offer gets no receipt. */
+  /** Store `MigrationLock.rolls` durably, and then call `saved`. If that fails, the offer gets no receipt. */
   | {
       readonly type: "save";
       readonly to: Address;
@@ -71,9 +71,9 @@ export type TurnEffect =
     }
   /** The node waits for versions, so an open migration must let its store merge. */
   | { readonly type: "catchUp" }
-  /** The node has given up the turn, or its request for it, because its own store is stalled. No `held` follows. */
+  /** The node has given up the lock, or its request for it, because its own store is stalled. No `held` follows. */
   | { readonly type: "lost"; readonly stall: Stall }
   /** An operator at another node wants this session ended. */
   | { readonly type: "terminate"; readonly session: number }
   /** Answers all calls of `hold` so far. */
-  | { readonly type: "held"; readonly turn: HeldTurn };
+  | { readonly type: "held"; readonly migrationLock: HeldMigrationLock };

@@ -6,7 +6,7 @@ import {
   type Withdrawal,
 } from "../node-service.ts";
 import { fencedCode } from "../../store/database/fence.ts";
-import type { OwnHeads } from "../../../../core/turn/port.ts";
+import type { OwnHeads } from "../../../../core/migration-lock/port.ts";
 import { limitedWait } from "../locks/limited-wait.ts";
 import { lockTimeout } from "../transaction-error.ts";
 import { machineMs } from "../../../base/process/clock.ts";
@@ -27,8 +27,8 @@ function isFenced(result: TransactResult): boolean {
   return result.type === "failed" && result.error.sqlite === fencedCode;
 }
 
-/** The turn to migrate, as a member that has granted it sees it. */
-export interface OpenTurn {
+/** The migration lock, as a member that has granted it sees it. */
+export interface OpenMigrationLock {
   readonly node: string;
   /** Null for an operator's command. */
   readonly session: number | null;
@@ -51,14 +51,14 @@ interface FencedWriter {
 }
 
 export class Fences {
-  /** The name of the other node that has the turn; null if none has. */
+  /** The name of the other node that holds the migration lock; null if none has. */
   holder: string | null = null;
   /** Rises with each change. */
   generation = 0;
   readonly #writer: FencedWriter;
   readonly #ownName: string;
   #names: ReadonlySet<string> = new Set();
-  /** Since when each of the holder's sessions has had the turn; under null, an operator's command. */
+  /** Since when each of the holder's sessions has held the migration lock; under null, an operator's command. */
   #sinceMs: ReadonlyMap<number | null, number> = new Map();
   readonly #waiting = new Set<() => void>();
 
@@ -76,7 +76,7 @@ export class Fences {
     this.#sinceMs = new Map(
       [...sessions, this.#blockingSession()].map((id) => [id, earlier?.get(id) ?? machineMs()]),
     );
-    // A migration here has lost its turn, and its versions must not be reported.
+    // A migration here has lost its migration lock, and its versions must not be reported.
     if (holder !== null) this.catchUp();
     const fenced = this.confirm();
     for (const wake of this.#waiting) wake();
@@ -98,7 +98,7 @@ export class Fences {
   }
 
   /** Null if no client migrates. */
-  get turn(): OpenTurn | null {
+  get migrationLock(): OpenMigrationLock | null {
     if (this.#names.size === 0) return null;
     const node = this.holder ?? this.#ownName;
     const session = this.#blockingSession();
@@ -109,7 +109,7 @@ export class Fences {
   }
 
   /**
-   * A node's sessions share its turn, and some only wait or hold an advisory lock. The one to name has fenced tables, or
+   * A node's sessions share its migration lock, and some only wait or hold an advisory lock. The one to name has fenced tables, or
    * else came first. `fenceNames` lists each session after its tables.
    */
   #blockingSession(): number | null {
@@ -119,7 +119,7 @@ export class Fences {
     return name === undefined ? null : Number.parseInt(name.slice(sessionPrefix.length), 10);
   }
 
-  /** Null unless this session has the turn. */
+  /** Null unless this session holds the migration lock. */
   describeSession(id: number | null): string | null {
     const text = this.#named(sessionPrefix).find((one) => one.startsWith(`${id} `));
     return text === undefined ? null : `session ${text} on node ${this.holder ?? this.#ownName}`;
@@ -146,7 +146,7 @@ export class Fences {
 
   get hint(): string {
     const node = this.holder === null ? "this node" : `node ${this.holder}`;
-    const session = this.turn?.session;
+    const session = this.migrationLock?.session;
     const place = session ? `${node}, in session ${session}` : node;
     return `a migration is running on ${place}; try again when it has ended`;
   }

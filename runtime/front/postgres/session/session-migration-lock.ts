@@ -1,31 +1,31 @@
 /**
- * A session's use of the cluster's turn to migrate. Tools take an advisory lock, read their history, migrate and record
- * that. So the turn lasts as long as the lock, and a tool fails if what it has read is outdated (TU12, TU13).
+ * A session's use of the cluster's migration lock. Tools take an advisory lock, read their history, migrate and record
+ * that. So the migration lock lasts as long as the lock, and a tool fails if what it has read is outdated (TU12, TU13).
  */
 import { machineMs } from "../../../base/process/clock.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
 import { conflict, TransactionError } from "../../../engine/service/transaction-error.ts";
-import { Claim, type ClaimSession } from "../../../engine/service/turn/claim.ts";
-import type { Fences } from "../../../engine/service/turn/fences.ts";
-import { isHistoryTable } from "../../../engine/service/turn/history-tables.ts";
-import type { MigratingClient } from "../../../engine/service/turn/migration-work.ts";
-import type { NodeTurn } from "../../../engine/service/turn/node-turn.ts";
+import { Claim, type ClaimSession } from "../../../engine/service/migration-lock/claim.ts";
+import type { Fences } from "../../../engine/service/migration-lock/fences.ts";
+import { isHistoryTable } from "../../../engine/service/migration-lock/history-tables.ts";
+import type { MigratingClient } from "../../../engine/service/migration-lock/migration-work.ts";
+import type { NodeMigrationLock } from "../../../engine/service/migration-lock/node-migration-lock.ts";
 import type { LastLook } from "./last-look.ts";
 import { type HasChanged, type Read, SessionReads } from "./session-reads.ts";
 
-/** A session may hold a lock or stay in a pool for life, so it keeps the turn this long between its transactions. */
+/** A session may hold a lock or stay in a pool for life, so it keeps the migration lock this long between its transactions. */
 const idleMs = 10_000;
 /** Time for a tool to connect again, so that no other node outdates what it has just read. */
 const reconnectMs = 300;
 /** A client that waits this long is told why. */
 const noticeMs = 2000;
 
-export class SessionTurn {
-  readonly #turn: NodeTurn;
+export class SessionMigrationLock {
+  readonly #migrationLock: NodeMigrationLock;
   readonly #isDeclared: () => boolean;
   readonly #reads = new SessionReads();
   readonly #lastLook: LastLook;
-  /** The reads of the session that it follows, until it first takes the turn. */
+  /** The reads of the session that it follows, until it first takes the migration lock. */
   #inherited: LastLook["reads"];
   #hasChangedAnything = false;
   readonly claim: Claim;
@@ -36,11 +36,11 @@ export class SessionTurn {
   #atBegin = 0;
   #atLock: number | null = null;
   #locks = 0;
-  /** The tables that this transaction has found outdated. In the turn, no others become so. */
+  /** The tables that this transaction has found outdated. Under the migration lock, no others become so. */
   #reviewed: { readonly migrations: number; readonly tables: readonly string[] } | null = null;
-  /** Whether the current transaction has taken the turn. */
+  /** Whether the current transaction has taken the migration lock. */
   #isTaken = false;
-  /** How much longer it keeps the turn between transactions, and since when that time has been running. */
+  /** How much longer it keeps the migration lock between transactions, and since when that time has been running. */
   #leftMs = 0;
   #idleSinceMs = 0;
   /** Whether it has just read or written a history table under its lock. A migration follows, after any pause. */
@@ -51,27 +51,27 @@ export class SessionTurn {
 
   /** @param isDeclared whether the session has declared that it migrates */
   constructor(
-    turn: NodeTurn,
+    migrationLock: NodeMigrationLock,
     session: ClaimSession,
     isDeclared: () => boolean,
     lastLook: LastLook,
   ) {
     this.claim = new Claim(session);
-    this.#turn = turn;
+    this.#migrationLock = migrationLock;
     this.#isDeclared = isDeclared;
     this.#lastLook = lastLook;
     this.#inherited = lastLook.reads;
   }
 
   get fences(): Fences {
-    return this.#turn.fences;
+    return this.#migrationLock.fences;
   }
 
   get isTaken(): boolean {
     return this.#isTaken;
   }
 
-  /** Whether it reads only in the turn, and all that it writes belongs to a migration. */
+  /** Whether it reads only under the migration lock, and all that it writes belongs to a migration. */
   get isMigrating(): boolean {
     return this.#isTaken || this.#leftMs > 0 || this.#hasUsedHistory || this.#isDeclared();
   }
@@ -81,13 +81,13 @@ export class SessionTurn {
   }
 
   transactionBegan(): void {
-    this.#atBegin = this.#turn.history.foreign;
+    this.#atBegin = this.#migrationLock.history.foreign;
   }
 
   /** Call for each advisory lock that the client takes, and `unlocked` for each that it releases. */
   locked(): void {
     this.#locks++;
-    this.#atLock ??= this.#turn.history.foreign;
+    this.#atLock ??= this.#migrationLock.history.foreign;
   }
 
   unlocked(): void {
@@ -98,7 +98,7 @@ export class SessionTurn {
     if (!this.#isTaken) this.end();
   }
 
-  /** Call while it waits for a lock of another node, whose holder may need the turn in order to finish. */
+  /** Call while it waits for a lock of another node, whose holder may need the migration lock in order to finish. */
   waitsForLock(): void {
     if (!this.#isTaken) this.end();
   }
@@ -124,11 +124,11 @@ export class SessionTurn {
   }
 
   #readOf(tables: Read["tables"]): Read {
-    return { tables, atMs: machineMs(), migrations: this.#turn.history.foreign };
+    return { tables, atMs: machineMs(), migrations: this.#migrationLock.history.foreign };
   }
 
   /**
-   * Takes the turn for the rest of the transaction, or fences more tables.
+   * Takes the migration lock for the rest of the transaction, or fences more tables.
    * @throws TransactionError
    */
   async take(
@@ -149,17 +149,19 @@ export class SessionTurn {
       notice(`waiting for ${holder === null ? "other members" : `a migration on node ${holder}`}`);
     };
     const timer = setTimeout(explain, noticeMs);
-    await this.#turn.hold(this.claim, timeoutMs, signal).finally(() => clearTimeout(timer));
+    await this.#migrationLock
+      .hold(this.claim, timeoutMs, signal)
+      .finally(() => clearTimeout(timer));
   }
 
-  /** Call for each DDL statement and each write in the turn. Only those that show a migration extend the turn. */
+  /** Call for each DDL statement and each write under the migration lock. Only those that show a migration extend the migration lock. */
   ran(statement: "definition" | "record" | "write"): void {
     if (this.#locks > 0 && statement !== "write") this.#leftMs = idleMs;
     this.#hasUsedHistory = this.#locks > 0 && statement === "record";
   }
 
   /**
-   * Call in the turn, before a statement that changes something.
+   * Call under the migration lock, before a statement that changes something.
    * @param inserted the folded name of the table to which it adds rows, if any
    * @param failsIfRepeated whether it could not run if another node had just run it
    * @param hasChanged asks the writer, and is called only if needed
@@ -172,7 +174,7 @@ export class SessionTurn {
   ): Promise<void> {
     this.#hasChangedAnything = true;
     let hadOutdated = false;
-    const { foreign } = this.#turn.history;
+    const { foreign } = this.#migrationLock.history;
     if (this.#reviewed?.migrations !== foreign) {
       const mayBe = this.#reads.mayBeOutdated(foreign);
       const found = mayBe ? this.#reads.review(foreign, await hasChanged()) : null;
@@ -190,7 +192,7 @@ export class SessionTurn {
   }
 
   #catchUp(): void {
-    this.#atBegin = this.#turn.history.foreign;
+    this.#atBegin = this.#migrationLock.history.foreign;
     if (this.#atLock !== null) this.#atLock = this.#atBegin;
   }
 
@@ -200,14 +202,14 @@ export class SessionTurn {
     this.#reviewed = null;
     this.#isTaken = false;
     if (this.#leftMs <= 0) return this.end();
-    if (this.claim.tables.size > 0) void this.#turn.publish(this.claim);
+    if (this.claim.tables.size > 0) void this.#migrationLock.publish(this.claim);
     this.#idleSinceMs = performance.now();
     this.#timer = setTimeout(() => this.end(), this.#leftMs).unref();
   }
 
   /** Call when the connection has closed. */
   closed(): void {
-    // Only a declared session keeps the turn without a lock.
+    // Only a declared session keeps the migration lock without a lock.
     const hasOnlyLooked = this.#leftMs > 0 && !this.#hasChangedAnything;
     if (!hasOnlyLooked) return this.end();
     this.#lastLook.leave(this.#reads.latest);
@@ -215,11 +217,11 @@ export class SessionTurn {
     this.#timer = setTimeout(() => this.end(), reconnectMs).unref();
   }
 
-  /** Gives the turn back. */
+  /** Gives the migration lock back. */
   end(): void {
     clearTimeout(this.#timer);
     this.#leftMs = 0;
-    this.#turn.end(this.claim);
+    this.#migrationLock.end(this.claim);
     this.claim.tables.clear();
   }
 }
