@@ -45,7 +45,7 @@ export const exceptions: Readonly<Record<string, Suite>> = {
   "unit/runtime/engine/readers/reader-pool": "long",
   "unit/runtime/engine/rights/leaks": "long",
   "unit/runtime/engine/rights/sql-shapes": "long",
-  "unit/runtime/engine/store/merge/forgotten-rows": "long",
+  "unit/runtime/engine/store/merge/purged-rows": "long",
   "unit/runtime/engine/store/merge/large-merges": "long",
   "unit/runtime/engine/store/merge/large-versions": "long",
   "unit/runtime/engine/store/migration/copied-rows": "long",

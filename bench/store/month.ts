@@ -108,7 +108,7 @@ class Month {
         const others = sent.flatMap((chunks, from) => (from === n ? [] : chunks));
         sqlite.receive(this.#nowMs, others, []);
       });
-      if (this.#nodes.some(({ maintenance }) => maintenance.forgettable !== null)) this.#collect();
+      if (this.#nodes.some(({ maintenance }) => maintenance.purgeable !== null)) this.#collect();
       for (const node of this.#nodes) this.#keep(node);
     }
   }

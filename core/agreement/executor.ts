@@ -58,9 +58,9 @@ export class Executor {
   /** Undoes the running command. */
   #undo: Change[] = [];
   readonly #endsAtMs = { session: new Map<string, number>(), delay: new Map<string, number>() };
-  /** When keys were deleted. All other deletions were at or before `#forgottenIndex`. */
+  /** When keys were deleted. All other deletions were at or before `#discardedIndex`. */
   readonly #deletions = new Map<string, number>();
-  #forgottenIndex: number;
+  #discardedIndex: number;
   #sessionsIndex: number;
   /** The indexes of prefixes that have not changed since they were listed: blocking reads ask every second. */
   readonly #listed = new Map<string, number>();
@@ -71,7 +71,7 @@ export class Executor {
     this.#state = state;
     this.#lockWrites = new LockWrites(state, (change) => this.#write(change));
     this.index = index;
-    this.#forgottenIndex = index;
+    this.#discardedIndex = index;
     this.#sessionsIndex = index;
   }
 
@@ -229,16 +229,16 @@ export class Executor {
     }
     const entry = this.#state.tables.key.get(read.key);
     let entries = entry === undefined ? [] : [entry];
-    let index = entry?.modifyIndex ?? this.#deletions.get(read.key) ?? this.#forgottenIndex;
+    let index = entry?.modifyIndex ?? this.#deletions.get(read.key) ?? this.#discardedIndex;
     if (read.op === "list") {
       if (isKnown(this.#listed.get(read.key) ?? Infinity)) return { is: "unchanged" };
       entries = this.#state.under(read.key);
-      index = entries.reduce((most, one) => Math.max(most, one.modifyIndex), this.#forgottenIndex);
+      index = entries.reduce((most, one) => Math.max(most, one.modifyIndex), this.#discardedIndex);
       for (const [key, at] of this.#deletions)
         if (at > index && key.startsWith(read.key)) index = at;
       this.workBytes += this.#deletions.size;
       if (this.#listed.size >= limits.waiting || this.#listedLengths.size >= maxListedLengths)
-        this.#forgetLists();
+        this.#discardLists();
       this.#listed.set(read.key, index);
       this.#listedLengths.add(read.key.length);
     }
@@ -313,7 +313,7 @@ export class Executor {
     this.workBytes += changeBytes(change);
   }
 
-  #forgetLists(): void {
+  #discardLists(): void {
     this.#listed.clear();
     this.#listedLengths.clear();
   }
@@ -321,7 +321,7 @@ export class Executor {
   /** Ends a command, whose changes stay. */
   #keep(): void {
     if (this.#undo.length > 0) this.index++;
-    if (this.#undo.length > maxDeletions) this.#forgetLists();
+    if (this.#undo.length > maxDeletions) this.#discardLists();
     for (const { table, name } of this.#undo.splice(0)) {
       if (table === "session") this.#sessionsIndex = this.index;
       if (table !== "key") continue;
@@ -330,6 +330,6 @@ export class Executor {
     }
     if (this.#deletions.size <= maxDeletions) return;
     this.#deletions.clear();
-    this.#forgottenIndex = this.index;
+    this.#discardedIndex = this.index;
   }
 }

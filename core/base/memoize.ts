@@ -8,7 +8,7 @@ const generationCharacters = 1 << 20;
 /** What an entry costs besides its text. */
 const entryCharacters = 16;
 
-/** For a function of text. A result is forgotten once it has gone unused for a whole generation. */
+/** For a function of text. A result is discarded once it has gone unused for a whole generation. */
 export function memoize<T extends {} | null>(compute: (text: string) => T): (text: string) => T {
   let young = new Map<string, T>();
   let old = new Map<string, T>();

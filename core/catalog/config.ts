@@ -1,7 +1,7 @@
 export interface KeeperConfig {
   /** How long the rows of a node stay that is down or unknown. */
   readonly reapAfterMs: number;
-  /** The same for a node that has left, if it is shorter. Membership forgets after an hour that it left. */
+  /** The same for a node that has left, if it is shorter. Membership discards after an hour that it left. */
   readonly reapLeftAfterMs: number;
   /** How much longer than its rows a node's removals are kept. */
   readonly keepRemovalsMs: number;

@@ -49,7 +49,7 @@ export class Owner {
 
   entryChanged(key: string): void {
     const { own, isCurrent } = this.#view.entry(key);
-    // Also if the registration was removed: the removal may be deleted before the node has forgotten it (CA04).
+    // Also if the registration was removed: the removal may be deleted before the node has discarded it (CA04).
     const isUnpublished = own !== null && !isCurrent;
     if (isUnpublished || this.#repairOf(key) !== null) this.#wrong.add(key);
     else this.#wrong.delete(key);
@@ -129,7 +129,7 @@ export class Owner {
     const removals = take(this.#removed);
     const spent = hasName ? take(this.#spent) : [];
     const keys = hasName ? take(this.#wrong) : [];
-    const steps: OwnerStep[] = removals.map((registration) => ({ type: "forget", registration }));
+    const steps: OwnerStep[] = removals.map((registration) => ({ type: "discard", registration }));
     for (const registration of spent) steps.push({ type: "dismiss", registration });
     if (hasName && this.#mustClaim()) steps.push({ type: "claim" });
     steps.push(...keys.flatMap((key) => this.#repairOf(key) ?? []));

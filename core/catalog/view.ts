@@ -47,7 +47,7 @@ export type OwnerStep =
   /** Delete the row, if it still has this registration and that is not a local one. */
   | { readonly type: "retract"; readonly key: string; readonly registration: string }
   /** Delete the local registration with this id, if there is one. */
-  | { readonly type: "forget"; readonly registration: string }
+  | { readonly type: "discard"; readonly registration: string }
   /** Delete the removal, unless the registration is a local one. */
   | { readonly type: "dismiss"; readonly registration: string };
 

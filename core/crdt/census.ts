@@ -59,7 +59,7 @@ export class Census {
   }
 
   /**
-   * Whether a store may forget the census, since CT23 now drops what it would, or returning nodes skip its versions.
+   * Whether a store may purge the census, since CT23 now drops what it would, or returning nodes skip its versions.
    * @param origin its own version
    */
   isSpent({ actor, version }: VersionName, stable: VersionSet): boolean {

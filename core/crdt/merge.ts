@@ -104,7 +104,7 @@ function mergeIntoGeneration(
       : mergeCell(rules, row, i, value, origin, sum);
     if (changed) won++;
   }
-  if (hasGone && won > 0) forgetSentinel(row);
+  if (hasGone && won > 0) discardSentinel(row);
   return won;
 }
 
@@ -120,7 +120,7 @@ export function isWritten({ origins, counters }: Row): boolean {
  * In a table with dropped columns, a live row keeps its sentinel only while none of its cells is written. A node that
  * merged the sentinel's change before the drop has no record of it any more.
  */
-export function forgetSentinel(row: Row): void {
+export function discardSentinel(row: Row): void {
   row.sentinel?.release();
   row.sentinel = null;
 }

@@ -14,11 +14,11 @@ import type { TableRules } from "./table-rules.ts";
 
 export class Purged {
   stable = new VersionSet();
-  /** The censuses that the store has applied, and not forgotten yet. */
+  /** The censuses that the store has applied, and not purged yet. */
   censuses: readonly Census[] = [];
 
   /** Whether the slot is a tombstone that every member has. */
-  isForgettable({ alive, sentinel }: Row): boolean {
+  isPurgeable({ alive, sentinel }: Row): boolean {
     return !alive && sentinel !== null && this.stable.has(sentinel.actor, sentinel.version);
   }
 
@@ -69,7 +69,7 @@ export class Purged {
   makeWay(rules: TableRules, row: Row, change: Generation, sum: StateSum): number {
     const slot = change.inserter === undefined ? slotOf(row, undefined) : undefined;
     if (slot === undefined || change.causalLength > slot.causalLength) return 0;
-    if (!this.isForgettable(slot)) return 0;
+    if (!this.isPurgeable(slot)) return 0;
     const { causalLength } = slot;
     dropSlots(rules, row, sum, (one) => one === slot);
     return causalLength;

@@ -15,7 +15,7 @@ import { normalise } from "./affinity.ts";
 import { decodeKey, encodeKeyText, keyBytes, keyText } from "./key.ts";
 import {
   decideGeneration,
-  forgetSentinel,
+  discardSentinel,
   isWritten,
   mergeCell,
   mergeSentinel,
@@ -69,7 +69,7 @@ export function slotsWrittenBy(
   purged: Purged,
 ): SlotState[] {
   return slotsOf(row)
-    .filter((slot) => !purged.isForgettable(slot))
+    .filter((slot) => !purged.isPurgeable(slot))
     .map((slot) => exportSlot(rules, slot, isTaken))
     .filter(({ sentinel, cells }) => sentinel !== null || cells.length > 0);
 }
@@ -176,7 +176,7 @@ function mergeSlotState(
   for (const { i, cell } of known) {
     if (mergeCellState(rules, row, i, cell, originOf, sum)) changed = true;
   }
-  if (rules.gone.size > 0 && row.alive && isWritten(row)) forgetSentinel(row);
+  if (rules.gone.size > 0 && row.alive && isWritten(row)) discardSentinel(row);
   return changed;
 }
 

@@ -1,6 +1,6 @@
 /** Converts the rows of a rebuilt table to its new definition, with their merge metadata. */
 import { normalise } from "./affinity.ts";
-import { forgetSentinel, isWritten, mergeSentinel } from "./merge.ts";
+import { discardSentinel, isWritten, mergeSentinel } from "./merge.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
 import {
   beginGeneration,
@@ -74,7 +74,7 @@ function transferSlot(
     for (const tally of tallies) setTally(rules, to, at, tally.total, tally.origin, sum);
   });
   if (rules.gone.size === 0) return;
-  if (isWritten(to)) forgetSentinel(to);
+  if (isWritten(to)) discardSentinel(to);
   else if (latest !== null) mergeSentinel(to, latest, sum);
 }
 

@@ -82,7 +82,7 @@ export class MissingMessages {
     return next;
   }
 
-  forgetSource(peer: Address): void {
+  discardSource(peer: Address): void {
     this.#byChunk.forEach(({ sources }) => {
       const at = sources.indexOf(peer);
       if (at >= 0) sources.splice(at, 1);

@@ -259,7 +259,7 @@ export class Overlay {
     if (this.#freeBits === 0) return undefined;
     const bit = this.#freeBits & -this.#freeBits;
     this.#freeBits &= ~bit;
-    this.#recent.forgetTold(bit);
+    this.#recent.discardTold(bit);
     const neighbour = { address, bit, eager, chosen, backbone: false };
     this.#byAddress.set(address, neighbour);
     this.#list = [...this.#list, neighbour];

@@ -60,7 +60,7 @@ export class KnownPush {
 const known: (KnownPush | null)[] = Array.from({ length: slots }, () => null);
 
 /** Clears the cache: the pushes of a finished run will not come again. */
-export function forgetPushes(): void {
+export function discardPushes(): void {
   known.fill(null);
 }
 

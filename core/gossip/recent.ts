@@ -61,7 +61,7 @@ export class RecentMessages {
   }
 
   /** Clears a neighbour's bit in all messages, because the bit now stands for a new neighbour. */
-  forgetTold(bit: number): void {
+  discardTold(bit: number): void {
     const { size } = this.#arrivals;
     for (let i = 0; i < size; i++) this.#arrivals.at(i).told &= ~bit;
   }

@@ -200,7 +200,7 @@ export class Tree implements Spreading {
   }
 
   gone(now: Now, peer: Address, out: Effect[]): void {
-    this.#missing.forgetSource(peer);
+    this.#missing.discardSource(peer);
     this.#armGraft(now, out);
   }
 

@@ -36,7 +36,7 @@ export class Departure {
     this.#replica = replica;
     this.#beganMs = nowMs;
     for (const { holdings } of groupsOf(replica)) {
-      holdings.forgetReports();
+      holdings.discardReports();
       this.#owed.set(holdings, holdings.held());
     }
   }

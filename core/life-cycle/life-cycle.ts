@@ -186,7 +186,7 @@ export class LifeCycle {
     this.#yieldedMs = nowMs;
     this.isBound = true;
     this.dueMs = nowMs;
-    for (const holdings of this.#holdings()) holdings.forgetReports();
+    for (const holdings of this.#holdings()) holdings.discardReports();
   }
 
   /** Begins a hand-over. The host must have stopped its clients' writes. */

@@ -18,7 +18,7 @@ class History {
   /** The oldest comes first. */
   readonly #byLock = new Map<string, Takeover>();
   /** For each member, the last takeover in its absence that there was no room to keep. */
-  readonly #forgotten = new Map<Address, number>();
+  readonly #discarded = new Map<Address, number>();
 
   add(lock: string, takeover: Takeover): void {
     this.#byLock.delete(lock);
@@ -26,12 +26,12 @@ class History {
     for (const [oldest, { number, absent }] of this.#byLock) {
       if (this.#byLock.size <= maxRemembered) return;
       this.#byLock.delete(oldest);
-      for (const member of absent) this.#forgotten.set(member, number);
+      for (const member of absent) this.#discarded.set(member, number);
     }
   }
 
   mayHave(lock: string, member: Address, since: number): boolean {
-    if ((this.#forgotten.get(member) ?? 0) > since) return true;
+    if ((this.#discarded.get(member) ?? 0) > since) return true;
     const last = this.#byLock.get(lock);
     return last !== undefined && last.number > since && last.absent.includes(member);
   }

@@ -130,7 +130,7 @@ export type Effect =
    */
   | { readonly type: "author"; readonly fresh: FreshAuthor | null }
   /**
-   * The others have forgotten tombstones without this node, so it may hold deleted rows, and it stops taking part. The
+   * The others have purged tombstones without this node, so it may hold deleted rows, and it stops taking part. The
    * host stops acknowledging writes, rebuilds the node from a snapshot of one peer's database, and writes again what no
    * other node had (`carry-over.ts`). Repeated until then, with the peers in another order. `era`: the era that enough
    * members confirm; a snapshot of a later one must not be trusted yet.

@@ -1,4 +1,4 @@
-/** The stored state of the rounds in which a cluster agrees to forget tombstones (`core/purge`). */
+/** The stored state of the rounds in which a cluster agrees to purge tombstones (`core/purge`). */
 import type { Address, NodeId } from "../base/ids.ts";
 import type { RegionMark } from "./region.ts";
 import type { VersionRange } from "./store.ts";
@@ -9,7 +9,7 @@ export interface Participant {
   readonly nodeId: NodeId;
 }
 
-/** The last round in which a region forgot tombstones of regional tables. Every node stores this for every region. */
+/** The last round in which a region purged tombstones of regional tables. Every node stores this for every region. */
 export interface RegionRound {
   readonly mark: RegionMark;
   readonly era: number;

@@ -302,12 +302,12 @@ export class Replica {
     return group.nearestFirst(peers);
   }
 
-  /** Whether the others have forgotten tombstones without this node. If so, it takes no part until it is rebuilt. */
+  /** Whether the others have purged tombstones without this node. If so, it takes no part until it is rebuilt. */
   get outdated(): boolean {
     return this.#purger.outdated;
   }
 
-  /** The last round after which this node has forgotten tombstones; 0 if there was none. */
+  /** The last round after which this node has purged tombstones; 0 if there was none. */
   get era(): number {
     return this.#purger.era;
   }

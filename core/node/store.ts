@@ -322,7 +322,7 @@ export interface Store {
   waitingVersions(): readonly VersionRange[];
   /**
    * While `work` runs, versions that `source` has applied are received without their changes to rows whose tombstones
-   * it has forgotten. @param source a store of the same kind
+   * it has purged. @param source a store of the same kind
    */
   asCopyOf(source: Store, work: () => void): void;
   /**

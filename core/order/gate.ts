@@ -75,7 +75,7 @@ export class Gate implements VersionGate {
     this.reset();
   }
 
-  /** Forgets what it knows of the store. Call before tombstones are purged, since keys may then be inserted anew. */
+  /** Discards what it knows of the store. Call before tombstones are purged, since keys may then be inserted anew. */
   reset(): void {
     this.#loaded = null;
     this.#needs.clear();

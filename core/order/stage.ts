@@ -66,7 +66,7 @@ export class Stage {
       const held = this.#port.heldOf(actor);
       if (versions === undefined || held === undefined || versions.removeAll(held) === 0) continue;
       upTo.set(actor, versions.min === undefined ? Number.MAX_SAFE_INTEGER : versions.min - 1);
-      if (versions.isEmpty) this.#forget(actor);
+      if (versions.isEmpty) this.#discard(actor);
     }
     if (upTo.size > 0) this.#port.removeSegments(upTo);
     return [...upTo.keys()];
@@ -74,10 +74,10 @@ export class Stage {
 
   removeAll(actor: ActorId): void {
     this.#port.removeSegments(new Map([[actor, Number.MAX_SAFE_INTEGER]]));
-    this.#forget(actor);
+    this.#discard(actor);
   }
 
-  #forget(actor: ActorId): void {
+  #discard(actor: ActorId): void {
     this.#versions.delete(actor);
     this.#cache.delete(actor);
   }

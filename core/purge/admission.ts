@@ -9,7 +9,7 @@ import type { Now } from "../node/event.ts";
 
 /** The minimum time between two questions to one member. */
 const askEveryMs = 500;
-/** The most members remembered. Overflow policy: all are forgotten, and asked again. */
+/** The most members remembered. Overflow policy: all are discarded, and asked again. */
 const maxKnown = 65_536;
 
 interface Known {
@@ -88,7 +88,7 @@ export class Admission {
     if (known !== undefined && known.epoch !== epoch) this.#known.delete(about);
   }
 
-  forget(about: Address): void {
+  discard(about: Address): void {
     this.#known.delete(about);
   }
 

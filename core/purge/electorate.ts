@@ -1,6 +1,6 @@
 /**
  * Decides whether a purge round may begin, and who takes part: every member that is alive. A round needs a
- * majority, so during a long partition, at most one side forgets tombstones. A member that was shut down counts like
+ * majority, so during a long partition, at most one side purges tombstones. A member that was shut down counts like
  * one that failed: it can be started again where the others cannot see it.
  */
 import { type Address, compareIds, stemOf } from "../base/ids.ts";

@@ -1,5 +1,5 @@
 /**
- * Decides whether the others have forgotten tombstones without this node. If so, the node discards its data, except for
+ * Decides whether the others have purged tombstones without this node. If so, the node discards its data, except for
  * what no other node has. If members are not trusted, one member's claim is not enough for that: several must confirm
  * it.
  */
@@ -8,7 +8,7 @@ import type { PurgerOptions } from "./context.ts";
 
 /** A node that is excluded from a round for this long counts as left behind. An empty one loses nothing by that. */
 export const leftOutMs = { usual: 10_000, whenEmpty: 3000 };
-/** How many members that claim this node was left behind are remembered. Overflow policy: the oldest is forgotten. */
+/** How many members that claim this node was left behind are remembered. Overflow policy: the oldest is discarded. */
 const maxAhead = 16;
 /** The size limit of `#unknowing`. Overflow policy: further members are assumed to be able to confirm a claim. */
 const maxUnknowing = 1024;
@@ -63,7 +63,7 @@ export class LeftBehind {
     this.#judge();
   }
 
-  forget(member: Address): void {
+  discard(member: Address): void {
     if (!this.sure) this.#ahead.delete(member);
     this.#unknowing.delete(member);
   }

@@ -63,7 +63,7 @@ export class Purger {
   #doubtSinceMs = Infinity;
   readonly #leftBehind: LeftBehind;
   readonly #seniority: Seniority;
-  /** Members that have forgotten tombstones of regional tables without this node. */
+  /** Members that have purged tombstones of regional tables without this node. */
   #aheadInRegion: ReadonlySet<Address> | null = null;
   /** Whether the node has started from a backup or a copy. */
   isRestored = false;
@@ -103,12 +103,12 @@ export class Purger {
     this.#gate();
   }
 
-  /** The last round after which this node has forgotten tombstones; 0 if there was none. */
+  /** The last round after which this node has purged tombstones; 0 if there was none. */
   get era(): number {
     return this.#kept.value.era;
   }
 
-  /** Whether the others have forgotten tombstones without this node. */
+  /** Whether the others have purged tombstones without this node. */
   get outdated(): boolean {
     return this.#leftBehind.sure || this.#aheadInRegion !== null;
   }
@@ -156,7 +156,7 @@ export class Purger {
     this.#kept.leftRegion();
   }
 
-  /** Records that the members in `ahead` have forgotten tombstones of regional tables without this node. */
+  /** Records that the members in `ahead` have purged tombstones of regional tables without this node. */
   behindInRegion(now: Now, ahead: ReadonlySet<Address>, out: Effect[]): void {
     if (this.outdated) return;
     this.#aheadInRegion = ahead;
@@ -192,9 +192,9 @@ export class Purger {
   }
 
   forgotten(about: Address): void {
-    this.#admission.forget(about);
-    this.#leftBehind.forget(about);
-    this.#seniority.forget(about);
+    this.#admission.discard(about);
+    this.#leftBehind.discard(about);
+    this.#seniority.discard(about);
   }
 
   /** Whether this member's data is accepted. If not, it is asked which round it has agreed to. */
@@ -385,7 +385,7 @@ export class Purger {
 
   /**
    * Whether the round that this node has agreed to has failed: another of its members left it without agreeing. Then no
-   * member can have started to forget tombstones.
+   * member can have started to purge tombstones.
    */
   #isOver(from: Address, told: Standing): boolean {
     const { agreed } = this.#kept.value;
@@ -395,7 +395,7 @@ export class Purger {
   }
 
   /**
-   * Whether the sender may yet forget tombstones in a round that does not wait for this node, whose agreement came with
+   * Whether the sender may yet purge tombstones in a round that does not wait for this node, whose agreement came with
    * an image (CT19). Once one of its members has left the round, that cannot happen.
    */
   #mayGoAhead(now: Now, from: Address, told: Standing): boolean {
@@ -452,7 +452,7 @@ export class Purger {
     }
   }
 
-  /** A member reports that the others have forgotten tombstones without this node, or overrules this node's round. */
+  /** A member reports that the others have purged tombstones without this node, or overrules this node's round. */
   #isLeftBehind(now: Now, from: Address, era: number, out: Effect[]): void {
     const wasSure = this.outdated;
     this.#leftBehind.says(from, era);

@@ -45,7 +45,7 @@ export class RegionAdmission {
     return { era: ownEra(collection, this.#mark), round };
   }
 
-  /** Members that have forgotten regional tombstones without this node. If there are any, it has to be rebuilt. */
+  /** Members that have purged regional tombstones without this node. If there are any, it has to be rebuilt. */
   get ahead(): ReadonlySet<Address> {
     return this.#ahead;
   }

@@ -48,7 +48,7 @@ export interface ScheduleOptions {
 /** What the store reports after each slice of its upkeep. */
 export interface StoreNews {
   /** Which tables have enough tombstones for a round. */
-  readonly forgettable: "shared" | "regional" | null;
+  readonly purgeable: "shared" | "regional" | null;
   /** Whether the file has grown so much in this era that a round is worthwhile. */
   readonly hasGrown: boolean;
   /** When the store was last told to `review`, and did. */
@@ -132,12 +132,12 @@ export class PurgeSchedule {
     this.#store = news;
     this.#look(nowMs);
     if (this.#options.isOff) return;
-    const { forgettable, hasGrown } = news;
+    const { purgeable, hasGrown } = news;
     // The leader has the same shared tombstones.
-    const hasMany = forgettable === "shared" && this.#leads();
+    const hasMany = purgeable === "shared" && this.#leads();
     const isLarge = hasGrown && this.#uncoveredMs() < Infinity;
     if ((hasMany || isLarge) && this.#attempts.take(nowMs, false)) this.#ask();
-    if (forgettable !== "regional" || nowMs - this.#wishedMs < wishEveryMs) return;
+    if (purgeable !== "regional" || nowMs - this.#wishedMs < wishEveryMs) return;
     this.#wishedMs = nowMs;
     this.#options.collect(true);
   }
@@ -209,7 +209,7 @@ export class PurgeSchedule {
     if (isOff || replica.outdated) return null;
     const failure = this.#attempts.failure(nowMs);
     const isLasting = failure !== null && failure.lastMs - failure.firstMs >= blockedAfterMs;
-    if (isLasting && this.#store?.forgettable != null) return { step: "round", why: failure.why };
+    if (isLasting && this.#store?.purgeable != null) return { step: "round", why: failure.why };
     // The second condition is for the time after a start, when a write may count as much older than it is.
     const isLate = (sinceMs: number, dueMs: number): boolean =>
       nowMs - sinceMs >= withinMs && nowMs - dueMs >= withinMs * (1 - share.others);

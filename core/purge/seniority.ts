@@ -17,7 +17,7 @@ export type Verdict = "believed" | "unexplained" | "overruled";
 
 export class Seniority {
   readonly #ledger: Ledger;
-  /** The rounds that this node does not believe, by member. Entries go when membership forgets the member. */
+  /** The rounds that this node does not believe, by member. Entries go when membership discards the member. */
   readonly #disputed = new Map<Address, { readonly round: number; readonly verdict: Verdict }>();
   /** When this node first knew another member. */
   #metMs = Infinity;
@@ -42,10 +42,10 @@ export class Seniority {
 
   /** Ends the dispute if the member is no longer in that round. */
   heard(member: Address, told: Standing): void {
-    if (this.#disputed.get(member)?.round !== latestOf(told)) this.forget(member);
+    if (this.#disputed.get(member)?.round !== latestOf(told)) this.discard(member);
   }
 
-  forget(member: Address): void {
+  discard(member: Address): void {
     this.#disputed.delete(member);
   }
 
@@ -54,7 +54,7 @@ export class Seniority {
     // The versions of an overruled round may arrive with a rebuilt node, a moment before their receipts.
     const isSettled = this.overruled(member) === latestOf(told);
     const verdict = isSettled ? "overruled" : this.#verdictOn(member, told, beganMs);
-    if (verdict === "believed") this.forget(member);
+    if (verdict === "believed") this.discard(member);
     else this.#disputed.set(member, { round: latestOf(told), verdict });
     return verdict;
   }

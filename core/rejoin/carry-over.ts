@@ -126,7 +126,7 @@ function copyInOrder(
   return discarded.length === 0;
 }
 
-/** Whether neither store has forgotten, or is about to forget, a tombstone that the other may need. */
+/** Whether neither store has purged, or is about to purge, a tombstone that the other may need. */
 function isSameEra(a: PurgeState, b: PurgeState): boolean {
   return a.era === b.era && a.agreed === null && b.agreed === null;
 }

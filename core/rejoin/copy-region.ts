@@ -32,7 +32,7 @@ export function copyRegion(
     if (next !== undefined) into.keepCollection(withRegion(into.collection, region, next));
     return;
   }
-  // The versions still mention rows whose tombstones are forgotten.
+  // The versions still mention rows whose tombstones are purged.
   const waiting = from.waitingVersions();
   const applied = VersionSet.of(all).without(VersionSet.of(waiting)).ranges();
   into.copyStripped(from, wallMs, "regional");

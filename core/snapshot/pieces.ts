@@ -40,7 +40,7 @@ export function isCovered(
   mayBeOverwritten: boolean,
 ): boolean {
   return slotsOf(row).every((slot) => {
-    if (side.purged.isForgettable(slot)) return true;
+    if (side.purged.isPurgeable(slot)) return true;
     const found = other && slotOf(other, slot.inserter);
     if (mayBeOverwritten && (found?.causalLength ?? 0) > slot.causalLength) return true;
     const match = found?.causalLength === slot.causalLength ? found : undefined;

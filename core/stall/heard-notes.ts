@@ -49,7 +49,7 @@ export class HeardNotes {
       this.dueMs = Math.min(this.dueMs, nowMs + sweepMs);
   }
 
-  forget(origin: Address, out: StallEffect[]): void {
+  discard(origin: Address, out: StallEffect[]): void {
     this.#replace(origin, new Map(), out);
   }
 

@@ -16,7 +16,7 @@ interface Entry {
 
 /** A healthy cluster has stored a change by then, and needs no note. */
 export const announceAfterMs = 500;
-/** Overflow policy: the oldest change is forgotten, and only its row tells of it. */
+/** Overflow policy: the oldest change is discarded, and only its row tells of it. */
 const maxEntries = 32_768;
 
 export class OwnNotes {

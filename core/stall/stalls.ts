@@ -117,7 +117,7 @@ export class Stalls {
     } else if (notice.type === "forgotten") {
       this.#board.remove(notice.about);
       this.#board.setSilent(notice.about, false);
-      this.#heard.forget(notice.about, out);
+      this.#heard.discard(notice.about, out);
     }
   }
 

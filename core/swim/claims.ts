@@ -370,7 +370,7 @@ export class Claims {
     const { rumors, directory } = this.#context;
     this.#keepDisplaced(now, slot, entry, out);
     rumors.remove(slot);
-    this.#context.pace.forget(slot);
+    this.#context.pace.discard(slot);
     notify({ type: "forgotten", about: directory.addressOf(slot) }, out);
     const state = batch.stateAt(index);
     const incarnation = batch.incarnations[index] as number;

@@ -55,7 +55,7 @@ export interface SwimConfig {
   readonly downRetentionMs: number;
   readonly leftRetentionMs: number;
   /**
-   * The size limit of the member list. Beyond it, the members gone longest are forgotten first; then newcomers are
+   * The size limit of the member list. Beyond it, the members gone longest are discarded first; then newcomers are
    * refused.
    */
   readonly maxMembers: number;

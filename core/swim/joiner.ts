@@ -212,12 +212,12 @@ export class Joiner {
 
   #anyAway(now: Now): boolean {
     for (const bootstrapNode of this.#bootstrapNodes) if (this.#isAway(bootstrapNode)) return true;
-    this.#forgetMet(now);
+    this.#discardMet(now);
     return this.#known.length > 0;
   }
 
   #away(now: Now): readonly Address[] {
-    this.#forgetMet(now);
+    this.#discardMet(now);
     return [
       ...this.#bootstrapNodes.filter((bootstrapNode) => this.#isAway(bootstrapNode)),
       ...this.#known,
@@ -237,7 +237,7 @@ export class Joiner {
     return roster.entryAt(slot) >= 0 && roster.stateAt(slot) === "left";
   }
 
-  #forgetMet(now: Now): void {
+  #discardMet(now: Now): void {
     if (this.#known.length === 0) return;
     const { directory, roster } = this.#context;
     if (now.monoMs >= this.#knownUntilMs) this.#known = [];

@@ -20,9 +20,9 @@ export const untimedSeq = 0xffff;
 
 /** How many periods a member counts as slow. */
 const slowPeriods = 10;
-/** A member counts as slow from this many refutations on, unless `forgetPeriods` lie between two. */
+/** A member counts as slow from this many refutations on, unless `calmPeriods` lie between two. */
 const slowRefutations = 3;
-const forgetPeriods = 30;
+const calmPeriods = 30;
 /** For this many periods after late answers, a node that hears nobody blames itself. Then it takes itself for cut off. */
 const blockedPeriods = 60;
 /** The most members whose lateness is remembered. Overflow policy: the others are treated as punctual. */
@@ -93,7 +93,7 @@ export class Pace {
     this.factor = this.#ofAll.factor;
     if (this.#members.size === 0) return;
     for (const [slot, { atMs }] of this.#members)
-      if (now.monoMs - atMs > forgetPeriods * this.#config.periodMs) this.#members.delete(slot);
+      if (now.monoMs - atMs > calmPeriods * this.#config.periodMs) this.#members.delete(slot);
   }
 
   /** Whether a message besides the probes may be sent now. If so, it is counted. */
@@ -127,7 +127,7 @@ export class Pace {
     if (lateness <= 1) {
       if (this.#max > 1)
         this.roundTripMs = Math.max(now.monoMs - pingedMs, this.roundTripMs * (1 - fallWeight));
-      this.forget(slot);
+      this.discard(slot);
       return;
     }
     this.refuted(now, slot, slowRefutations);
@@ -157,7 +157,7 @@ export class Pace {
     this.#members.set(slot, { refutations: (known?.refutations ?? 0) + times, atMs: now.monoMs });
   }
 
-  forget(slot: number): void {
+  discard(slot: number): void {
     if (this.#members.size > 0) this.#members.delete(slot);
   }
 

@@ -16,7 +16,7 @@ import { compareIdentity, epochCeiling, type Identity, incarnationCeiling } from
 const renewAfterMs = 1000;
 const renewAfterMaxMs = 60_000;
 /** After this long without a renewal the delay is reset to its minimum. */
-const renewForgetMs = 300_000;
+const renewCalmMs = 300_000;
 
 export class Refutation {
   readonly #context: Context;
@@ -90,7 +90,7 @@ export class Refutation {
     const { self, leaving } = this.#context;
     if (this.#claimedEpoch < self.epoch || leaving) return;
     const since = now.monoMs - this.#renewedMs;
-    if (since > renewForgetMs) this.#waitMs = 0;
+    if (since > renewCalmMs) this.#waitMs = 0;
     if (since < this.#waitMs) return;
     const why = this.#claimedByOlderSelf
       ? "met its own earlier identity"

@@ -17,7 +17,7 @@ export class Retention {
     this.#context = context;
   }
 
-  /** Forgets the members whose retention time is over. */
+  /** Discards the members whose retention time is over. */
   sweep(now: Now, out: Effect[]): void {
     const { roster } = this.#context;
     if (roster.downs === 0 && roster.lefts === 0) return;
@@ -38,7 +38,7 @@ export class Retention {
     return (state === "down" || state === "left") && ageSec >= this.#keptSec(state);
   }
 
-  /** Makes space for one more member by forgetting the one gone longest. Returns false if the list stays full. */
+  /** Makes space for one more member by discarding the one gone longest. Returns false if the list stays full. */
   makeRoom(state: MemberState, out: Effect[]): boolean {
     const { roster, config } = this.#context;
     if (roster.known < config.maxMembers) return true;
@@ -49,7 +49,7 @@ export class Retention {
     for (let i = 0; i < roster.downs; i++) oldest = this.#older(oldest, roster.downAt(i));
     notify({ type: "overflow", queue: "members", count: 1 }, out);
     if (oldest < 0) return false;
-    this.#forget(oldest, out);
+    this.#discard(oldest, out);
     return true;
   }
 
@@ -57,16 +57,16 @@ export class Retention {
     const { roster } = this.#context;
     const state = roster.stateAt(slot);
     const since = roster.noteAt(slot);
-    if (this.isPast(state, sec - since)) this.#forget(slot, out);
+    if (this.isPast(state, sec - since)) this.#discard(slot, out);
     else this.note(state, since);
   }
 
-  #forget(slot: number, out: Effect[]): void {
+  #discard(slot: number, out: Effect[]): void {
     const { roster, rumors, directory } = this.#context;
-    assert(!roster.isPeer(slot), "a forgotten member is down or has left");
+    assert(!roster.isPeer(slot), "a discarded member is down or has left");
     const about = directory.addressOf(slot);
     rumors.remove(slot);
-    roster.forget(slot);
+    roster.discard(slot);
     notify({ type: "forgotten", about }, out);
   }
 

@@ -304,11 +304,11 @@ export class Roster {
   }
 
   /** Drops a member and all that is known of it. */
-  forget(slot: number): void {
+  discard(slot: number): void {
     const entry = this.entryAt(slot);
     assert(
       entry >= 0 && slot !== this.selfSlot,
-      "only a known member other than this node can be forgotten",
+      "only a known member other than this node can be discarded",
     );
     this.#count(slot, -1);
     this.#known--;

@@ -146,13 +146,13 @@ export class ActorLedger {
     return part;
   }
 
-  /** Forgets a partial version, for example because the store kept none of its chunks. */
+  /** Discards a partial version, for example because the store kept none of its chunks. */
   dropPartial(part: PartialVersion): void {
     this.#partials?.delete(part.version);
     if (this.#partials !== null && this.#partials.size === 0) this.#partials = null;
   }
 
-  /** Forgets a partial version with no chunks held or in flight. */
+  /** Discards a partial version with no chunks held or in flight. */
   closePartialIfEmpty(part: PartialVersion): void {
     if (!part.have.isEmpty || !part.pending.isEmpty || !part.asked.isEmpty) return;
     this.dropPartial(part);

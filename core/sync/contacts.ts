@@ -155,7 +155,7 @@ export class Contacts {
     if (alive <= contactsPerJoin || this.#rng.below(alive) < contactsPerJoin) this.soon(about);
   }
 
-  forget(about: Address): void {
+  discard(about: Address): void {
     this.#broken.delete(about);
     this.#suspects.delete(about);
     const at = this.#down.indexOf(about);

@@ -189,7 +189,7 @@ export class MarkerPool {
   }
 
   /** Drops the open group of a peer that can no longer list what it held. Its closed groups may still be released. */
-  forgetOpen(peer: Address): boolean {
+  discardOpen(peer: Address): boolean {
     const group = this.#openOf(peer);
     if (group === undefined) return false;
     this.#drop(group);

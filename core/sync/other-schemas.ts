@@ -26,7 +26,7 @@ export class OtherSchemas {
     notify({ type: "schema", peer, hash }, out);
   }
 
-  forget(peer: Address): void {
+  discard(peer: Address): void {
     this.#peers.delete(peer);
   }
 }

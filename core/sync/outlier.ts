@@ -9,7 +9,7 @@ import { equalHashes, type WireHash } from "../wire/wire-hash.ts";
 
 /** How long row repair may try to fix a difference before this node counts as the outlier. */
 const repairMs = 15_000;
-/** The most peers whose digests are remembered. Overflow policy: all are forgotten, and counted again. */
+/** The most peers whose digests are remembered. Overflow policy: all are discarded, and counted again. */
 const maxPeers = 64;
 
 export class Outlier {

@@ -49,7 +49,7 @@ export class PeerHoldings {
   condition: ((asker: Address) => Condition) | null = null;
   /** Set by the life cycle, for the shared tables. */
   introductions: Introductions | null = null;
-  /** The answers since `forgetReports`. */
+  /** The answers since `discardReports`. */
   readonly reports = new Map<Address, Report>();
   /** What a few peers were last known to hold. */
   readonly copies = new Map<Address, VersionSet>();
@@ -70,7 +70,7 @@ export class PeerHoldings {
   }
 
   /** Also voids the answers that are on their way. */
-  forgetReports(): void {
+  discardReports(): void {
     this.reports.clear();
     this.#token += tokenStep;
   }
@@ -130,7 +130,7 @@ export class PeerHoldings {
     if (state === "alive") this.reports.delete(about);
   }
 
-  forget(about: Address): void {
+  discard(about: Address): void {
     for (const records of [this.reports, this.copies, this.compared, this.#pages])
       records.delete(about);
   }

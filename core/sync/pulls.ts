@@ -168,7 +168,7 @@ export class Pulls {
     pull.told = message.holdings;
     pull.rounds++;
     if (!pull.earlier.add(pull.offered, this.#actors.epochOf(from), !pull.incomplete))
-      this.#markers.forgetOpen(from);
+      this.#markers.discardOpen(from);
     if (!pull.incomplete) {
       this.#markers.close(now.monoMs, from, pull.offered);
       this.#stalls.told(from, pull.offered);
@@ -425,7 +425,7 @@ export class Pulls {
     for (const request of pull.requests) unask(this.#ledger, request.wants);
     pull.requests.length = 0;
     // The peer will never list what these markers must wait for.
-    this.#markers.forgetOpen(pull.peer);
+    this.#markers.discardOpen(pull.peer);
     this.#ended.push({ peer: pull.peer, versions: pull.versions, failed });
   }
 }

@@ -242,9 +242,9 @@ export class Sync {
   }
 
   forgotten(about: Address): void {
-    this.#contacts.forget(about);
-    this.peerHoldings.forget(about);
-    this.#otherSchemas.forget(about);
+    this.#contacts.discard(about);
+    this.peerHoldings.discard(about);
+    this.#otherSchemas.discard(about);
   }
 
   unreachable(now: Now, peer: Address, out: Effect[]): void {

@@ -39,7 +39,7 @@ export interface TraceNode {
 /** Why a message was not delivered. */
 export type DropReason = "loss" | "partition" | "cut" | "dead" | "corrupt" | "overflow" | "filter";
 
-/** Why a node needs a snapshot: the others forgot tombstones without it, or its rows differ from theirs. */
+/** Why a node needs a snapshot: the others purged tombstones without it, or its rows differ from theirs. */
 export type OutdatedReason = "forgotten" | "outlier";
 
 /** A row that a commit changed: `[table, primary key, causal length, cells written]`, and who inserted a named generation. */

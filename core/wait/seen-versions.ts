@@ -19,7 +19,7 @@ interface Confirmed extends Position {
 }
 
 const beginning: Position = { shared: 0, regional: 0 };
-/** The most peers remembered. Overflow policy: all are forgotten, and their next questions name every actor. */
+/** The most peers remembered. Overflow policy: all are discarded, and their next questions name every actor. */
 const maxPeers = 4096;
 
 export class SeenVersions {

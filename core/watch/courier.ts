@@ -14,7 +14,7 @@ import type { SilentMembers } from "./silent-members.ts";
 /** The latest verdict of one watcher on one subject. */
 interface Seen {
   verdict: Verdict;
-  /** When it came; −Infinity once it is forgotten. */
+  /** When it came; −Infinity once it is discarded. */
   atMs: number;
 }
 
@@ -76,7 +76,7 @@ export class Courier {
   }
 
   /** A watcher that has restarted numbers its verdicts from 1 again. */
-  forget(watcher: Address): void {
+  discard(watcher: Address): void {
     for (const seen of this.#seen.get(watcher)?.values() ?? []) this.#drop(seen);
   }
 

@@ -8,18 +8,18 @@ interface Entry {
   /** `held`: it answers, but has flapped. `gone`: it is down or has left, so SWIM keeps it out. */
   state: "silent" | "held" | "gone" | "back";
   silence: Silence;
-  /** When the lease or the hold ends, or `times` is forgotten. */
+  /** When the lease or the hold ends, or `times` is discarded. */
   untilMs: number;
   returnedMs: number;
   /** When it last returned because somebody had heard it. */
   answeredMs?: number;
   /** Whether this node has had a packet from it since it fell silent. */
   isHeard: boolean;
-  /** How often it has fallen silent without a calm `forgetMs` in between. */
+  /** How often it has fallen silent without a calm `calmMs` in between. */
   times: number;
 }
 
-const forgetMs = 30_000;
+const calmMs = 30_000;
 /** How long a member stays out after it has returned, by `Entry.times`. */
 const holdsMs = [0, 0, 0, 10_000, 20_000, 40_000];
 
@@ -66,7 +66,7 @@ export class SilentMembers {
     return true;
   }
 
-  forget(member: Address): void {
+  discard(member: Address): void {
     if (this.#entries.get(member)?.state === "gone") this.#entries.delete(member);
   }
 
@@ -110,7 +110,7 @@ export class SilentMembers {
     entry.returnedMs = now.monoMs;
     entry.silence = { ...entry.silence, cause: "flapping" };
     if (holdMs > 0) this.#become(entry, "held", now.monoMs + holdMs);
-    else this.#become(entry, "back", now.monoMs + forgetMs);
+    else this.#become(entry, "back", now.monoMs + calmMs);
     if (isChange) this.#changed(now, about, out);
   }
 
@@ -124,7 +124,7 @@ export class SilentMembers {
 
   gone(now: Now, about: Address, out: Effect[]): void {
     if (this.silenceOf(about) === null) return;
-    this.#become(this.#entries.get(about) as Entry, "gone", now.monoMs + forgetMs);
+    this.#become(this.#entries.get(about) as Entry, "gone", now.monoMs + calmMs);
     this.#changed(now, about, out);
   }
 
@@ -139,7 +139,7 @@ export class SilentMembers {
         entry.times = 0;
         entry.untilMs = Infinity;
       } else if (entry.state === "held") {
-        this.#become(entry, "back", now.monoMs + forgetMs);
+        this.#become(entry, "back", now.monoMs + calmMs);
         this.#changed(now, about, out);
       } else if (this.#members.stateOf(about) !== "suspect") {
         // A suspect stays out: its watcher stops repeating the verdict when it has it as down, which may be sooner.

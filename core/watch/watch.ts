@@ -135,8 +135,8 @@ export class Watch {
   }
 
   forgotten(about: Address): void {
-    this.#courier.forget(about);
-    this.#silent.forget(about);
+    this.#courier.discard(about);
+    this.#silent.discard(about);
   }
 
   timer(now: Now, token: number, out: Effect[]): void {

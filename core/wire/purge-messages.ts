@@ -1,5 +1,5 @@
 /**
- * Messages of the rounds in which all members agree on the tombstones that may be forgotten (`core/purge`). They
+ * Messages of the rounds in which all members agree on the tombstones that may be purged (`core/purge`). They
  * decide what a node deletes, so each carries a checksum, and damaged messages are rejected.
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";

@@ -8,7 +8,7 @@ import { messageKinds } from "./kinds.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
 
-/** Which regional tombstones the sender may have forgotten (`purge/region-admission.ts`); 0 means none. */
+/** Which regional tombstones the sender may have purged (`purge/region-admission.ts`); 0 means none. */
 export interface RegionStanding {
   readonly era: number;
   /** The round that the sender takes part in, or has agreed to. */

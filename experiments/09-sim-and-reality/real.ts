@@ -221,6 +221,6 @@ async function membersOf(node: NodeProcess): Promise<readonly Member[]> {
 }
 
 function stateOf(members: readonly Member[], name: string): string {
-  // A member that is not listed has been forgotten, which also counts as down.
+  // A member that is not listed has been discarded, which also counts as down.
   return members.find((member) => member.name === name)?.state ?? "down";
 }

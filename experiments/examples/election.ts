@@ -1,6 +1,6 @@
 /**
  * Raft's leader election, with a planted fault: a node does not sync its vote to disk. After a loss of power it has
- * forgotten the vote and gives another, so that one term gets two leaders.
+ * discarded the vote and gives another, so that one term gets two leaders.
  *
  *     patina sim election.json --use election.ts --seed 1 --runs 20
  *

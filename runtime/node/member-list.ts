@@ -21,7 +21,7 @@ export class MemberList {
     }
   }
 
-  forget(addr: string): void {
+  discard(addr: string): void {
     this.#members.delete(addr);
     this.#since.delete(addr);
   }

@@ -141,7 +141,7 @@ export class NodeCertificates implements MainCalls {
   }
 
   metMember(name: string): void {
-    this.#contacts.forgetIssuer(name);
+    this.#contacts.discardIssuer(name);
   }
 
   excluded(why: Exclusion | null): void {
@@ -150,7 +150,7 @@ export class NodeCertificates implements MainCalls {
 
   revoked(name: string): void {
     this.#revoked.add(name);
-    this.#contacts.forgetIssuer(name);
+    this.#contacts.discardIssuer(name);
   }
 
   get decrees(): readonly Decree[] {

@@ -44,7 +44,7 @@ export class CatalogCheck {
   saved(node: SimNode, before: Registrations, after: Registrations): void {
     for (const [id, instance] of before) {
       if (!isSame(after.get(id), instance) && !this.#unwanted.has(instance.registration))
-        this.#report(node, `it forgot ${id} (${instance.registration}), which nobody removed`);
+        this.#report(node, `it discarded ${id} (${instance.registration}), which nobody removed`);
     }
   }
 

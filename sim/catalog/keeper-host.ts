@@ -208,7 +208,7 @@ function carryOut(step: Step, self: SimNode, { tables, own, ops }: Transaction):
       if (rows.instances.get(step.key)?.registration !== step.registration) break;
       if (ownId(step.registration) === undefined) deleteRow(step.key);
       break;
-    case "forget":
+    case "discard":
       own.delete(ownId(step.registration) ?? "");
       break;
     case "dismiss":

@@ -52,7 +52,7 @@ export const message: MessageEvent = {
 export const timer: TimerEvent = { type: "timer", token: 0 };
 
 /** Discards the effects left by a handler that threw or was aborted. */
-export function forgetEffects(): void {
+export function discardEffects(): void {
   emptyList(out);
   emptyList(answers);
 }

@@ -11,7 +11,7 @@ import type { Kernel } from "../kernel/kernel.ts";
 import { Packet, planes } from "../network/packet.ts";
 import * as cost from "./costs.ts";
 import { EventLoop, type RunState } from "./event-loop.ts";
-import { answers, forgetEffects, message, now, out, timer } from "./handler.ts";
+import { answers, discardEffects, message, now, out, timer } from "./handler.ts";
 import type { Processor } from "./processor.ts";
 import { Sender } from "./sender.ts";
 import type { Read, Task } from "./task.ts";
@@ -215,7 +215,7 @@ export abstract class Host {
 
   /** Called when a handler threw. The process does nothing more. */
   protected fail(error: unknown): void {
-    forgetEffects();
+    discardEffects();
     this.runState = "crashed";
     this.broke(error);
   }

@@ -42,7 +42,7 @@ import { bracket } from "../../core/order/brackets.ts";
 import type { HostFault } from "../scenario/host-faults.ts";
 
 /** Tombstones removed per checkpoint. */
-const forgottenAtOnce = 16;
+const purgedAtOnce = 16;
 
 export type NodeParts = ConstructorParameters<typeof SimNode>;
 
@@ -299,7 +299,7 @@ export class SimNode extends Host {
     }
     try {
       // Removes tombstones in small batches.
-      if (this.store?.forgetDead(forgottenAtOnce) === true) this.#scheduleCheckpoint();
+      if (this.store?.forgetDead(purgedAtOnce) === true) this.#scheduleCheckpoint();
       if (this.replica !== null) this.#releaseDue();
       this.store?.checkpoint();
     } catch (error) {

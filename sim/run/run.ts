@@ -8,12 +8,12 @@ import {
   installPolicies,
   PolicyError,
 } from "../../core/crdt/custom-policy.ts";
-import { forgetPushes } from "../../core/gossip/push-memo.ts";
+import { discardPushes } from "../../core/gossip/push-memo.ts";
 import type { Identity } from "../../core/swim/identity.ts";
 import { traceFormat } from "../../core/trace/trace-event.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { CheckName } from "../host/check.ts";
-import { forgetEffects } from "../host/handler.ts";
+import { discardEffects } from "../host/handler.ts";
 import type { RunResult } from "../measure/result.ts";
 import { traceResultOf } from "../measure/verdict.ts";
 import type { Call, SimModule } from "../module/api.ts";
@@ -27,7 +27,7 @@ import { readSeed } from "../scenario/parse.ts";
 import { isForSql } from "../scenario/parse-schemas.ts";
 import type { Fault, Scenario } from "../scenario/scenario.ts";
 import type { Strategy } from "../search/strategy.ts";
-import { forgetPrepared } from "../store/prepared.ts";
+import { discardPrepared } from "../store/prepared.ts";
 import type { StoreFactory } from "../store/store-factory.ts";
 import type { RanTask, SimWorld } from "../world/world.ts";
 import { isCalm, sameDataSinceUs } from "./calm.ts";
@@ -202,7 +202,7 @@ export class Run {
     } catch (error) {
       // The guard may abort a handler halfway; discard its effects, or the next run would carry
       // them out.
-      forgetEffects();
+      discardEffects();
       ambient.sources = null;
       throw error;
     }
@@ -327,8 +327,8 @@ export class Run {
    * that stops a run early must call it too.
    */
   abandon(): void {
-    forgetPushes();
-    forgetPrepared();
+    discardPushes();
+    discardPrepared();
     this.#parts.whole?.halt();
   }
 

@@ -158,7 +158,7 @@ export const scenarioFormat = object({
   broadcast: defaulted("how changes spread", choice(["tree", "flood"]), "tree"),
   start: defaulted("warm: every node knows every other", choice(["cold", "warm"]), "cold"),
   seeds: optional("the nodes that all nodes join through", list(initialNode)),
-  collect: optional("members forget deleted rows", collect),
+  collect: optional("members purge deleted rows", collect),
   catalog: optional("every node runs the service catalog", catalog),
   fleet: optional("every host is replaced again and again", fleet),
   signed: optional("members act as if versions were signed", flag, false),

@@ -29,7 +29,7 @@ import { whyNotWritten } from "../../core/node/region.ts";
 import type { Chunk, RangeDigest, RowState, StoreSummary } from "../../core/node/store.ts";
 import type { Stamp } from "../../core/wire/row-state.ts";
 import { WireError } from "../../core/wire/wire-error.ts";
-import { Forgotten } from "./forgotten.ts";
+import { PurgedRows } from "./purged-rows.ts";
 import type { WhyHeld } from "./memory-canaries.ts";
 import { MemoryTable } from "./memory-table.ts";
 import { preparedChanges, type Rules } from "./prepared.ts";
@@ -70,7 +70,7 @@ export class MemoryState {
   /** The sum of the schema table. */
   #schemaSum: StateSum | null = null;
   #summary = emptySummary;
-  forgotten = new Forgotten();
+  purgedRows = new PurgedRows();
   readonly purged = new Purged();
   /** The version of each census that is in force. */
   readonly #censuses = new Map<Census, Origin>();
@@ -155,7 +155,7 @@ export class MemoryState {
   lengthOf(table: string, key: readonly Value[], inserter: ActorId | undefined): number {
     const row = this.#byId.get(table)?.find(encodeKeyText(key));
     const slot = row && slotOf(row, inserter);
-    return slot === undefined || this.purged.isForgettable(slot) ? 0 : slot.causalLength;
+    return slot === undefined || this.purged.isPurgeable(slot) ? 0 : slot.causalLength;
   }
 
   /** Whether any table is or ever was regional. */
@@ -171,7 +171,7 @@ export class MemoryState {
 
   /** Empties the regional tables. */
   clearRegional(): void {
-    this.forgotten.drop(this.regionalIds);
+    this.purgedRows.drop(this.regionalIds);
     const tables = [...this.tables.values()].map((table) => {
       return table.rules.schema.regional === true ? new MemoryTable(table.rules) : table;
     });
@@ -209,7 +209,7 @@ export class MemoryState {
   /**
    * Merges a whole version, or none of it.
    * @throws WireError if the chunks are not a valid version
-   * @param but skips changes to rows whose tombstones another store has forgotten
+   * @param but skips changes to rows whose tombstones another store has purged
    * @param isRegional whether the version's actor writes only regional tables
    * @param whyHeld tests whether its changes are held back; null if none can be
    * @param whyBehind tests whether it must stay behind a quarantined version; null if there is none
@@ -217,7 +217,7 @@ export class MemoryState {
   apply(
     origin: Origin,
     chunks: readonly Chunk[],
-    but: Forgotten | null,
+    but: PurgedRows | null,
     isRegional: boolean,
     whyHeld: WhyHeld | null,
     whyBehind: (() => string | null) | null,
@@ -272,7 +272,7 @@ export class MemoryState {
     return { type: "applied", won: 1, lost: 0 };
   }
 
-  /** Forgets the censuses whose versions pass the test. */
+  /** Purges the censuses whose versions pass the test. */
   dropCensuses(isDropped: (origin: Origin, census: Census) => boolean): void {
     for (const [census, origin] of this.#censuses) {
       if (!isDropped(origin, census)) continue;
@@ -286,7 +286,7 @@ export class MemoryState {
     changes: readonly PreparedChange[],
     origin: Origin,
     applied: { won: number; lost: number },
-    but: Forgotten | null,
+    but: PurgedRows | null,
   ): void {
     for (let i = 0; i < changes.length; i++) {
       const change = changes[i] as PreparedChange;
@@ -304,7 +304,7 @@ export class MemoryState {
     const row = table.findOrAdd(change.keyText, change.key);
     const merged = this.purged.toMerge(row, change);
     if (merged === null) {
-      this.forgotten.add(table.rules.id, row.keyText, change);
+      this.purgedRows.add(table.rules.id, row.keyText, change);
       if (row.causalLength === 0) table.drop(row.keyText);
       return 0;
     }
@@ -316,7 +316,7 @@ export class MemoryState {
 
   #makeWay({ rules, sum }: MemoryTable, row: Row, generation: Generation): void {
     const causalLength = this.purged.makeWay(rules, row, generation, sum);
-    if (causalLength > 0) this.forgotten.add(rules.id, row.keyText, { causalLength });
+    if (causalLength > 0) this.purgedRows.add(rules.id, row.keyText, { causalLength });
   }
 
   extendBaseline(actor: ActorId, version: number): void {
@@ -326,20 +326,20 @@ export class MemoryState {
   /** Removes the slots that pass the test, and the row with its last one. */
   #drop(table: MemoryTable, row: Row, isDropped: (slot: Row) => boolean): void {
     for (const slot of slotsOf(row).filter(isDropped))
-      this.forgotten.add(table.rules.id, row.keyText, slot);
+      this.purgedRows.add(table.rules.id, row.keyText, slot);
     if (dropSlots(table.rules, row, table.sum, isDropped) && row.causalLength === 0)
       table.drop(row.keyText);
   }
 
-  /** Forgets the tombstones that every member has, in up to `maxRows` rows. @returns whether there are more */
+  /** Purges the tombstones that every member has, in up to `maxRows` rows. @returns whether there are more */
   forgetDead(maxRows: number): boolean {
-    const isForgettable = (slot: Row): boolean => this.purged.isForgettable(slot);
+    const isPurgeable = (slot: Row): boolean => this.purged.isPurgeable(slot);
     let count = 0;
     for (const table of this.tables.values()) {
       for (const row of table.range("", "")) {
-        if (!slotsOf(row).some(isForgettable)) continue;
+        if (!slotsOf(row).some(isPurgeable)) continue;
         if (count >= maxRows) return true;
-        this.#drop(table, row, isForgettable);
+        this.#drop(table, row, isPurgeable);
         count++;
       }
     }
@@ -357,7 +357,7 @@ export class MemoryState {
         for (const { inserter, causalLength } of slotsOf(row)) {
           const generation = { inserter, causalLength: causalLength - 1 };
           if (census.ends(id, row.keyText, generation))
-            this.forgotten.add(id, row.keyText, generation);
+            this.purgedRows.add(id, row.keyText, generation);
         }
   }
 
@@ -392,7 +392,7 @@ export class MemoryState {
     const rows: RowState[] = [];
     let bytes = 0;
     for (const row of table?.range(keyText(from), keyText(to)) ?? []) {
-      const slots = slotsOf(row).filter((slot) => !this.purged.isForgettable(slot));
+      const slots = slotsOf(row).filter((slot) => !this.purged.isPurgeable(slot));
       if (slots.length === 0) continue;
       const state = exportRow((table as MemoryTable).rules, row, slots);
       bytes += state.key.length + state.cells.length + rowOverheadBytes;
@@ -411,7 +411,7 @@ export class MemoryState {
       const { rules, sum } = table;
       const find = (text: string, key: readonly Value[]) => table.findOrAdd(text, key);
       const admits = (row: Row, slot: Generation): boolean => {
-        if (!this.purged.repairs(rules, row, slot, this.forgotten.covers(rules.schema)))
+        if (!this.purged.repairs(rules, row, slot, this.purgedRows.covers(rules.schema)))
           return false;
         this.#makeWay(table, row, slot);
         return true;

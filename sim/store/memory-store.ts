@@ -357,11 +357,11 @@ export class MemoryStore implements Store {
       source.#logs.get(stored.actor)?.versions.get(stored.version)?.quarantined === null;
     const mayHold = !isApplied && !this.#ownActors.has(stored.actor);
     const whyHeld = mayHold ? this.#canaries.whyHeld(stored.hlc) : null;
-    const forgotten = source === null ? null : source.#state.forgotten;
+    const purgedRows = source === null ? null : source.#state.purgedRows;
     const { heldBack } = this.#order;
     const whyBehind =
       mayHold && !heldBack.isEmpty ? () => heldBack.whyBehind(this.#order, chunks) : null;
-    return this.#state.apply(stored, chunks, forgotten, isRegional, whyHeld, whyBehind);
+    return this.#state.apply(stored, chunks, purgedRows, isRegional, whyHeld, whyBehind);
   }
 
   #quarantine(stored: StoredVersion, why: string): void {
@@ -471,7 +471,7 @@ export class MemoryStore implements Store {
     this.#state.purged.stable = VersionSet.of(allStable(this.#collection));
     if (!differInEra(this.#collection, nothingPurged)) return;
     const held = VersionSet.heldIn(this.holdings());
-    this.#state.forgotten.begin(held, this.#collection.region !== undefined);
+    this.#state.purgedRows.begin(held, this.#collection.region !== undefined);
   }
 
   waitingVersions(): readonly VersionRange[] {
@@ -493,8 +493,8 @@ export class MemoryStore implements Store {
     this.#source = source;
     work();
     this.#source = null;
-    const { forgotten, regionalIds } = source.#state;
-    this.#state.forgotten.take(forgotten, regionalIds);
+    const { purgedRows, regionalIds } = source.#state;
+    this.#state.purgedRows.take(purgedRows, regionalIds);
   }
 
   copyStripped(source: Store, wallMs: number): readonly string[] {
@@ -614,7 +614,7 @@ export class MemoryStore implements Store {
   ): MemoryStore {
     const store = new MemoryStore({ ...this.#options, actor, schema, region: this.region });
     store.nodeName = this.#canaries.name;
-    const { forgotten } = this.#state;
+    const { purgedRows } = this.#state;
     store.#source = this;
     for (const log of this.#logs.values()) {
       const { chunks, overwritten } = log.contents(lostOf(log), hidden);
@@ -626,7 +626,7 @@ export class MemoryStore implements Store {
     store.#collection = this.#collection;
     store.#ownActors = this.#ownActors.union(store.#ownActors);
     store.#state.baseline = new Map(this.#state.baseline);
-    store.#state.forgotten = forgotten.clone();
+    store.#state.purgedRows = purgedRows.clone();
     store.#state.purged.stable = this.#state.purged.stable;
     // Last, since the canary's order must hold them again, and CT02 must apply once they are released.
     const heldBack = this.#orderedQuarantine()

@@ -41,7 +41,7 @@ export function preparedChanges(rules: Rules, chunk: Chunk): readonly PreparedCh
 }
 
 /** Clears the cache: a finished run's chunks never come again. */
-export function forgetPrepared(): void {
+export function discardPrepared(): void {
   known.fill(null);
 }
 

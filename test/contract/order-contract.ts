@@ -110,7 +110,7 @@ export function orderContract(tested: StoreUnderTest): void {
       expect(rows(store)).toEqual([["a", "again", 8]]);
     });
 
-    test("OR02: a tombstone that all members may forget does not stand in for the insert", () => {
+    test("OR02: a tombstone that all members may purge does not stand in for the insert", () => {
       const store = open();
       commit(store, t0, ["insert", "kv", { k: "a" }]);
       commit(store, t0, ["delete", "kv", { k: "a" }]);

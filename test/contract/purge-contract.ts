@@ -28,7 +28,7 @@ function begin(store: Store, free = true, era = 1): void {
   store.keepCollection({ era, stable, members: [], free, agreed: null });
 }
 
-function forgetAll(store: Store): void {
+function purgeAll(store: Store): void {
   while (store.forgetDead(3));
   store.checkpoint();
 }
@@ -59,7 +59,7 @@ export function purgeContract(tested: StoreUnderTest): void {
       expect(store.collection).toEqual(collection);
     });
 
-    test("CT01: nothing is forgotten before it is free to go, nor what is not stable", () => {
+    test("CT01: nothing is purged before it is free to go, nor what is not stable", () => {
       onTestFinished(stopNamingInserts());
       const store = open(alice);
       commit(store, t0, ["insert", "kv", { k: "a" }], ["insert", "kv", { k: "b" }]);
@@ -67,22 +67,22 @@ export function purgeContract(tested: StoreUnderTest): void {
       expect(store.forgetDead(100)).toBe(false);
       begin(store, false);
       expect(store.forgetDead(100)).toBe(false);
-      // Were it forgotten, it would be inserted for the first time.
+      // Were it purged, it would be inserted for the first time.
       commit(store, t0, ["insert", "kv", { k: "a" }]);
       expect(generations(store)).toEqual([3, 1]);
       commit(store, t0, ["delete", "kv", { k: "b" }]);
       store.keepCollection({ ...store.collection, free: true });
-      forgetAll(store);
+      purgeAll(store);
       expect(tombstones(store, "kv")).toBe(1);
     });
 
-    test("CT01: a forgotten tombstone takes its version along, and touches no digest", () => {
+    test("CT01: a purged tombstone takes its version along, and touches no digest", () => {
       const store = open(alice);
       for (let i = 0; i < 40; i++) commit(store, t0 + i, ["insert", "kv", { k: `k${i}`, n: i }]);
       for (let i = 0; i < 40; i += 2) commit(store, t0 + 99, ["delete", "kv", { k: `k${i}` }]);
       const before = [store.summary(), store.tableDigests(), rows(store), store.holdings()];
       begin(store);
-      forgetAll(store);
+      purgeAll(store);
       expect([store.summary(), store.tableDigests(), rows(store), store.holdings()]).toEqual(
         before,
       );
@@ -102,7 +102,7 @@ export function purgeContract(tested: StoreUnderTest): void {
         const before = fullState(store);
         const era = { era: 1, stable, members: [], free: true, agreed: null };
         store.keepCollection(erases ? { ...era, erases } : era);
-        forgetAll(store);
+        purgeAll(store);
         const served = store.serve([{ actor: alice, from: 1, to: 40 }], 1e6);
         expect(served.overwritten).toEqual(erases ? stable : []);
         expect(served.chunks).toHaveLength(erases ? 1 : 40);
@@ -120,15 +120,15 @@ export function purgeContract(tested: StoreUnderTest): void {
     );
 
     test.each([false, true])(
-      "CT02: a row that is inserted again is the same, whoever still has the tombstone (forgotten by the other: %s)",
+      "CT02: a row that is inserted again is the same, whoever still has the tombstone (purged by the other: %s)",
       (both) => {
         const [one, other] = [open(alice), open(bob)];
         commit(one, t0, ["insert", "kv", { k: "a", v: "old", n: 1 }]);
         commit(one, t0 + 1, ["delete", "kv", { k: "a" }]);
         sync(one, other, t0 + 2);
         for (const store of [one, other]) begin(store);
-        forgetAll(one);
-        if (both) forgetAll(other);
+        purgeAll(one);
+        if (both) purgeAll(other);
         const born = commit(one, t0 + 3, ["insert", "kv", { k: "a", v: "new" }]);
         receive(other, t0 + 4, ...born);
         expect(rows(other)).toEqual([["a", "new", null]]);
@@ -157,11 +157,11 @@ export function purgeContract(tested: StoreUnderTest): void {
       receive(store, t0 + 8, ...late);
       expect(rows(store)).toEqual([]);
       // That tombstone is of a later version, and stays.
-      forgetAll(store);
+      purgeAll(store);
       expect(tombstones(store, "kv")).toBe(1);
     });
 
-    test("CT02: repair neither brings a forgotten tombstone back nor ends a row with it", () => {
+    test("CT02: repair neither brings a purged tombstone back nor ends a row with it", () => {
       const [one, other] = [open(alice), open(bob)];
       commit(one, t0, ["insert", "kv", { k: "a" }], ["insert", "kv", { k: "b" }]);
       commit(one, t0 + 1, ["delete", "kv", { k: "a" }]);
@@ -170,7 +170,7 @@ export function purgeContract(tested: StoreUnderTest): void {
       const read = (store: Store) => store.readRows("kv", none, none, 1e6).rows;
       const withTombstone = read(other);
       for (const store of [one, other]) begin(store);
-      forgetAll(one);
+      purgeAll(one);
       expect(one.mergeRows(t0, withTombstone).changed).toBe(0);
       commit(one, t0 + 3, ["insert", "kv", { k: "a", n: 4 }]);
       expect(one.mergeRows(t0, read(other)).changed).toBe(0);
@@ -178,7 +178,7 @@ export function purgeContract(tested: StoreUnderTest): void {
       expect(rows(other)).toEqual(rows(one));
     });
 
-    test("CT01: rows with keys in a row are forgotten among living ones", () => {
+    test("CT01: rows with keys in a row are purged among living ones", () => {
       const store = open(alice, [numbers]);
       const insert = (id: number) => ["insert", "num", { id, v: `v${id}` }] as const;
       const remove = (id: number) => ["delete", "num", { id }] as const;
@@ -190,7 +190,7 @@ export function purgeContract(tested: StoreUnderTest): void {
       commit(store, t0 + 4, remove(25));
       const before = [store.summary(), rows(store, "num")];
       begin(store);
-      forgetAll(store);
+      purgeAll(store);
       expect(tombstones(store, "num")).toBe(0);
       expect([store.summary(), rows(store, "num")]).toEqual(before);
       // What is left is as good as ever.
@@ -200,7 +200,7 @@ export function purgeContract(tested: StoreUnderTest): void {
       ]);
       receive(store, t0 + 60, ...born);
       begin(store, true, 2);
-      forgetAll(store);
+      purgeAll(store);
       expect(rows(store, "num").filter(([id]) => [30, 94, 96, 99].includes(id as number))).toEqual([
         [30, "v30"],
         [96, "v96"],

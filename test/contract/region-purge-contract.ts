@@ -25,7 +25,7 @@ function afterRound(era: number): PurgeState {
 }
 
 /** A round in which all that the store holds of ams is stable. */
-function forget(store: Store, era: number, erases = false): void {
+function purge(store: Store, era: number, erases = false): void {
   store.keepCollection({
     ...(erases && { erases }),
     ...afterRound(era),
@@ -61,10 +61,10 @@ export function regionPurgeContract(tested: StoreUnderTest): void {
         .rows.some(({ causalLength }) => causalLength === 3);
     }
 
-    test("RG08: are forgotten after a round that covers the region, and after no other", () => {
+    test("RG08: are purged after a round that covers the region, and after no other", () => {
       onTestFinished(stopNamingInserts());
       const [covered, other] = [written(), written()];
-      forget(covered, 5);
+      purge(covered, 5);
       other.keepCollection(afterRound(5));
       while (other.forgetDead(100));
       expect([remembers(covered, "gone"), remembers(other, "gone")]).toEqual([false, true]);
@@ -74,7 +74,7 @@ export function regionPurgeContract(tested: StoreUnderTest): void {
       "RG04: bring no row back when the node is rebuilt from another region's snapshot (stripped: %s)",
       (erases) => {
         const [old, snapshot] = [written(), open(carol, schema, "iad")];
-        forget(old, 5, erases);
+        purge(old, 5, erases);
         commit(old, t0 + 2, ["insert", "near", { k: "again", v: "new" }]);
         commit(old, t0 + 3, ["update", "near", { k: "stays" }, { hits: 4 }]);
         snapshot.keepCollection({ ...afterRound(5), era: 6 });
@@ -100,7 +100,7 @@ export function regionPurgeContract(tested: StoreUnderTest): void {
       sync(ahead, behind, t0);
       commit(ahead, t0 + 1, ["delete", "near", { k: "gone" }]);
       sync(ahead, snapshot, t0);
-      forget(snapshot, 5);
+      purge(snapshot, 5);
       commit(behind, t0 + 2, ["update", "near", { k: "gone" }, { v: "late" }]);
       commit(behind, t0 + 3, ["insert", "near", { k: "own", v: "first" }]);
       commit(behind, t0 + 4, ["update", "near", { k: "own" }, { v: "second" }]);
@@ -113,7 +113,7 @@ export function regionPurgeContract(tested: StoreUnderTest): void {
       const [old, newcomer] = [open(bob, schema, "ams"), open(carol, schema, "ams")];
       sync(written(), old, t0);
       commit(newcomer, t0, ["insert", "near", { k: "new" }]);
-      forget(newcomer, 5);
+      purge(newcomer, 5);
       carryOver(old, newcomer, t0 + 6);
       expect(rows(newcomer, "near")).toEqual([
         ["new", null, 0],
@@ -156,7 +156,7 @@ export function regionPurgeContract(tested: StoreUnderTest): void {
 
     test("RG04: a round that the snapshot's side of the cluster never had counts as the oldest", () => {
       const [old, snapshot] = [written(), open(carol, schema, "iad")];
-      forget(old, 9);
+      purge(old, 9);
       snapshot.keepCollection({ ...afterRound(5), era: 10 });
       carryOver(old, snapshot, t0 + 4);
       expect([snapshot.collection.region?.era, keys(snapshot)]).toEqual([reseededEra, ["stays"]]);
@@ -165,7 +165,7 @@ export function regionPurgeContract(tested: StoreUnderTest): void {
     test("RG03: a node that moves leaves its region's era behind", () => {
       const store = open(carol, schema, "ams");
       sync(written(), store, t0);
-      forget(store, 5);
+      purge(store, 5);
       store.enterRegion("iad");
       expect([store.collection.region, store.collection.era]).toEqual([undefined, 5]);
     });

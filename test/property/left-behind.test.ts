@@ -70,7 +70,7 @@ function sync(from: Store, to: Store): void {
 const contents = (store: Store) => tables.map((table) => [...store.rows(table)]);
 
 describe.each(["memory", "sqlite"] as const)("a %s store that was left behind", (kind) => {
-  /** @param bothPurge the side that is left behind has forgotten its tombstones, too */
+  /** @param bothPurge the side that is left behind has purged its tombstones, too */
   function check(
     own: Step[],
     others: Step[],

@@ -28,4 +28,5 @@ export const removals: readonly RegExp[] = [
   /^Replica\.records\.seeds is gone$/,
   /^Replica\.records\.absenceAt\(.*\.life is gone$/,
   /^Agent\.node\.turn is gone$/,
+  /\.(recent\.forgetTold|peerHoldings\.forget(Reports)?) is gone$/,
 ];

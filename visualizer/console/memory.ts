@@ -8,7 +8,7 @@ export function recall(name: string): string {
   return unlessThrown(() => sessionStorage.getItem(keyOf(name)) ?? "", "");
 }
 
-export function forgetAll(): void {
+export function discardAll(): void {
   try {
     for (const key of Object.keys(sessionStorage))
       if (key.startsWith(keyOf(""))) sessionStorage.removeItem(key);

@@ -2,7 +2,7 @@
 import { h, replace } from "../ui/dom.ts";
 import { ThemeSwitch } from "../ui/theme.ts";
 import { ClusterPage, toneOf } from "./cluster/page.ts";
-import { forgetAll } from "./memory.ts";
+import { discardAll } from "./memory.ts";
 import { currentRoute, linkTo, type Page } from "./route.ts";
 import { ServicesPage } from "./services-page.ts";
 import { type NodeState, Session } from "./session.ts";
@@ -133,7 +133,7 @@ export class Shell {
     replace(this.#node);
     replace(toasts);
     document.title = "Patina";
-    forgetAll();
+    discardAll();
   }
 
   #askForToken(): void {

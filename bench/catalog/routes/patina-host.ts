@@ -80,7 +80,7 @@ export class PatinaHost {
   }
 
   /** A subscription outlasts its client and a restart, and would weigh on the next measure. The node must be stopped. */
-  forgetSubscriptions(): void {
+  discardSubscriptions(): void {
     for (const file of globSync(`${this.#plan.dbPath}-live*`)) rmSync(file, { recursive: true });
   }
 

@@ -55,7 +55,7 @@ async function restart(host: PatinaHost, seed: PatinaHost, plan: Plan): Promise<
   const privateMb = (): number => useOf(host.pid).privateBytes / 2 ** 20;
   const beganMs = performance.now();
   await host.stop("SIGTERM");
-  host.forgetSubscriptions();
+  host.discardSubscriptions();
   host.start(seed);
   await host.untilDnsAnswers(plan.catalog.lastService);
   const figures: Figure[] = [

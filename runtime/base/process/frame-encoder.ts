@@ -9,7 +9,7 @@ const slabBytes = 32 * 1024;
  * tens of milliseconds.
  */
 export const longBytes = 256 * 1024;
-/** Keys may be data, such as the ids of actors. With more than this many in its shapes, an encoder forgets them all. */
+/** Keys may be data, such as the ids of actors. With more than this many in its shapes, an encoder discards them all. */
 const maxKnownKeys = 2048;
 /** An object with more keys is a dictionary, and gets no shape. */
 const maxShapeKeys = 32;
@@ -54,7 +54,7 @@ export class FrameEncoder {
       this.#value(value);
     } catch (error) {
       // The decoder will not see what this frame has added to them.
-      this.#forgetShapes();
+      this.#discardShapes();
       throw error;
     } finally {
       this.#endPiece();
@@ -63,7 +63,7 @@ export class FrameEncoder {
     let bytes = 0;
     for (const { length } of pieces) bytes += length;
     view.setUint32(lengthAt, bytes - lengthBytes, true);
-    if (this.#keyCount > maxKnownKeys) this.#forgetShapes();
+    if (this.#keyCount > maxKnownKeys) this.#discardShapes();
     return pieces;
   }
 
@@ -181,7 +181,7 @@ export class FrameEncoder {
     return tree.shape;
   }
 
-  #forgetShapes(): void {
+  #discardShapes(): void {
     this.#shapes = newTree();
     this.#shapeCount = 0;
     this.#keyCount = 0;

@@ -127,7 +127,7 @@ function besideWaiting(
  * are restored from backups of other times, so it is invalid. Also forces every joining node to
  * take a snapshot, which is when a waiting backup is merged.
  */
-export function forgetRegionRounds(backup: string, { name }: NodeConfig): void {
+export function discardRegionRounds(backup: string, { name }: NodeConfig): void {
   const store = openStoreFile(backup, { name });
   try {
     const { era, stable, members, free, agreed, region: own } = store.collection;

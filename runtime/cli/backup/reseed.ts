@@ -35,7 +35,7 @@ import {
   stoppedConfigOf,
   backupContentsJson,
 } from "./restore.ts";
-import { bringRegion, forgetRegionRounds, regionalIn, regionalOfBackup } from "./reseed-region.ts";
+import { bringRegion, discardRegionRounds, regionalIn, regionalOfBackup } from "./reseed-region.ts";
 import { nextReseedId } from "../../../core/life-cycle/reseed-ids.ts";
 import { formerText, replaceDatabase } from "./replace-database.ts";
 
@@ -105,7 +105,7 @@ async function begin(reseed: Reseed, from: string): Promise<Outcome> {
   for (const text of remarks) terminal.talk(text);
   warnOfRegion(contents, loaded, terminal);
   const { regional } = contents;
-  if (regional !== null) forgetRegionRounds(file, loaded.config);
+  if (regional !== null) discardRegionRounds(file, loaded.config);
   writeReseedId(file, id);
   declareComplete(file);
   const former = await replaceForReseed(path, file, id);

@@ -111,7 +111,7 @@ export class Journal {
     try {
       const tables = table === "" ? journal.earlier.map((batch) => batch.table) : [table];
       const isEmptied = await isEmpty(client, tables);
-      if (isEmptied || flags.again === true || journal.earlier.length === 0) journal.forget();
+      if (isEmptied || flags.again === true || journal.earlier.length === 0) journal.discard();
       if (isEmptied && table !== "" && existsSync(ofTable)) {
         // The rows of the other files are gone too.
         for (const path of readdirSync(ofTable).map((name) => join(ofTable, name)))
@@ -170,7 +170,7 @@ export class Journal {
     }
   }
 
-  forget(): void {
+  discard(): void {
     this.earlier = [];
     this.#isLinked = false;
     for (const path of [this.#path, this.#otherPath])

@@ -108,7 +108,7 @@ export class Loader {
             "To add all rows of this file as new ones, use --again; to replace the earlier rows, delete them first",
         );
       }
-      journal.forget();
+      journal.discard();
       note("other rows were imported from here before; these are added to them");
       await this.#write(groups);
     } else if (earlier.isWritten === true) {

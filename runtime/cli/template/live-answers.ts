@@ -99,17 +99,17 @@ export class LiveAnswers {
         this.#changed();
       }
     };
-    const forget = (): boolean =>
+    const discard = (): boolean =>
       this.#answers.get(text)?.leaving === leaving && this.#answers.delete(text);
     first.rows.then(
       () => {
         // The next rendering runs the query again, and gets the error then.
         follow().catch(() => {
-          if (forget()) this.#changed();
+          if (discard()) this.#changed();
         });
       },
       // The caller of `rows` gets this error.
-      () => forget(),
+      () => discard(),
     );
     return first;
   }

@@ -46,7 +46,7 @@ export class RowSource<Client extends Node = PatinaClient> {
   }
 
   /** Drops the chosen node, so that the next rendering chooses again. End all live queries first. */
-  forget(): void {
+  discard(): void {
     this.#choice = null;
   }
 

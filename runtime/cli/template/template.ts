@@ -100,7 +100,7 @@ async function renderOnce(job: Job, shared: Shared): Promise<ExitCode> {
         complain(job, error, shared);
         return cause instanceof PatinaError ? exitCodeOf(cause) : exitCodes.failure;
       }
-      source.forget();
+      source.discard();
       await sleep(pollEveryMs);
     }
   }
@@ -269,7 +269,7 @@ class LiveTemplate {
     }
     if (isAway || cause instanceof PatinaError) {
       this.#answers.close();
-      this.#source.forget();
+      this.#source.discard();
     } else if (error instanceof TemplateError) return;
     else this.#answers.end();
     if (isAway) this.#backoff.ms = pollEveryMs;

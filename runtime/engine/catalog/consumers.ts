@@ -7,7 +7,7 @@ import { ServiceError } from "../service/node-service.ts";
 /** A program that has not asked for this long is taken to have ended. */
 const goneAfterMs = 5000;
 const maxConsumers = 1000;
-/** Older changes are forgotten: nobody waits for them any more. */
+/** Older changes are discarded: nobody waits for them any more. */
 const maxChanges = 256;
 
 interface Consumer {

@@ -153,7 +153,7 @@ function drop(rows: Rows): Statement[] {
   return [unregister(rows), sql(`DELETE FROM ${rows.table} WHERE ${rows.where}`, ...rows.values)];
 }
 
-/** Deletes rows, and tells their owner to forget them. One of an older release goes by the triggers' rows. */
+/** Deletes rows, and tells their owner to discard them. One of an older release goes by the triggers' rows. */
 function remove({ table, where, values }: Rows): Statement[] {
   return [
     sql(

@@ -55,7 +55,7 @@ export class Contacts {
     this.#issuers = new Map([...this.#issuers, [name, address] as const].slice(-maxIssuers));
   }
 
-  forgetIssuer(name: string): void {
+  discardIssuer(name: string): void {
     this.#issuers.delete(name);
   }
 

@@ -107,7 +107,7 @@ export class LiveLog {
         const live = { n, id, request, shown, columns, heardMs };
         const { bytes } = this.#statement(textBytes).get({ n, at }) as { readonly bytes: number };
         if (at !== null && isWanted(live, bytes)) yield { ...live, ...this.#rowsOf(stored, at) };
-        else finish(this.forget(n));
+        else finish(this.discard(n));
       }
     } catch {
       this.#fallBackToMemory();
@@ -222,7 +222,7 @@ export class LiveLog {
   }
 
   /** Deletes a subscription in steps. After the first step it can no longer be restored. */
-  *forget(n: number): Steps {
+  *discard(n: number): Steps {
     this.#write("UPDATE subscription SET at_change = NULL WHERE n = ?", n);
     yield* this.#deletePages(n, -1);
     yield* this.#deleteChanges(n, Infinity, Infinity);
@@ -238,7 +238,7 @@ export class LiveLog {
     const stored = this.#statement("SELECT n FROM subscription").pluck().all() as number[];
     const work = stored.map((n) => {
       const to = upTo.get(n);
-      return to === undefined ? this.forget(n) : this.#deleteChanges(n, to, Infinity);
+      return to === undefined ? this.discard(n) : this.#deleteChanges(n, to, Infinity);
     });
     for (const steps of [...work, this.#freeSpace.clear()]) {
       for (let isDone = false; !isDone; ) {

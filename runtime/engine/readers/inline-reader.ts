@@ -96,7 +96,7 @@ export class InlineReader {
   }
 
   /** Call after a schema change: statements that could not run inline may now qualify. */
-  forget(): void {
+  discard(): void {
     this.#known.clear();
   }
 

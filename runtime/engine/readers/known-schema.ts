@@ -30,7 +30,7 @@ export class KnownSchema {
     const { statements, version } = this.#inlineReader.schema() ?? { ...before, ...stored };
     this.#now = { ...stored, statements, version };
     if (isDeepStrictEqual(statements, before.statements)) return;
-    this.#inlineReader.forget();
+    this.#inlineReader.discard();
     for (const changed of this.#listeners) changed();
   }
 

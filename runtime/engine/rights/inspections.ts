@@ -143,8 +143,8 @@ export class Inspections {
   }
 
   /** Call after a schema change, which invalidates all cached results. */
-  forget(): void {
-    this.#inline.forget();
+  discard(): void {
+    this.#inline.discard();
     this.#prepareCost = null;
     this.#cache.clear();
     this.#hasSchema = false;

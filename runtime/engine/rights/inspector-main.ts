@@ -18,7 +18,7 @@ serveParent({
   prepare(schema) {
     if (schema !== null) {
       statements = schema;
-      inspector.forget();
+      inspector.discard();
     }
     // Build the copies of the schema before timing starts.
     inspector.inspect("SELECT 1");

@@ -122,7 +122,7 @@ export class SqlInspector {
   }
 
   /** Call after a schema change, which invalidates all cached results. */
-  forget(): void {
+  discard(): void {
     this.#cache.clear();
     this.#incomplete = false;
     this.#copy?.close();
@@ -134,7 +134,7 @@ export class SqlInspector {
   }
 
   close(): void {
-    this.forget();
+    this.discard();
   }
 
   /** The views and triggers that statements may name. */
@@ -149,7 +149,7 @@ export class SqlInspector {
     const found = this.#guardRegistrations(sql, this.#withSequences(sql, this.#analyze(sql)));
     if (sql.length <= maxCachedLength) {
       this.#cache.set(sql, found);
-      if (this.#cache.size > maxCached) this.#forgetOldest();
+      if (this.#cache.size > maxCached) this.#discardOldest();
     }
     return found;
   }
@@ -186,7 +186,7 @@ export class SqlInspector {
     return undefined;
   }
 
-  #forgetOldest(): void {
+  #discardOldest(): void {
     for (const oldest of this.#cache.keys()) {
       this.#cache.delete(oldest);
       return;

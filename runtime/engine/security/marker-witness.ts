@@ -13,7 +13,7 @@ import type { VersionRange } from "../../../core/node/store.ts";
 const witnesses = 2;
 /** One peer's claim is accepted after this long. */
 const soleWitnessMs = 30_000;
-/** The limit on ranges remembered. Overflow policy: all claims are forgotten and must be made again. */
+/** The limit on ranges remembered. Overflow policy: all claims are discarded and must be made again. */
 const maxRanges = 262_144;
 
 /** Claims that start within this time are merged into one. */
@@ -37,7 +37,7 @@ export class MarkerWitnesses {
   readonly #overflowed: (() => void) | undefined;
   #size = 0;
 
-  /** @param overflowed called when all claims are forgotten */
+  /** @param overflowed called when all claims are discarded */
   constructor(overflowed?: () => void) {
     this.#overflowed = overflowed;
   }

@@ -189,7 +189,7 @@ export class ClientService {
   readonly #held = new HeldRights();
   readonly #expiry = new TokenExpiry(() => void this.#held.review());
   readonly #host: TransactionHost;
-  readonly #forgetSchema: () => void;
+  readonly #discardSchema: () => void;
 
   constructor({
     node,
@@ -226,8 +226,8 @@ export class ClientService {
       room,
       permit: (...args) => this.#permitWrite(...args),
     };
-    this.#forgetSchema = node.onSchema(() => {
-      this.#inspections.forget();
+    this.#discardSchema = node.onSchema(() => {
+      this.#inspections.discard();
       void this.#held.review();
     });
   }
@@ -247,7 +247,7 @@ export class ClientService {
 
   close(): void {
     this.#expiry.close();
-    this.#forgetSchema();
+    this.#discardSchema();
     this.#inspections.close();
   }
 
@@ -365,7 +365,7 @@ export class ClientService {
       if (refused === null || !(error instanceof ServiceError)) throw error;
       return { type: "failed", statement: refused, error, seconds: 0 };
     } finally {
-      this.#held.forget(held);
+      this.#held.discard(held);
     }
   }
 

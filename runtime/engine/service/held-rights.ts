@@ -19,7 +19,7 @@ export type Check = () => unknown;
 export interface WatchedRight {
   readonly check: Check;
   readonly lost: (why: ServiceError) => void;
-  /** Its index among the entries of `HeldRights`; −1 once it is forgotten. */
+  /** Its index among the entries of `HeldRights`; −1 once it is discarded. */
   at: number;
 }
 
@@ -31,7 +31,7 @@ export class HeldRights {
   hold(check: Check): HeldRight {
     const lost = new AbortController();
     const entry = this.watch(check, (why) => lost.abort(why));
-    return { signal: lost.signal, release: () => this.forget(entry) };
+    return { signal: lost.signal, release: () => this.discard(entry) };
   }
 
   /** Like `hold` but cheaper, as there may be thousands. @param lost is called at most once */
@@ -41,7 +41,7 @@ export class HeldRights {
     return entry;
   }
 
-  forget(entry: WatchedRight): void {
+  discard(entry: WatchedRight): void {
     if (entry.at < 0) return;
     const last = this.#entries.pop() as WatchedRight;
     if (last !== entry) {
@@ -63,7 +63,7 @@ export class HeldRights {
   async #recheck(entry: WatchedRight): Promise<void> {
     const why = await denialOf(entry.check);
     if (why === null || entry.at < 0) return;
-    this.forget(entry);
+    this.discard(entry);
     entry.lost(why);
   }
 }

@@ -28,7 +28,7 @@ export async function holdStream(
     found = await whileHeld(waiting, beginning);
     waiting.signal.throwIfAborted();
   } catch (error) {
-    rights.forget(held);
+    rights.discard(held);
     beginning.then(
       (late) => late.stop(),
       () => {},
@@ -40,7 +40,7 @@ export async function holdStream(
     sink.end(why);
   };
   const stop = (): void => {
-    rights.forget(held);
+    rights.discard(held);
     found.stop();
   };
   return { ...found, stop };

@@ -278,7 +278,7 @@ export class OpenTransaction {
       this.#call = null;
       if (options.locks?.length || this.#isEnded)
         this.#clusterLocks?.keepOnly(() => this.#locksFrom(0));
-      held.forget(watched);
+      held.discard(watched);
       options.signal?.removeEventListener("abort", cancel);
     }
   }

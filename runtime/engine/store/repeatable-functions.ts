@@ -69,7 +69,7 @@ export class RepeatableFunctions {
   }
 
   /** Call after a schema change was rolled back: another may get the same version. */
-  forgetSchema(): void {
+  discardSchema(): void {
     this.#schema.version = -1;
   }
 

@@ -55,7 +55,7 @@ import { exitReason, Isolation } from "./database/isolation.ts";
 import { receiveIsolated } from "./merge/receive.ts";
 import { applyCensuses } from "./merge/apply-census.ts";
 import { copyStripped, type TableGroup } from "./merge/copy-stripped.ts";
-import { DeadRows } from "./merge/forget-dead.ts";
+import { DeadRows } from "./merge/purge-tombstones.ts";
 import { quarantinedVersions, releaseQuarantined, retryFailed } from "./merge/quarantine.ts";
 import { normaliseStored } from "./merge/legacy-values.ts";
 import { describeAsideChange, describeSchemaChange } from "./schema/change-summary.ts";
@@ -334,7 +334,7 @@ export class SqliteStore implements Store {
 
   enterRegion(region: string): void {
     this.#work.guard(() => this.#gate.leaveRegion(this.region));
-    this.schemaChanges.undoing.forgetRegion();
+    this.schemaChanges.undoing.discardRegion();
     this.#work.guard(() => enterRegion(this.#engine, this.#tables, region));
   }
 
@@ -593,7 +593,7 @@ export class SqliteStore implements Store {
   }
 
   forgetDead(maxRows: number): boolean {
-    return this.#work.guard(() => this.#dead.forgetSome(maxRows));
+    return this.#work.guard(() => this.#dead.purgeSome(maxRows));
   }
 
   /** @param options the same as at startup. */

@@ -407,7 +407,7 @@ export type StoreAnswer =
       readonly type: "upkeep";
       readonly more: "now" | "later" | "no";
       /** Whether there are enough tombstones to be worth a purge round. */
-      readonly forgettable: "shared" | "regional" | null;
+      readonly purgeable: "shared" | "regional" | null;
       readonly hasGrown: boolean;
       readonly erasure: ErasureStatus;
       /** Why `erasesHistory` has failed. */

@@ -88,7 +88,7 @@ export function readMerging(path: string): Merging | null {
 }
 
 /** Call when the node itself ends the writer process: a disk that hangs is no fault of the versions being merged. */
-export function forgetMerging(path: string): void {
+export function discardMerging(path: string): void {
   try {
     const file = openSync(path, "r+");
     try {

@@ -29,10 +29,10 @@ function paceReading(server: Server): () => void {
   const sockets = new Set<Socket>();
   const resuming = new TaskQueue({ onePerTurn: true });
   let parsed = 0;
-  function forget(this: Socket): void {
+  function discard(this: Socket): void {
     sockets.delete(this);
   }
-  server.on("connection", (socket: Socket) => sockets.add(socket.on("close", forget)));
+  server.on("connection", (socket: Socket) => sockets.add(socket.on("close", discard)));
   return () => {
     if (parsed++ === 0) setImmediate(() => (parsed = 0));
     if (parsed !== maxPerTurn) return;

@@ -160,14 +160,14 @@ export async function startConsulApi(
   };
 
   // A blocking query would go on to answer from a copy that is not the cluster's.
-  const forgetGate = service.node.onReadable?.(() => {
+  const discardGate = service.node.onReadable?.(() => {
     const { unreadable } = service.node;
     if (unreadable !== null) queries.refuseHeld(new Refusal(500, `not ready: ${unreadable}`));
   });
 
   const stop = (): void => {
     isStopping = true;
-    forgetGate?.();
+    discardGate?.();
     queries.close(stopping);
     leader.close(stopping);
     keeper.close();

@@ -31,7 +31,7 @@ export class InstanceAddresses {
     return this.#services.get(hex)?.values().next().value;
   }
 
-  forget(): void {
+  discard(): void {
     clearTimeout(this.#following?.timer);
     this.#following?.unsubscribe();
     this.#following = this.#reading = null;
@@ -44,7 +44,7 @@ export class InstanceAddresses {
     // A small catalog is read at once. The second page only shows whether there is one.
     const isWhole = pages.next().done === true || pages.next().done === true;
     this.#following = {
-      timer: setTimeout(() => this.forget(), keptMs).unref(),
+      timer: setTimeout(() => this.discard(), keptMs).unref(),
       unsubscribe: this.#state.onChange((change) => this.#changed(change), {
         wantsInstancesOn: () => true,
       }),
@@ -61,13 +61,13 @@ export class InstanceAddresses {
       if (this.#following === following) this.#reading = null;
     } catch {
       // The next query meets the error itself.
-      this.forget();
+      this.discard();
     }
   }
 
   *#pages(): Generator<void> {
     const { reader } = this.#state.file;
-    this.forget();
+    this.discard();
     for (const keys of reader.instancesOn(null, pageRows)) {
       reader.snapshot(() => {
         for (const [node, id] of keys) this.#set(node, id, reader.instance(node, id));
@@ -77,7 +77,7 @@ export class InstanceAddresses {
   }
 
   #changed({ isWhole, read }: CatalogChange): void {
-    if (isWhole) return this.forget();
+    if (isWhole) return this.discard();
     for (const { node, id, placed } of read) this.#set(node, id, placed?.instance ?? null);
   }
 

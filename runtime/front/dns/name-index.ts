@@ -31,7 +31,7 @@ export class NameIndex {
 
   close(): void {
     this.#unsubscribe();
-    this.#instances.forget();
+    this.#instances.discard();
   }
 
   /** "parent" if only longer names of nodes end in this one. */

@@ -76,7 +76,7 @@ export function watchOutsideCalls(): void {
   };
 }
 
-/** Ends the watch, which costs a stack trace for each call, and forgets what it has found. */
+/** Ends the watch, which costs a stack trace for each call, and discards what it has found. */
 export function unwatchOutsideCalls(): void {
   found = null;
   delete realTimers.watch;

@@ -26,7 +26,7 @@ interceptOutsideCalls();
  * garbage-collected or the process exits.
  */
 const open = new Set<SqliteStores>();
-const forgotten = new FinalizationRegistry(dispose);
+const discarded = new FinalizationRegistry(dispose);
 
 function dispose(stores: SqliteStores | null): void {
   if (stores !== null && open.delete(stores)) stores.dispose();
@@ -70,7 +70,7 @@ export class Run extends PortableRun {
       throw error;
     }
     this.#stores = stores;
-    if (stores !== null) forgotten.register(this.world, stores);
+    if (stores !== null) discarded.register(this.world, stores);
   }
 
   /** Removes the SQLite files that the run has made. Its tables cannot be read afterwards. */

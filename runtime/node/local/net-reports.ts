@@ -92,8 +92,8 @@ export function takeReport(node: LocalNode, parts: NodeParts, report: NetReport)
       parts.members.update(report.list);
       break;
     case "forgotten":
-      parts.members.forget(report.addr);
-      schemas.differences.forget(performance.now(), report.addr);
+      parts.members.discard(report.addr);
+      schemas.differences.discard(performance.now(), report.addr);
       break;
     case "rtts":
       parts.members.rtts(report.list);

@@ -69,9 +69,9 @@ test("keys arrive as rows are written, and possibly missed updates are reported"
   await expect.poll(() => node.asked).toEqual(["/v1/updates/a%20b null", "/v1/updates/a%20b 2"]);
   node.tell({ notify: ["update", [3], 3] });
   expect(await more).toEqual({ type: "update", key: [3] });
-  for (const forget of [() => (node.id = "two"), () => (node.forgets = true)]) {
+  for (const discard of [() => (node.id = "two"), () => (node.forgets = true)]) {
     const then = next();
-    forget();
+    discard();
     node.cut();
     expect(await then).toEqual({ type: "begin" });
   }

@@ -131,7 +131,7 @@ describe("inspections", () => {
       null,
     );
     schema = two("CREATE VIEW w AS SELECT id FROM b");
-    inspections.forget();
+    inspections.discard();
     expect((await asked).inspection).toMatchObject({ reads: ["b"] });
   });
 });

@@ -386,7 +386,7 @@ test("slow, large and invalid queries go to reader processes", () => {
   ]) {
     expect(asks(sql), sql).toBeNull();
   }
-  near.forget();
+  near.discard();
   expect(asks("SELECT count(*) FROM t")).toBeNull();
   expect(asks("SELECT k FROM t WHERE k = 1")).toEqual({ columns: ["k"], rows: [[1]] });
 });

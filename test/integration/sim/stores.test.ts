@@ -28,7 +28,7 @@ function scenarioOf(builtIn: BuiltIn): Scenario {
 test.each(builtIns.map((builtIn) => [builtIn.name, builtIn] as const))(
   "SI15: %s",
   (_name, builtIn) => {
-    // In which order tombstones are forgotten is each store's own affair, and changes show it.
+    // In which order tombstones are purged is each store's own affair, and changes show it.
     const { collect: _, ...scenario } = scenarioOf(builtIn);
     const hashOn = (storeFactory: StoreFactory): string => {
       const hash = createHash("sha256");

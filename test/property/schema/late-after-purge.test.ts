@@ -165,7 +165,8 @@ class Cluster {
 
   async run(step: Step): Promise<void> {
     vi.setSystemTime(Date.now() + (step === "8 days pass" ? 8 * 86_400_000 : 1000));
-    if (step === "8 days pass") this.#stayer.sqlite.schemaChanges.undoing.forgetOldUndo(Date.now());
+    if (step === "8 days pass")
+      this.#stayer.sqlite.schemaChanges.undoing.discardOldUndo(Date.now());
     else if (step === "adopt") this.#stayer.adoptRows();
     else if (step === "purge") this.#purge();
     else if (step === "change") {

@@ -1,4 +1,4 @@
-/** Databases that are made anew from the versions of a snapshot, after deleted rows were forgotten. */
+/** Databases that are made anew from the versions of a snapshot, after deleted rows were purged. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { actorId } from "../../../core/base/ids.ts";
@@ -37,9 +37,9 @@ test("CT10: the remaining versions and the stripped rows produce exactly the exi
         };
         try {
           const nodes = ["1", "2", "3"].map((n) => make(n.repeat(32)));
-          for (const [i, [steps, forgotten]] of parts.entries()) {
+          for (const [i, [steps, purged]] of parts.entries()) {
             let next = 0;
-            // What was forgotten has no say in how later writes are stamped.
+            // What was purged has no say in how later writes are stamped.
             const history = new History(() => nodes[next++] as SqliteStore, 3);
             // A store that has named a generation in an earlier part goes on doing so.
             if (i > 0) history.run(nodes.map((_, node) => ({ type: "name", node })));
@@ -58,9 +58,9 @@ test("CT10: the remaining versions and the stripped rows produce exactly the exi
                 ...(i >= erasesFrom && { erases: true }),
               });
             }
-            // Some have forgotten all of it, some have only begun.
+            // Some have purged all of it, some have only begun.
             for (const [n, node] of nodes.entries()) {
-              for (let more = forgotten * (n + 1); more > 0 && node.forgetDead(1); more--);
+              for (let more = purged * (n + 1); more > 0 && node.forgetDead(1); more--);
               node.checkpoint();
             }
           }

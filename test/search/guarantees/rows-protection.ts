@@ -144,14 +144,14 @@ export const protectionRows: readonly Row[] = [
     bugs: [
       {
         name: "purge-keeps-versions",
-        file: "runtime/engine/store/merge/forget-dead.ts",
+        file: "runtime/engine/store/merge/purge-tombstones.ts",
         find: "const batches = this.#strip();",
         replace: "const batches = [0].values();",
         fault: "values stay in the log of versions",
       },
       {
         name: "purge-never-reaches-later-tables",
-        file: "runtime/engine/store/merge/forget-dead.ts",
+        file: "runtime/engine/store/merge/purge-tombstones.ts",
         find: "return [...plans.values()].filter(",
         replace: "return [...plans.values()].slice(0, 4).filter(",
         fault: "the keys of deleted rows stay in all but the first tables",

@@ -83,7 +83,7 @@ const ofCopies: readonly Row[] = [
         name: "delete-unregisters-for-good",
         file: "runtime/engine/catalog/own/keeper-host.ts",
         find: 'this.#handle({ type: "removal", registration: removalOf(stored) });\n    const key',
-        replace: "this.#forget(stored);\n    const key",
+        replace: "this.#discard(stored);\n    const key",
         fault: "a node takes any DELETE of its instances for a deregistration",
       },
     ],

@@ -110,7 +110,7 @@ export class KeyedWorld {
     }
   }
 
-  /** Both databases forget their deleted rows. */
+  /** Both databases purge their deleted rows. */
   purge(): void {
     this.merge();
     this.story.push("purge");

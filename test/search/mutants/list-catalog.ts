@@ -17,7 +17,7 @@ export const catalogMutants: readonly Mutant[] = [
     name: "catalog-missing-row-is-removal",
     find: "if (own === null)",
     replace:
-      'if (own !== null && row === null) return { type: "forget", registration: own };\nif (own === null)',
+      'if (own !== null && row === null) return { type: "discard", registration: own };\nif (own === null)',
     fault: "an owner takes a reaped row for a removal, and forgets a living instance",
     ...owner,
   },

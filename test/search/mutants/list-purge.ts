@@ -97,14 +97,14 @@ export const purgeMutants: readonly Mutant[] = [
     file: "core/crdt/purged.ts",
     find: "this.stable.has(sentinel.actor, sentinel.version)",
     replace: "this.stable.count > 0",
-    fault: "a store forgets tombstones that nobody has agreed on",
+    fault: "a store purges tombstones that nobody has agreed on",
     sim: rounds,
     tests: storeTests,
   },
   {
     name: "collect-holds-old-deaths-against-new-rows",
     file: "core/crdt/purged.ts",
-    find: "if (!this.isForgettable(slot)) return 0;",
+    find: "if (!this.isPurgeable(slot)) return 0;",
     replace: "if (slot.causalLength > 0) return 0;",
     fault:
       "a row that began anew in the common slot is dead where its old tombstone is still there",

@@ -185,7 +185,7 @@ const json: Readonly<Record<string, object>> = {
       { kind: "bitrot", atMs: 6000, node: 2 },
     ],
   },
-  /** Rows come and go, and all agree again and again on the tombstones that may be forgotten. */
+  /** Rows come and go, and all agree again and again on the tombstones that may be purged. */
   collections: {
     nodes: 4,
     durationMs: 12_000,

@@ -192,7 +192,7 @@ async function collect({ fleet, app, draw }: Stage, nodes: readonly number[]): P
 /**
  * One or two nodes are cut off, and both sides write, the small one also to each other's rows. The large one may change
  * the schema. The nodes return one by one.
- * @param forgets whether the large side forgets deleted rows before they return
+ * @param forgets whether the large side purges deleted rows before they return
  */
 async function apart(stage: Stage, forgets: boolean): Promise<void> {
   const { fleet, app, draw, tell } = stage;

@@ -22,7 +22,7 @@ const early = json.workload.map((one) => ({ ...one, toMs: 5000 }));
 /** Two others have to be compared with for some time. */
 const patient = { convergeWithinMs: 180_000 };
 
-test("SI35: members forget deleted rows, and one that was away starts from a snapshot of another", () => {
+test("SI35: members purge deleted rows, and one that was away starts from a snapshot of another", () => {
   const parsed = parseScenario(json, "collections");
   if (!parsed.ok) throw new Error(parsed.error);
   for (let seed = 1; seed <= deep(3); seed++) {

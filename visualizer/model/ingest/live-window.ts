@@ -78,7 +78,7 @@ export class LiveWindow {
     this.#builder.push(bytes);
     block.bytes.push(bytes);
     block.events += this.#builder.count - before;
-    if (this.#builder.count > this.#maxEvents) this.#forget();
+    if (this.#builder.count > this.#maxEvents) this.#discard();
   }
 
   #block(line: string): Block {
@@ -91,7 +91,7 @@ export class LiveWindow {
   }
 
   /** Drops a quarter of the events at once, so that re-reading is rare. */
-  #forget(): void {
+  #discard(): void {
     const enough = (this.#maxEvents * 3) / 4;
     let kept = this.#blocks.reduce((sum, { events }) => sum + events, 0);
     let dropped = 0;

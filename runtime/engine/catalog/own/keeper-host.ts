@@ -228,8 +228,8 @@ export class KeeperHost {
       case "retract":
         this.#registry.rows.repair(step.key);
         return [];
-      case "forget":
-        this.#forget(step.registration);
+      case "discard":
+        this.#discard(step.registration);
         return [];
       case "dismiss":
         return this.#keys.has(step.registration)
@@ -246,14 +246,14 @@ export class KeeperHost {
     }
   }
 
-  #forget(registration: string): void {
+  #discard(registration: string): void {
     const key = this.#keys.get(registration);
     if (key === undefined) return;
     const [kind, id] = splitKey(key);
     const instance = kind === "check" ? this.#registry.checks.get(id)?.definition.instance : "";
     const ofInstance = this.#registrations.get(`instance:${instance}`) ?? "";
     // A check that was removed with its instance must return with it, when a file defines the instance anew.
-    if (ofInstance !== "" && this.#isRemoved(ofInstance)) this.#forget(ofInstance);
+    if (ofInstance !== "" && this.#isRemoved(ofInstance)) this.#discard(ofInstance);
     else this.#registry.deregister(kind, id, true);
   }
 }

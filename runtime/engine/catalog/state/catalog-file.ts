@@ -99,7 +99,7 @@ export class CatalogFile {
   key(key: string): Key | null {
     return this.reader.snapshot(() => {
       const record = this.reader.key(key);
-      if (record === null) this.#indexes.forget(keyOf("key", key));
+      if (record === null) this.#indexes.discard(keyOf("key", key));
       return record && this.#stamped(keyOf("key", key), record);
     });
   }

@@ -53,7 +53,7 @@ export class RowIndexes {
     return this.#find(key)?.checksum === checksumOf(row);
   }
 
-  forget(key: string): void {
+  discard(key: string): void {
     this.#young.delete(key);
     this.#old.delete(key);
   }

@@ -33,7 +33,7 @@ interface Table {
   readonly pages: WeakMap<RowUpdate, WeakRef<readonly RowUpdate[]>>;
   /** The number of the last update so far. */
   last: number;
-  /** Runs while there are no followers; the table is forgotten when it fires. */
+  /** Runs while there are no followers; the table is discarded when it fires. */
   timer: NodeJS.Timeout | null;
 }
 
@@ -58,7 +58,7 @@ export class TableUpdates {
     const found = table;
     const first = found.updates[0]?.change ?? found.last + 1;
     if (from !== null && (from + 1 < first || from > found.last)) {
-      this.#forgetLater(found);
+      this.#discardLater(found);
       const why = `updates of ${name} after ${from} are no longer available, min change id: ${first}`;
       throw new ServiceError("not_found", why, { hint: hints.readTableAgain });
     }
@@ -72,7 +72,7 @@ export class TableUpdates {
       this.#catchUp(found, follower);
     });
     const stop = (): void => {
-      if (found.followers.delete(follower)) this.#forgetLater(found);
+      if (found.followers.delete(follower)) this.#discardLater(found);
     };
     return { id: found.id, hash: "0".repeat(16), change: found.last, stop };
   }
@@ -151,7 +151,7 @@ export class TableUpdates {
       const at = table.updates.length - (table.last - follower.last);
       if (at < 0) {
         table.followers.delete(follower);
-        this.#forgetLater(table);
+        this.#discardLater(table);
         follower.sink.end(tooSlow());
         return;
       }
@@ -167,7 +167,7 @@ export class TableUpdates {
     return page;
   }
 
-  #forgetLater(table: Table): void {
+  #discardLater(table: Table): void {
     if (table.followers.size > 0 || table.timer !== null) return;
     table.timer = setTimeout(() => this.#end(table, null), this.#keepMs);
     table.timer.unref();

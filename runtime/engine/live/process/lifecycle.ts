@@ -106,7 +106,7 @@ export class Lifecycle {
   /** Removes a subscription, and sends its clients the reason. */
   end(live: Subscription, error: unknown): void {
     wake(live, plainError(error).message);
-    this.#parts.listeners.forget(live);
+    this.#parts.listeners.discard(live);
     this.remove(live);
     this.#reportOver(live.id, live.query.request, error);
     this.#parts.publisher.flush();
@@ -117,14 +117,14 @@ export class Lifecycle {
     subscriptions.remove(live);
     scheduler.remove(live);
     background.drop(live);
-    background.start({}, this.#forget(live));
+    background.start({}, this.#discard(live));
     log.flush();
     this.reportTables();
     this.#reportCount();
   }
 
-  *#forget({ n, query }: Subscription): Steps {
-    yield* this.#parts.log.forget(n);
+  *#discard({ n, query }: Subscription): Steps {
+    yield* this.#parts.log.discard(n);
     yield* query.close();
   }
 

@@ -180,7 +180,7 @@ export class Runs {
     if (!this.#parts.subscriptions.has(live)) return;
     const { code } = plainError(error);
     if (code === "overloaded" || code === "shutting_down" || code === "schema_changed") {
-      live.query.forget();
+      live.query.discard();
       live.staleMs = sinceMs;
       this.#parts.scheduler.again(live);
       return;

@@ -96,7 +96,7 @@ export class SchemaWatch {
         this.#others.set(peer, { ...before, alike: true, differences: uniques });
         return;
       }
-      this.forget(nowMs, peer);
+      this.discard(nowMs, peer);
       // The hash does not cover UNIQUE indexes, so a pending comparison must continue.
       if (before.differences === undefined || before.askedMs === -Infinity)
         this.compare(peer, nowMs);
@@ -147,7 +147,7 @@ export class SchemaWatch {
   }
 
   /** Call when the peer has the same schema, or has left for good. */
-  forget(nowMs: number, peer: string): void {
+  discard(nowMs: number, peer: string): void {
     if (!this.#others.delete(peer)) return;
     this.#lastChangeMs = nowMs;
     this.#logIfResolved();

@@ -1,12 +1,12 @@
 /**
- * Versions that the store failed to write. The protocol forgets them until it next asks a peer, so its ledger alone
+ * Versions that the store failed to write. The protocol discards them until it next asks a peer, so its ledger alone
  * would not count them as missing.
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
 
 /** Peers are asked every few seconds. If none has resent a version for this long, none has it any more. */
-const forgottenMs = 120_000;
+const expiryMs = 120_000;
 
 interface Refused {
   /** The highest refused version. An actor's numbers have no holes, so all lower ones exist too. */
@@ -33,7 +33,7 @@ export class RefusedVersions {
     let count = 0;
     for (const [actor, { head, sinceMs }] of this.#refused) {
       const lacking = head - headOf(actor);
-      if (lacking <= 0 || nowMs - sinceMs >= forgottenMs) this.#refused.delete(actor);
+      if (lacking <= 0 || nowMs - sinceMs >= expiryMs) this.#refused.delete(actor);
       else count += lacking;
     }
     return count;

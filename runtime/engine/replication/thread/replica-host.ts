@@ -75,7 +75,7 @@ export interface SnapshotNeed {
   readonly era: number;
 }
 
-const forgottenWithout = "the other nodes have made a purge without this node";
+const purgedWithout = "the other nodes have made a purge without this node";
 const oddOne = "this node's rows differ from those of all members that hold the same versions";
 
 const maxStagedStamps = 4096;
@@ -278,7 +278,7 @@ export class ReplicaHost {
       case "outdated": {
         const { peers, era } = effect;
         this.#trace(this.#rareEvents.outdated("forgotten"));
-        this.#options.needsSnapshot({ peers, era, why: forgottenWithout });
+        this.#options.needsSnapshot({ peers, era, why: purgedWithout });
         break;
       }
       case "outlier":

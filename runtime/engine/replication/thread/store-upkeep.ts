@@ -115,7 +115,7 @@ export class StoreUpkeep {
       this.#isAsking = false;
       this.#left = answer?.type === "upkeep" ? answer.more : "no";
       if (answer?.type === "upkeep") {
-        if (answer.forgettable !== null || answer.hasGrown) this.#dueMs = nowMs + idleBeforePurgeMs;
+        if (answer.purgeable !== null || answer.hasGrown) this.#dueMs = nowMs + idleBeforePurgeMs;
         if (review) this.#reviewedMs = nowMs;
         if (erasesHistory) this.#noteHistoryErased(nowMs, answer.whyHistoryStays ?? null);
         this.#options.reported({ ...answer, ...this.#history, reviewedMs: this.#reviewedMs });

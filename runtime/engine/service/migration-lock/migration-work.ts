@@ -46,12 +46,12 @@ export function refusalFor(
   const twice = "If they run the same migration, it then has its effect twice.";
   const converting = "They then convert or list their own writes when they return.";
   // Forgetting can make a majority of this node's side, as allow_absent = on does.
-  const forget =
+  const discard =
     kind === "absent" && hasMajority
       ? "If a member is gone for good, run patina members forget."
       : "Run patina members forget only for hosts that are gone for good, because they may have run the migration already.";
   const refusal = (why: string, hint: string): TransactionError =>
-    new TransactionError("absent", why, `${hint} ${forget}`);
+    new TransactionError("absent", why, `${hint} ${discard}`);
   switch (kind) {
     case "absent":
       return refusal(

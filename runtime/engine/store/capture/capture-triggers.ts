@@ -114,7 +114,7 @@ export function asideTriggersOf(plan: TablePlan): string[] {
     `CREATE TEMP TRIGGER IF NOT EXISTS patina_capture_${plan.n}_aside_${suffix} ${event} ON main.${table} ` +
     `WHEN patina_captures()${when} BEGIN ${what}; END`;
   const was = `SELECT ${functionName(plan, "aside")}(${row.join(", ")})`;
-  const forget = `DELETE FROM patina_reason WHERE "table" = ${quoteText(schema.name)} AND "key" = ${rowNameSql(keyOf("OLD"))}`;
+  const discard = `DELETE FROM patina_reason WHERE "table" = ${quoteText(schema.name)} AND "key" = ${rowNameSql(keyOf("OLD"))}`;
   const keys = [...keyOf("NEW"), ...keyOf("OLD")].join(", ");
   const move = `${functionName(plan, "moved")}(${keys})`;
   const assignments = plan.dataNames.map((name, i) => {
@@ -125,12 +125,12 @@ export function asideTriggersOf(plan: TablePlan): string[] {
   return [
     ...assignments,
     make("update", "BEFORE UPDATE", "", was),
-    make("delete", "BEFORE DELETE", "", `${was}; ${forget}`),
+    make("delete", "BEFORE DELETE", "", `${was}; ${discard}`),
     make(
       "moved",
       "AFTER UPDATE",
       ` AND (${keyChanged(plan)})`,
-      `SELECT ${keySql(plan, move)}; ${forget}`,
+      `SELECT ${keySql(plan, move)}; ${discard}`,
     ),
   ];
 }

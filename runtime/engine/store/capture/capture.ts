@@ -184,7 +184,7 @@ export class Capture {
   take(): CapturedChanges {
     const changes = { streams: this.#streams, args: this.#args };
     const overflowed = this.#overflowed;
-    this.forget();
+    this.discard();
     if (overflowed) {
       const why = `a transaction can change at most ${maxChanges} rows; split it into several`;
       throw new OpError("SQLITE_TOOBIG", why);
@@ -193,7 +193,7 @@ export class Capture {
   }
 
   /** Discards all recorded changes. */
-  forget(): void {
+  discard(): void {
     this.#streams = none;
     this.#args = none;
     this.#overflowed = false;
@@ -206,7 +206,7 @@ export class Capture {
 
   /** Discards the captured changes of a transaction that is rolled back. */
   fail(): void {
-    this.forget();
+    this.discard();
   }
 
   /** Call whenever the tables have been reloaded. */
@@ -233,17 +233,17 @@ export class Capture {
 
   /** Call before a table is altered, and after the rollback of any schema change, which may bring triggers back. */
   dropTriggers(): void {
-    this.#forgetAside();
+    this.#discardAside();
     this.#triggers.dropAll();
   }
 
   /** Call before any schema change: these triggers copy the user's, and name other tables. */
   dropAsideTriggers(): void {
-    this.#forgetAside();
+    this.#discardAside();
     this.#triggers.dropForAside();
   }
 
-  #forgetAside(): void {
+  #discardAside(): void {
     this.#asideTriggers = [];
     this.keysAside.follow([]);
     this.#withAsideCapture.clear();

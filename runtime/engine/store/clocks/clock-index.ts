@@ -66,7 +66,7 @@ export class ClockIndex {
     if (this.#spans.length === 0 || typeof rowKey !== "number") return undefined;
     const span = this.#spans[this.#spansUpTo(rowKey) - 1];
     if (span === undefined || rowKey > span.last) return undefined;
-    return { rowKey, key: [rowKey], cell: cellAt(span, rowKey), rowid: 0, forgets: 0 };
+    return { rowKey, key: [rowKey], cell: cellAt(span, rowKey), rowid: 0, discards: 0 };
   }
 
   /** How many spans begin at this key or before it. */
@@ -101,9 +101,9 @@ export class ClockIndex {
   }
 
   /** Rowids whose old clocks must be deleted, even if another row reuses them. */
-  forgotten(): number[] {
+  discarded(): number[] {
     const rowids: number[] = [];
-    for (const { forgets } of this.#list) if (forgets !== 0) rowids.push(forgets);
+    for (const { discards } of this.#list) if (discards !== 0) rowids.push(discards);
     return rowids;
   }
 
@@ -150,5 +150,5 @@ export interface ClockEntry {
   /** The rowid to store the clock under; 0 to store it by key. */
   readonly rowid: number;
   /** A rowid whose clock must be deleted; 0 for none. */
-  readonly forgets: number;
+  readonly discards: number;
 }

@@ -72,7 +72,7 @@ export class Censuses {
     kept.isApplied = true;
   }
 
-  /** Forgets the censuses that pass the test. */
+  /** Discards the censuses that pass the test. */
   drop(isDropped: (origin: LogOrigin, census: Census) => boolean): void {
     const { db, live, origins } = this.#engine;
     const dropped = this.#kept.filter(({ id, census }) => isDropped(origins.get(id), census));

@@ -42,7 +42,7 @@ export class ClockBuffer {
   /** Clocks of the current table's other rows, if they are written directly and by rowid. */
   #placed: PlacedClocks | null = null;
   /** Rowids of the current table whose clocks the transaction removes. */
-  #forgotten: number[] = none;
+  #discarded: number[] = none;
   /** The writer used last; the next clock is usually for the same table. */
   #writer: ClockWriter | null = null;
   #direct = false;
@@ -77,7 +77,7 @@ export class ClockBuffer {
     this.#changedCount = 0;
     this.#born = none;
     this.#placed = null;
-    this.#forgotten = none;
+    this.#discarded = none;
     // Clearing a Map allocates a new table even if the Map is empty.
     if (this.#writers.size > 0) this.#writers.clear();
     this.#writer = null;
@@ -118,7 +118,7 @@ export class ClockBuffer {
       this.#writerOf(plan).add(key, cell, isNew);
       return;
     }
-    this.#bufferAndLog(plan, { rowKey, key: copyKey(key), cell, rowid: 0, forgets: 0 });
+    this.#bufferAndLog(plan, { rowKey, key: copyKey(key), cell, rowid: 0, discards: 0 });
   }
 
   #listTombstone(plan: TablePlan, key: readonly Value[], rowKey: RowKey, cell: ClockCell): void {
@@ -164,7 +164,7 @@ export class ClockBuffer {
   }
 
   /**
-   * Like `put`, for a table with clocks stored by rowid. `rowid`, `forgets`: as in `ClockEntry`. `born`: the
+   * Like `put`, for a table with clocks stored by rowid. `rowid`, `discards`: as in `ClockEntry`. `born`: the
    * transaction inserts the row. Unless `rowid` is 0, `placeBorn` must be called later.
    */
   place(
@@ -173,17 +173,17 @@ export class ClockBuffer {
     rowKey: RowKey,
     cell: ClockCell,
     rowid: number,
-    forgets: number,
+    discards: number,
     born: boolean,
   ): void {
     this.#listTombstone(plan, key, rowKey, cell);
-    if (this.#direct && !born && rowid !== 0 && forgets === 0) {
+    if (this.#direct && !born && rowid !== 0 && discards === 0) {
       (this.#placed ??= new PlacedClocks()).add(rowid, cell);
       return;
     }
-    const clock = { rowKey, key: copyKey(key), cell, rowid, forgets };
+    const clock = { rowKey, key: copyKey(key), cell, rowid, discards };
     if (!born || rowid === 0) {
-      if (this.#direct) this.#forget(forgets);
+      if (this.#direct) this.#discard(discards);
       this.#place(plan, clock);
     } else if (this.#born.length === 0) this.#born = [clock];
     else this.#born.push(clock);
@@ -198,8 +198,8 @@ export class ClockBuffer {
     this.#placed = null;
     const born = this.#born;
     // A row that was deleted and inserted again also frees a rowid, which an earlier row in this list may have taken.
-    if (this.#direct) for (const { forgets } of born) this.#forget(forgets);
-    this.#deleteForgotten(plan);
+    if (this.#direct) for (const { discards } of born) this.#discard(discards);
+    this.#deleteDiscarded(plan);
     if (born.length === 0) return;
     this.#born = none;
     const place = plan.rowids as ClockTable;
@@ -225,7 +225,7 @@ export class ClockBuffer {
       const clock = born[to] as BufferedClock;
       if (clock.rowid !== rowid + to - from || clock.cell !== cell) break;
       // A buffered clock would override the span.
-      if (clock.forgets !== 0 || (overlay.size > 0 && overlay.get(clock.rowKey) !== undefined))
+      if (clock.discards !== 0 || (overlay.size > 0 && overlay.get(clock.rowKey) !== undefined))
         break;
     }
     return to;
@@ -241,16 +241,16 @@ export class ClockBuffer {
     else addByKey(this.#statements, plan, this.#writerOf(plan), key, cell);
   }
 
-  #forget(rowid: number): void {
+  #discard(rowid: number): void {
     if (rowid === 0) return;
-    if (this.#forgotten.length === 0) this.#forgotten = [rowid];
-    else this.#forgotten.push(rowid);
+    if (this.#discarded.length === 0) this.#discarded = [rowid];
+    else this.#discarded.push(rowid);
   }
 
-  #deleteForgotten(plan: TablePlan): void {
-    if (this.#forgotten.length === 0) return;
-    forgetRowids(this.#statements, plan.rowids as ClockTable, this.#forgotten);
-    this.#forgotten = none;
+  #deleteDiscarded(plan: TablePlan): void {
+    if (this.#discarded.length === 0) return;
+    discardRowids(this.#statements, plan.rowids as ClockTable, this.#discarded);
+    this.#discarded = none;
   }
 
   #bufferAndLog(plan: TablePlan, entry: BufferedClock): void {
@@ -278,8 +278,14 @@ export class ClockBuffer {
   }
 
   /** Buffers a clock from the redo record of an earlier transaction. */
-  restore(plan: TablePlan, { key, cell, rowid, forgets }: ClockEntry): void {
-    this.#buffer(plan, { rowKey: plan.rowKey(key, encodeKeyText(key)), key, cell, rowid, forgets });
+  restore(plan: TablePlan, { key, cell, rowid, discards }: ClockEntry): void {
+    this.#buffer(plan, {
+      rowKey: plan.rowKey(key, encodeKeyText(key)),
+      key,
+      cell,
+      rowid,
+      discards,
+    });
   }
 
   /** Buffers a span without adding it to the current transaction's redo record. */
@@ -350,7 +356,7 @@ function foldClocks(statements: StatementCache, plan: TablePlan): void {
       else placed.push({ rowid, cell });
     }
     // Delete first, since another row may have reused one of these rowids.
-    forgetRowids(statements, rowids, overlay.forgotten());
+    discardRowids(statements, rowids, overlay.discarded());
     const byRowid = new ClockWriter(statements, rowids);
     for (const { rowid, cell } of placed.sort(byRowidOf)) byRowid.add([rowid], cell);
     byRowid.flush();
@@ -384,7 +390,7 @@ function addByKey(
 }
 
 /** Deletes the clocks of these rowids. Spans stay, since they take no space per row. */
-function forgetRowids(
+function discardRowids(
   statements: StatementCache,
   place: ClockTable,
   rowids: readonly number[],
@@ -396,7 +402,7 @@ function forgetRowids(
     while (to < sorted.length && sorted[to] === first + to - from) to++;
     if (to - from >= statements.thresholds.rangeRows) {
       mark("clocks: deleted as a range");
-      const sql = place.sql("forget a range", () => {
+      const sql = place.sql("discard a range", () => {
         return `DELETE FROM ${place.clock} WHERE k0 BETWEEN ? AND ?`;
       });
       statements.get(sql).run(first, sorted[to - 1]);
@@ -404,7 +410,7 @@ function forgetRowids(
       continue;
     }
     const count = statements.stepOf(sorted.length - from);
-    const sql = place.sql(`forget ${count}`, () => {
+    const sql = place.sql(`discard ${count}`, () => {
       return `DELETE FROM ${place.clock} WHERE k0 IN ${placeholders(count, 1)}`;
     });
     statements.get(sql).run(...sorted.slice(from, from + count));

@@ -258,7 +258,7 @@ export class Engine {
       sorted.map((plan) => [plan, new RowStore(plan, this.statements, this.indexes, this.changes)]),
     );
     this.#asides = [...this.#rows.values()].filter(({ aside }) => aside !== null);
-    this.keys.forget();
+    this.keys.discard();
   }
 
   rows(plan: TablePlan): RowStore {
@@ -422,10 +422,10 @@ export class Engine {
     rowKey: RowKey,
     cell: ClockCell,
     rowid: number,
-    forgets: number,
+    discards: number,
     born: boolean,
   ): void {
-    this.waiting.place(plan, key, rowKey, cell, rowid, forgets, born);
+    this.waiting.place(plan, key, rowKey, cell, rowid, discards, born);
     this.#spillIfFull();
   }
 
@@ -493,7 +493,7 @@ export class Engine {
   /** Rolls back a failed transaction, both in the file and in memory. */
   rollback(): void {
     this.rollbackRows();
-    this.indexes.forget();
+    this.indexes.discard();
     this.usable = false;
     this.reload();
     this.usable = true;

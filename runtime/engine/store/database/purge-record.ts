@@ -70,7 +70,7 @@ export class PurgeRecord {
 
 /**
  * Call on a restored backup (CT18). Its agreement would admit rows of the round's era, while it still has the tombstones
- * that the others have forgotten. Without it, the node is rebuilt if the round has succeeded.
+ * that the others have purged. Without it, the node is rebuilt if the round has succeeded.
  */
 export function dropAgreement(db: Db): void {
   if (

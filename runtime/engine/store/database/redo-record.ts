@@ -103,12 +103,12 @@ function writeTable(
   const hasSpans = spans.length > 0;
   writer.varint(keyNames.length + (rowids === null ? 0 : withRowids) + (hasSpans ? withRanges : 0));
   writer.varint(clocks.length);
-  for (const { key, cell, rowid, forgets } of clocks) {
+  for (const { key, cell, rowid, discards } of clocks) {
     for (let i = 0; i < key.length; i++) writeValue(writer, key[i] as Value);
     writeValue(writer, cell);
     if (rowids === null) continue;
     writer.varint(rowid);
-    writer.varint(forgets);
+    writer.varint(discards);
   }
   if (!hasSpans) return;
   writer.varint(spans.length);
@@ -152,7 +152,7 @@ function readTable(r: Reader): TableRedo {
     for (let i = 0; i < keyColumns; i++) key.push(readValue(r));
     const cell = readValue(r) as ClockCell;
     const rowid = hasRowids ? r.varint() : 0;
-    clocks.push({ key, cell, rowid, forgets: hasRowids ? r.varint() : 0 });
+    clocks.push({ key, cell, rowid, discards: hasRowids ? r.varint() : 0 });
   }
   const spans = (told & withRanges) === 0 ? [] : readRanges(r);
   return { n, a, b, rows, dead, keyColumns, clocks, spans };

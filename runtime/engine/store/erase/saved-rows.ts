@@ -112,7 +112,7 @@ function cellCount(changes: readonly RowChange[]): number {
 }
 
 /** A former table takes the writes of nodes that lacked the change. There are none once every member has it, and has sent its own. */
-export function forgetFormerTables(engine: Engine, steps: readonly SchemaStep[]): void {
+export function discardFormerTables(engine: Engine, steps: readonly SchemaStep[]): void {
   const { collection, purged } = engine.purges;
   const mayBeLate = collection.hasAbsentees === true || collection.hasRetired === true;
   if (mayBeLate || !isTable(engine.db, "patina_former")) return;
@@ -121,7 +121,7 @@ export function forgetFormerTables(engine: Engine, steps: readonly SchemaStep[])
     return !purged.stable.has(actor as ActorId, Number(version));
   };
   const open = steps.filter(isOpen);
-  engine.inTransaction(() => FormerTable.forgetBut(engine, new Set(open.map(({ id }) => id))));
+  engine.inTransaction(() => FormerTable.discardBut(engine, new Set(open.map(({ id }) => id))));
 }
 
 /** @returns the schema changes for which rows are still saved, each with the time at which they are removed */

@@ -57,7 +57,7 @@ export class AsideWrites {
 
   /** Call after a schema change. */
   adopt(): void {
-    this.#references.forget();
+    this.#references.discard();
   }
 
   /** Whether any row stood aside when the transaction began. If not, none can be moved aside during it. */

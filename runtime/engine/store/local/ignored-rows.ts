@@ -75,11 +75,11 @@ export class IgnoredRows {
         this.#db.exec(`DROP TRIGGER temp.${nameOf(plan, what)}`);
       }
     }
-    this.forget();
+    this.discard();
   }
 
   /** Resets the state, as needed after the statement was rolled back. */
-  forget(): void {
+  discard(): void {
     this.#rows.clear();
     this.size = 0;
     this.rounds = 0;

@@ -64,11 +64,11 @@ export class InsertBatch {
    * between.
    */
   begin(): void {
-    if (this.#known !== this.#transactions.begun - 1) this.forget();
+    if (this.#known !== this.#transactions.begun - 1) this.discard();
   }
 
   /** Discards the deferred rows and the last statement. */
-  forget(): void {
+  discard(): void {
     this.#insert = null;
     this.#rows = none;
   }
@@ -106,7 +106,7 @@ export class InsertBatch {
   /** Inserts the deferred rows, as if each had been inserted on its own. @throws SQLite's error for them */
   settle(): void {
     this.#runAll(1);
-    this.forget();
+    this.discard();
   }
 
   /** Like `settle`, when no statement follows. */

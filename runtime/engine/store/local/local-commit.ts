@@ -311,8 +311,8 @@ class LocalCommit {
     // A clock stored by key stays there, since it would override one stored by rowid.
     const isByRowid = alive && (rowidBefore !== 0 || isNew);
     const at = isByRowid ? rowid : 0;
-    const forgets = rowidBefore === at ? 0 : rowidBefore;
-    engine.placeClock(plan, key, rowKey, cell, at, forgets, born);
+    const discards = rowidBefore === at ? 0 : rowidBefore;
+    engine.placeClock(plan, key, rowKey, cell, at, discards, born);
   }
 
   row(plan: TablePlan, pending: RowChange, cell: ClockCell | null): void {

@@ -423,7 +423,7 @@ export class OpenTransaction implements LocalTransaction {
    * @returns the error to throw
    */
   #failed(prepared: Prepared, mark: number, error: Error): Error {
-    this.#session.asides.left.forget();
+    this.#session.asides.left.discard();
     if (!this.#db.inTransaction || endsTransaction(prepared.kind, error)) return this.#doom(error);
     if (this.#wrapped) {
       this.#db.exec("ROLLBACK TO patina_statement; RELEASE patina_statement");
@@ -438,7 +438,7 @@ export class OpenTransaction implements LocalTransaction {
   /** Marks the transaction as failed: it is rolled back, and no more statements run. */
   #doom(error: Error): Error {
     this.#doomedBy ??= error;
-    this.#batch.forget();
+    this.#batch.discard();
     return error;
   }
 

@@ -60,7 +60,7 @@ export class LocalWriter {
       return outcome;
     } catch (error) {
       engine.freed.length = freed;
-      this.#forget();
+      this.#discard();
       if (inMemory) engine.rollback();
       else engine.rollbackRows();
       return this.#failed(error);
@@ -105,7 +105,7 @@ export class LocalWriter {
   endRehearsal(): void {
     if (this.#freedBefore === null) return;
     this.#engine.freed.length = this.#freedBefore;
-    this.#forget();
+    this.#discard();
     this.#engine.rollbackRows();
     this.#freedBefore = null;
     this.#stopDeferring();
@@ -154,7 +154,7 @@ export class LocalWriter {
       engine.sequences.positions.committed();
     } catch (error) {
       engine.freed.length = freed;
-      this.#forget();
+      this.#discard();
       if (begun) engine.rollback();
       this.#stopDeferring();
       const failed = this.#outcomeOf(error);
@@ -205,7 +205,7 @@ export class LocalWriter {
       return outcome;
     } catch (error) {
       engine.freed.length = freed;
-      this.#forget();
+      this.#discard();
       // SQLite has rolled back the whole group, as it does when a disk fails.
       if (!engine.db.inTransaction) throw error;
       engine.undoMember(inMemory);
@@ -232,7 +232,7 @@ export class LocalWriter {
     this.#engine.numbers.save();
   }
 
-  #forget(): void {
+  #discard(): void {
     this.#capture.on = false;
     this.#capture.fail();
     this.#engine.keys.failed();

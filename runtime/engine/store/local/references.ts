@@ -42,7 +42,7 @@ export class References {
   }
 
   /** Call after a schema change. */
-  forget(): void {
+  discard(): void {
     this.#rows = null;
     this.#found.clear();
   }

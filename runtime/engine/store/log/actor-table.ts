@@ -41,8 +41,8 @@ export class ActorLog extends HeldVersions {
     this.changed = true;
   }
 
-  /** Forgets all versions of this actor. */
-  forget(): void {
+  /** Discards all versions of this actor. */
+  discard(): void {
     this.held.clear();
     for (const version of this.partials.keys()) this.dropPartial(version);
     this.changed = true;

@@ -31,8 +31,8 @@ export class FormerActors {
       this.add(actor, headOf(actor));
   }
 
-  /** Forgets those that were another node's. */
-  forgetClosed(): void {
+  /** Discards those that were another node's. */
+  discardClosed(): void {
     this.#statements.get("DELETE FROM patina_former_actor WHERE head IS NOT NULL").run();
   }
 }

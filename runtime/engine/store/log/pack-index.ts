@@ -146,7 +146,7 @@ export class PackIndex {
   }
 
   /** Evicts the head of a pack that has changed. */
-  forget({ first }: PackEntry): void {
+  discard({ first }: PackEntry): void {
     const at = this.#indexAfter(first) - 1;
     if (this.#heads[at]?.first !== first) return;
     const [gone] = this.#heads.splice(at, 1);

@@ -65,7 +65,7 @@ export class PackedLog {
   /** Reloads the queue from the file. @param packed the value stored in `patina_state`. */
   load(packed: number): void {
     this.#packed = packed;
-    this.#forgetHeads();
+    this.#discardHeads();
     this.#waiting.length = 0;
     this.#content.reset();
     const rows = this.#statements
@@ -188,7 +188,7 @@ export class PackedLog {
     return this.#heads.findOrRead(id, () => this.#rowAt(id), nameOfPack);
   }
 
-  #forgetHeads(): void {
+  #discardHeads(): void {
     this.#heads.clear();
     this.#unpacked = null;
   }
@@ -260,7 +260,7 @@ export class PackedLog {
   }
 
   /** Removes deleted log rows from the queue. */
-  forget(ids: ReadonlySet<number>): void {
+  discard(ids: ReadonlySet<number>): void {
     const waiting = this.#waiting;
     const content = this.#content.finish();
     this.#content.reset();
@@ -295,7 +295,7 @@ export class PackedLog {
   /** @param maxWaste the fraction of the content that may belong to other versions than those kept */
   #rewrite(pack: PackEntry, kept: readonly PackedVersion[], maxWaste: number): void {
     const { first, contentSize } = pack;
-    this.#heads.forget(pack);
+    this.#heads.discard(pack);
     const head = kept[0];
     if (head === undefined) {
       this.#statements.get("DELETE FROM patina_pack WHERE id = ?").run(first);

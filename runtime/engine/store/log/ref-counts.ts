@@ -151,7 +151,7 @@ export class RefCounts {
   }
 
   /** Stops counting these log rows, which were deleted. */
-  forget(ids: readonly number[]): void {
+  discard(ids: readonly number[]): void {
     for (let from = 0; from < ids.length; ) {
       const block = Math.floor((ids[from] as number) / idsPerBlock);
       const codes = this.#read(block);

@@ -127,7 +127,7 @@ export class StampLog {
   }
 
   #delete(head: PackEntry): void {
-    this.#heads.forget(head);
+    this.#heads.discard(head);
     this.#statements.get("DELETE FROM patina_stripped WHERE id = ?").run(head.first);
   }
 

@@ -315,9 +315,9 @@ export class VersionLog {
     const packed = this.#packs.remove(whole);
     const inPacks = new Set(packed.map(({ id }) => id));
     const rows = whole.filter((id) => !inPacks.has(id)).flatMap((id) => this.#removeRow(id) ?? []);
-    this.#packs.forget(new Set(dead));
-    this.#live.forget(dead);
-    this.#forgetRuns([...packed, ...rows]);
+    this.#packs.discard(new Set(dead));
+    this.#live.discard(dead);
+    this.#discardRuns([...packed, ...rows]);
     return dead.length;
   }
 
@@ -338,7 +338,7 @@ export class VersionLog {
       for (const { id } of taken) this.#removeRow(id);
       if (taken.some(({ count }) => count > 1)) mark("purge: chunks stripped");
       // A row still waiting to be packed would otherwise be packed with its content.
-      this.#packs.forget(new Set(taken.map(({ id }) => id)));
+      this.#packs.discard(new Set(taken.map(({ id }) => id)));
       this.#keepStamps(taken);
       const first = after + 1;
       after = (rows.at(-1) as StrippedRow).id;
@@ -370,9 +370,9 @@ export class VersionLog {
   #keepStamps(versions: readonly StrippedVersion[]): void {
     this.#live.fold();
     const dead = new Set(this.#live.deadAmong(versions.map(({ id }) => id)));
-    this.#live.forget([...dead]);
+    this.#live.discard([...dead]);
     this.#stamps.add(versions.filter(({ id }) => !dead.has(id)));
-    this.#forgetRuns(versions);
+    this.#discardRuns(versions);
   }
 
   #removeChunks(id: number, count: number): void {
@@ -394,7 +394,7 @@ export class VersionLog {
   }
 
   /** Deletes the runs that are empty now that these versions are gone. */
-  #forgetRuns(gone: readonly { readonly actor: number; readonly version: number }[]): void {
+  #discardRuns(gone: readonly { readonly actor: number; readonly version: number }[]): void {
     const runOf = this.#statements
       .get(
         "SELECT version, id, count FROM patina_run WHERE actor = ? AND version <= ? ORDER BY version DESC LIMIT 1",

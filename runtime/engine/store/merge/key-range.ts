@@ -213,7 +213,7 @@ export function readRows(
   let bytes = 0;
   for (const rows of new KeyRange(engine, plan, from, to).batches(true)) {
     for (const row of rows) {
-      const slots = slotsOf(row).filter((slot) => !engine.purges.purged.isForgettable(slot));
+      const slots = slotsOf(row).filter((slot) => !engine.purges.purged.isPurgeable(slot));
       if (slots.length === 0) continue;
       const state = exportRow(plan.rules, row, slots);
       bytes += state.key.length + state.cells.length + rowOverheadBytes;

@@ -164,7 +164,7 @@ class Receiving {
     const partial = this.#buffer(log, chunk);
     if (partial === null || partial.have.count < count) return;
     const whole = this.#assemble(log, partial);
-    this.#forgetPartial(log, partial);
+    this.#discardPartial(log, partial);
     this.#complete(log, whole);
   }
 
@@ -210,13 +210,13 @@ class Receiving {
     );
   }
 
-  #forgetPartial(log: ActorLog, partial: PartialVersion): void {
+  #discardPartial(log: ActorLog, partial: PartialVersion): void {
     log.dropPartial(partial.version);
     this.#touched?.delete(partial);
   }
 
   #dropPart(log: ActorLog, partial: PartialVersion): void {
-    this.#forgetPartial(log, partial);
+    this.#discardPartial(log, partial);
     deleteParts(this.#engine, log, partial.version, partial.count);
   }
 

@@ -305,7 +305,7 @@ export class RowBatch {
     return this.plan.isDense(first, last, count, this.#engine.thresholds);
   }
 
-  /** Writes the rows that changed, and their clocks. Then forgets all rows. */
+  /** Writes the rows that changed, and their clocks. Then discards all rows. */
   flush(retries: Retries | null = null): void {
     const { plan } = this;
     const dense = this.#isDense();
@@ -361,8 +361,8 @@ export class RowBatch {
       const { rowKey, key, rowid, clockBefore, bornAs } = held;
       // A clock stored by key stays there, since it would override one stored by rowid.
       const at = !held.alive ? 0 : clockBefore === null ? bornAs : rowid;
-      const forgets = rowid === at ? 0 : rowid;
-      this.#engine.placeClock(plan, key, rowKey, this.#cellOf(held), at, forgets, bornAs !== 0);
+      const discards = rowid === at ? 0 : rowid;
+      this.#engine.placeClock(plan, key, rowKey, this.#cellOf(held), at, discards, bornAs !== 0);
     }
     this.#engine.waiting.placeBorn(plan);
     this.#engine.waiting.flush();

@@ -41,9 +41,9 @@ export class EngineTables implements TableView {
     return readClocks(statements, plan, rowKeys, keys, rowids).map((clock, i) => {
       const slot = clock === null ? null : findSlot(plan, clock, generations[i]?.inserter, origins);
       if (slot === null) return 0;
-      const isForgotten =
+      const isPurged =
         slot.deletedBy > 0 && purges.any && purges.isStable(origins.get(slot.deletedBy));
-      return isForgotten ? 0 : slot.causalLength;
+      return isPurged ? 0 : slot.causalLength;
     });
   }
 

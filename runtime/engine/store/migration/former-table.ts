@@ -123,7 +123,7 @@ export class FormerTable {
   }
 
   /** Deletes the saved former tables of all schema changes except these. */
-  static forgetBut({ db }: Engine, changes: ReadonlySet<string>): void {
+  static discardBut({ db }: Engine, changes: ReadonlySet<string>): void {
     if (!isTable(db, "patina_former")) return;
     const all = db.prepare("SELECT n, change FROM patina_former").all() as {
       readonly n: number;

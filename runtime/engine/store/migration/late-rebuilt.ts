@@ -33,7 +33,7 @@ export function carryLateRows(
   let left = entries;
   former?.foldNow();
   engine.inTransaction(() => {
-    forgetThoseOfSource(engine);
+    discardThoseOfSource(engine);
     if (former === null) return;
     FormerTable.carry(former, engine);
     const late = new RebuiltLateRows(engine, former, wallMs, schema);
@@ -44,8 +44,8 @@ export function carryLateRows(
 }
 
 /** The snapshot's source goes on copying its late rows and those that are sent to it. Two nodes would each miss some. */
-function forgetThoseOfSource(engine: Engine): void {
-  FormerTable.forgetBut(engine, new Set());
+function discardThoseOfSource(engine: Engine): void {
+  FormerTable.discardBut(engine, new Set());
   const saved = new UndoRecords(engine).lateParts().map(({ savedIn }) => savedIn);
   for (const table of ["patina_late", ...saved]) engine.db.exec(`DROP TABLE IF EXISTS ${table}`);
 }

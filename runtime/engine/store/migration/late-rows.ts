@@ -298,11 +298,11 @@ export class LateRows {
   }
 
   /** Frees the former tables that are too old to accept late writes. */
-  forgetOld(wallMs: number, steps: () => readonly SchemaStep[]): void {
+  discardOld(wallMs: number, steps: () => readonly SchemaStep[]): void {
     const engine = this.#engine;
     if (!isTable(engine.db, "patina_former")) return;
     const young = steps().filter(({ atMs }) => wallMs - atMs <= undoKeptMs);
-    engine.inTransaction(() => FormerTable.forgetBut(engine, new Set(young.map(({ id }) => id))));
+    engine.inTransaction(() => FormerTable.discardBut(engine, new Set(young.map(({ id }) => id))));
   }
 }
 

@@ -39,7 +39,7 @@ export class OwnVersions {
   /** Begins a transaction around several changes and local transactions. @returns the function that ends it */
   enclose(): (commits: boolean) => void {
     const engine = this.#engine;
-    const [forget, freed, isUnfinished] = [
+    const [discard, freed, isUnfinished] = [
       this.#cluster.mark(),
       [...engine.freed],
       this.#isUnfinished,
@@ -51,7 +51,7 @@ export class OwnVersions {
       if (commits) this.#tables.renewView();
       engine.endEnclosing(commits);
       if (commits) return;
-      forget();
+      discard();
       engine.freed = freed;
       this.#isUnfinished = isUnfinished;
       this.#tables.afterRollback();

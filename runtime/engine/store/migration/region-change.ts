@@ -39,7 +39,7 @@ export function enterRegion(engine: Engine, tables: TableChanges, name: string):
   const emptied = {
     tables: new Set(regional.map(({ schema }) => schema.name)),
     done: () => {
-      forgetVersions(engine);
+      discardVersions(engine);
       begin(engine, name);
       for (const { schema } of regional) engine.changes.addTable(schema.name);
     },
@@ -65,8 +65,8 @@ function storedSources({ db }: Engine): readonly SchemaSource[] {
   });
 }
 
-/** Forgets the region's versions. Everything must be folded, and no row may refer to them any more. */
-function forgetVersions(engine: Engine): void {
+/** Discards the region's versions. Everything must be folded, and no row may refer to them any more. */
+function discardVersions(engine: Engine): void {
   const { actors, db, live, log, origins, region } = engine;
   const waiting = db.prepare("SELECT id FROM patina_quarantine").pluck().all() as number[];
   for (const id of waiting) {
@@ -83,7 +83,7 @@ function forgetVersions(engine: Engine): void {
   for (const actor of actors.logs) {
     if (!region.has(actor.actor)) continue;
     db.prepare("DELETE FROM patina_part WHERE actor = ?").run(actor.n);
-    actor.forget();
+    actor.discard();
   }
   engine.fold();
 }

@@ -103,7 +103,7 @@ export class RemadeTables {
   }
 
   /**
-   * Whether `finish` has work to do. A region's versions must be forgotten even if their tables were already dropped.
+   * Whether `finish` has work to do. A region's versions must be discarded even if their tables were already dropped.
    */
   get any(): boolean {
     return this.#tables.length > 0 || this.#emptied !== null;

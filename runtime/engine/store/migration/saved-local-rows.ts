@@ -67,7 +67,7 @@ export function followLocalRows(
 }
 
 /** Drops the objects that belong to a saved copy, but not the copy itself. */
-export function forgetLocalRows(db: Db, copy: string): void {
+export function discardLocalRows(db: Db, copy: string): void {
   dropTriggers(db, copy);
   db.exec(`DROP INDEX IF EXISTS ${copy}_pin; DROP TABLE IF EXISTS ${counterOf(copy)}`);
 }

@@ -17,7 +17,7 @@ import {
   type MadeUp,
   shrunkLocalTables,
 } from "./local-tables.ts";
-import { followLocalRows, forgetLocalRows } from "./saved-local-rows.ts";
+import { followLocalRows, discardLocalRows } from "./saved-local-rows.ts";
 import { fillRestored } from "./copy-rows.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Declared } from "../../../../core/schema/schema-rows.ts";
@@ -41,7 +41,7 @@ import {
   readRows,
 } from "./copy-writer.ts";
 import {
-  forgetDeleted,
+  discardDeleted,
   headsOf,
   generationColumn,
   generationsThatHad,
@@ -187,7 +187,7 @@ export class UndoRecords {
     had: (tables: readonly string[]) => Had,
     isShared = false,
   ): void {
-    this.forget(id);
+    this.discard(id);
     this.note(id);
     const changed = changedParts(before, next);
     const lost = lostBy(changed.before, changed.after);
@@ -420,11 +420,11 @@ export class UndoRecords {
   }
 
   /** Frees the undo data of a change. */
-  forget(id: string): void {
+  discard(id: string): void {
     const record = this.find(id);
     if (record === undefined) return;
     const local = (record.local ?? []).map((_, i) => `local_${i}`);
-    for (const part of local) forgetLocalRows(this.#db, this.#copyOf(id, part));
+    for (const part of local) discardLocalRows(this.#db, this.#copyOf(id, part));
     const parts = ["converted", ...record.lost.keys(), ...local];
     for (const { savedIn } of this.lateParts([record])) this.#db.exec(`DROP TABLE ${savedIn}`);
     for (const part of parts) this.#db.exec(`DROP TABLE IF EXISTS ${this.#copyOf(id, part)}`);
@@ -432,7 +432,7 @@ export class UndoRecords {
   }
 
   /** Empties the copies of regional tables, which mean nothing in the node's new region. */
-  forgetRegion(): void {
+  discardRegion(): void {
     for (const { regional, savedIn } of this.lateParts())
       if (regional) this.#db.exec(`DROP TABLE ${savedIn}`);
     for (const record of this.withLostRows()) {
@@ -447,8 +447,8 @@ export class UndoRecords {
   }
 
   /** Frees the saved values of rows that were deleted since. Call before their tombstones may be purged. */
-  forgetDeleted(): void {
-    for (const saved of this.savedColumns()) forgetDeleted(this.#engine, saved);
+  discardDeleted(): void {
+    for (const saved of this.savedColumns()) discardDeleted(this.#engine, saved);
   }
 
   /** Call before these tables are dropped; opens its own transaction. @param tables their ids */

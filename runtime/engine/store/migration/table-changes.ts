@@ -157,7 +157,7 @@ export class TableChanges {
   afterRollback(): void {
     // A rollback to a savepoint leaves the earlier changes of the enclosing transaction.
     this.#isViewStale &&= this.#engine.isEnclosed;
-    this.#engine.indexes.forget();
+    this.#engine.indexes.discard();
     this.#capture.dropTriggers();
     this.reload();
   }

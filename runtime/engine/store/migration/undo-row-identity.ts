@@ -107,7 +107,7 @@ export function resetCausalLengths(
 }
 
 /** Call before tombstones may be purged: afterwards a new row can have the causal length of the deleted one. */
-export function forgetDeleted({ db }: Engine, { copy, keys, plan }: Saved): void {
+export function discardDeleted({ db }: Engine, { copy, keys, plan }: Saved): void {
   if (plan.dead === 0) return;
   const isSameKey = plan.rules.keyColumns
     .map(({ name }, i) => `here.${quoteName(name)} = ${copy}.${quoteName(keys[i] as string)}`)

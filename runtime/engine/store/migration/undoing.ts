@@ -23,7 +23,7 @@ interface Parts {
   readonly choice: UndoChoice;
   readonly own: OwnVersions;
   readonly schemaWriter: SchemaWriter;
-  readonly late: Pick<LateRows, "forgetOld">;
+  readonly late: Pick<LateRows, "discardOld">;
 }
 
 export class Undoing {
@@ -35,7 +35,7 @@ export class Undoing {
   readonly #choice: UndoChoice;
   readonly #own: OwnVersions;
   readonly #schemaWriter: SchemaWriter;
-  readonly #late: Pick<LateRows, "forgetOld">;
+  readonly #late: Pick<LateRows, "discardOld">;
 
   constructor(parts: Parts) {
     this.#store = parts.store;
@@ -65,7 +65,7 @@ export class Undoing {
       schema === null
         ? this.#schemaWriter.restoreRegion(wallMs, found)
         : this.#schemaWriter.change(wallMs, schema, { mayDrop: () => true, undoes: change });
-    if (this.#isUsedUp(stepsIn(this.#cluster.rows()), record)) this.#forget(record.id);
+    if (this.#isUsedUp(stepsIn(this.#cluster.rows()), record)) this.#discard(record.id);
     return outcome;
   }
 
@@ -109,18 +109,18 @@ export class Undoing {
 
   /** Call inside the transaction that allows tombstones to be purged. */
   beforePurging(): void {
-    this.#undo.forgetDeleted();
+    this.#undo.discardDeleted();
   }
 
   /** Call when the node moves to another region. */
-  forgetRegion(): void {
+  discardRegion(): void {
     if (this.#undo.withLostRows().length + this.#undo.lateParts().length === 0) return;
-    this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.forgetRegion()));
+    this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.discardRegion()));
   }
 
   /** Frees the data of changes that can no longer be undone. */
-  forgetOldUndo(wallMs: number): void {
-    this.#store.guard(() => this.#late.forgetOld(wallMs, () => stepsIn(this.#cluster.rows())));
+  discardOldUndo(wallMs: number): void {
+    this.#store.guard(() => this.#late.discardOld(wallMs, () => stepsIn(this.#cluster.rows())));
     const ids = this.#undo.ids();
     if (ids.length === 0) return;
     const steps = stepsIn(this.#cluster.rows());
@@ -129,11 +129,11 @@ export class Undoing {
     for (const id of ids) {
       const isOld = wallMs - (madeAtMs.get(id) ?? -Infinity) > undoKeptMs;
       const record = undone.has(id) ? this.#undo.find(id) : undefined;
-      if (isOld || (record !== undefined && this.#isUsedUp(steps, record))) this.#forget(id);
+      if (isOld || (record !== undefined && this.#isUsedUp(steps, record))) this.#discard(id);
     }
   }
 
-  #forget(id: string): void {
-    this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.forget(id)));
+  #discard(id: string): void {
+    this.#store.guard(() => this.#engine.inTransaction(() => this.#undo.discard(id)));
   }
 }

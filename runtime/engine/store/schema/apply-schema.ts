@@ -422,7 +422,7 @@ class Applying {
       if (object !== undefined && object.kind === kind && object.sql === stored.sql) continue;
       const word = kind === "virtual" ? "TABLE" : kind.toUpperCase();
       this.#run(`DROP ${word} IF EXISTS ${quoteName(stored.name)}`);
-      if (kind === "virtual") this.#search.forget(stored.name);
+      if (kind === "virtual") this.#search.discard(stored.name);
       if (kind === "trigger") this.#run(`DROP TRIGGER IF EXISTS ${quoteName(halfOf(stored.name))}`);
       this.#engine.db.prepare("DELETE FROM patina_object WHERE n = ?").run(stored.n);
       this.#changed = true;

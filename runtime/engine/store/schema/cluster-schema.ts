@@ -88,7 +88,7 @@ export class ClusterSchema {
     return this.#engine.plans.has(schemaTable) && this.#digest !== this.#applied;
   }
 
-  /** @returns a function that forgets what has been applied since, after a rollback */
+  /** @returns a function that discards what has been applied since, after a rollback */
   mark(): () => void {
     const state = [this.#applied, this.left, this.unlike] as const;
     return () => void ([this.#applied, this.left, this.unlike] = state);

@@ -155,7 +155,7 @@ export function dropReaders(
   const search = new SearchTables(db, stored);
   const names = new Set(tables.map(foldCase));
   const ways = new Set(taken.map(foldCase));
-  const forget = db.prepare("DELETE FROM patina_object WHERE name = ?");
+  const discard = db.prepare("DELETE FROM patina_object WHERE name = ?");
   for (const { kind, name, local, tokens } of stored) {
     const isInTheWay = ways.has(foldCase(name));
     const reads =
@@ -165,9 +165,9 @@ export function dropReaders(
     const isIndex = kind === "index" && isInTheWay;
     if (kind !== "view" && kind !== "trigger" && !isVirtual && !isIndex) continue;
     db.exec(`DROP ${isVirtual ? "TABLE" : kind.toUpperCase()} IF EXISTS ${quoteName(name)}`);
-    if (isVirtual) search.forget(name);
+    if (isVirtual) search.discard(name);
     if (kind === "trigger") db.exec(`DROP TRIGGER IF EXISTS ${quoteName(halfOf(name))}`);
-    forget.run(name);
+    discard.run(name);
   }
   db.exec("DROP VIEW IF EXISTS patina_conflicts");
 }

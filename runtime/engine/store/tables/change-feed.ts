@@ -123,8 +123,8 @@ export class ChangeFeed {
 
   /** Local tables have no clocks, so triggers report their changes. Call again after each schema change. */
   watchLocalTables(): void {
-    this.#exact.forget();
-    this.#formerRows.forget();
+    this.#exact.discard();
+    this.#formerRows.discard();
     if (this.#enclosed === null) this.#exact.clear();
     const local = "SELECT name FROM patina_object WHERE kind = 'table' AND local = 1";
     const tables = this.#db.prepare(local).pluck().all() as string[];
@@ -266,7 +266,7 @@ export class ChangeFeed {
     this.#exact.beginMember();
   }
 
-  /** Forgets the member's changes of local tables. Call only if it was rolled back before it changed any clock. */
+  /** Discards the member's changes of local tables. Call only if it was rolled back before it changed any clock. */
   undoMember(): void {
     this.#exact.undoMember();
     this.#localRows.splice(this.#localRowsBefore);

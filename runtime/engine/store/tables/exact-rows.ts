@@ -40,7 +40,7 @@ export class ExactRows {
   }
 
   /** Drops the cached lookups, because the tables may have changed. */
-  forget(): void {
+  discard(): void {
     this.#lookups.clear();
   }
 
@@ -57,7 +57,7 @@ export class ExactRows {
     for (const [table, rows] of this.#rows) this.#sizesBefore.set(table, rows.size);
   }
 
-  /** Forgets the rows that only the member changed. */
+  /** Discards the rows that only the member changed. */
   undoMember(): void {
     for (const [table, rows] of this.#rows) {
       for (const text of rows.keys().drop(this.#sizesBefore.get(table) ?? 0)) rows.delete(text);

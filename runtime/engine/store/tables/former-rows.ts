@@ -23,7 +23,7 @@ export class FormerRows {
   }
 
   /** Drops the connection, because the tables may have changed. */
-  forget(): void {
+  discard(): void {
     this.#before?.close();
     this.#before = null;
     this.#lookups.clear();

@@ -24,7 +24,7 @@ export class IndexKeeping {
   }
 
   /** Call when the transaction is rolled back. */
-  forget(): void {
+  discard(): void {
     this.#dropped.clear();
   }
 

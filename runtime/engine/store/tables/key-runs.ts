@@ -96,7 +96,7 @@ export class KeyRuns {
   }
 
   /** Drops all runs, because the tables may have changed. */
-  forget(): void {
+  discard(): void {
     this.#runs.clear();
     this.#uncommitted.clear();
   }
@@ -104,7 +104,7 @@ export class KeyRuns {
   /** Reseeds when the file continues under a new identity: the file it was copied from may still be in use. */
   renew(seed: string): void {
     this.#seed = seed;
-    this.forget();
+    this.discard();
   }
 
   /** Finds free keys. Call inside a transaction, before each statement that may need keys for the table. */

@@ -78,7 +78,7 @@ export class SearchTables {
   /**
    * Drops the generated triggers of a dropped virtual table. They would now fail, and every other trigger with them.
    */
-  forget(name: string): void {
+  discard(name: string): void {
     for (const event of ["insert", "delete", "update"]) {
       this.#db.exec(`DROP TRIGGER IF EXISTS ${quoteName(`${keeperPrefix}${event}_${name}`)}`);
     }

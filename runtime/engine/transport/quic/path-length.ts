@@ -64,7 +64,7 @@ export class PathLength {
 
   probeArrived(): void {
     this.packetBytes = this.#agreed;
-    this.#forgetLosses();
+    this.#discardLosses();
   }
 
   heard(): void {
@@ -80,7 +80,7 @@ export class PathLength {
   shrink(): boolean {
     if (this.packetBytes === minInitialBytes) return false;
     this.packetBytes = minInitialBytes;
-    this.#forgetLosses();
+    this.#discardLosses();
     return true;
   }
 
@@ -92,7 +92,7 @@ export class PathLength {
     const bytes = lostBytes - this.#before.lostBytes;
     const isHeavy = bytes > suspiciousShare * (sentBytes - this.#before.sentBytes);
     if (!isHeavy || nowMs - this.#lastLossMs > stalledMs / 2) {
-      this.#forgetLosses();
+      this.#discardLosses();
       return false;
     }
     this.#losingSinceMs ??= nowMs;
@@ -101,7 +101,7 @@ export class PathLength {
     return isSuspicious;
   }
 
-  #forgetLosses(): void {
+  #discardLosses(): void {
     this.#before = this.#last;
     this.#losingSinceMs = null;
     this.isBlocked = false;

@@ -23,7 +23,7 @@ const waitMs = 50;
 const confirmMs = 3000;
 const rememberedMs = 600_000;
 /** A shorter cache time if no probe was answered: the peer may not have been running. */
-const forgottenMs = 30_000;
+const expiryMs = 30_000;
 const maxRemembered = 4096;
 /** The limit on answers per second, across all senders. */
 const maxAnswersPerSecond = 500;
@@ -96,7 +96,7 @@ export class PathProbes {
     const finish = (bytes: number): void => {
       clearTimeout(timer);
       this.#open.delete(key);
-      this.learn(ip, bytes, nowMs, bytes === base ? forgottenMs : rememberedMs);
+      this.learn(ip, bytes, nowMs, bytes === base ? expiryMs : rememberedMs);
       done(bytes);
     };
     const measurement: Measurement = { target: ip, largest, found: base, done: finish };

@@ -45,7 +45,7 @@ export class Reading {
   }
 
   /** Removes a pipe that has ended. */
-  forget(pipe: ReadingPipe): void {
+  discard(pipe: ReadingPipe): void {
     this.#waiting.delete(pipe);
     this.#paused.delete(pipe);
   }

@@ -198,7 +198,7 @@ export class TcpPipe implements Pipe, ReadingPipe {
   #end(): void {
     this.over = true;
     this.#backlog.clear();
-    this.#reading.forget(this);
+    this.#reading.discard(this);
     this.#owner.over(this);
   }
 

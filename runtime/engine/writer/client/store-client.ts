@@ -18,7 +18,7 @@ import {
 } from "../messages.ts";
 import { afterBug, changes, type Job, JobQueue, type Lane, mayRepeat } from "./job-queue.ts";
 import { classOfCode } from "../../../base/sqlite/error-class.ts";
-import { beginProgress, forgetMerging, readMerging } from "../progress.ts";
+import { beginProgress, discardMerging, readMerging } from "../progress.ts";
 import { maxExits } from "../../store/database/isolation.ts";
 import type { History } from "../../../../core/lineage/greeting.ts";
 import type { Claim } from "../../../../core/sequence/claims.ts";
@@ -221,7 +221,7 @@ export class StoreClient {
   restart(why: string): void {
     this.#options.log("warn", "the writer process is being restarted", { why });
     this.#kill();
-    forgetMerging(this.#progressPath);
+    discardMerging(this.#progressPath);
   }
 
   #add(lane: Lane, command: StoreCommand, done: (answer: StoreAnswer) => void): void {

@@ -13,7 +13,7 @@ import { areCurrentRows } from "../../store/erase/current-rows.ts";
 import type { Erasing } from "../../store/erase/free-space.ts";
 import {
   eraseSavedRows,
-  forgetFormerTables,
+  discardFormerTables,
   keptForChanges,
 } from "../../store/erase/saved-rows.ts";
 import { awaitTemporaryFiles, keptCopies, removeOldCopies } from "../../store/erase/side-files.ts";
@@ -98,11 +98,11 @@ export class FileErasure {
     if (isTable(db, "patina_erased") && db.prepare(isErased).get(store.actor, era)) return;
     this.askedEra = era;
     yield* this.#outcomes.eraseRows((answer) => areCurrentRows(engine, answer));
-    store.schemaChanges.undoing.forgetOldUndo(0);
+    store.schemaChanges.undoing.discardOldUndo(0);
     yield* eraseSavedRows(engine, this.#changes());
     yield* followRecreatedRows(engine, this.#changes());
     if (store.schemaChanges.late.waiting().length === 0)
-      forgetFormerTables(engine, this.#changes());
+      discardFormerTables(engine, this.#changes());
     yield* eraseVirtualTables(engine);
     // Only another program's ANALYZE takes samples of the indexes.
     if (isTable(db, "sqlite_stat4")) db.exec("DELETE FROM sqlite_stat4");

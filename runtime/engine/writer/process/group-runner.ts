@@ -130,7 +130,7 @@ export class GroupRunner {
     if (this.#migration === null) return;
     this.#migration.end(false);
     this.#migration = null;
-    this.#functions?.forgetSchema();
+    this.#functions?.discardSchema();
   }
 
   /** Frees what is kept for open transactions. They send it again if they go on. */
@@ -169,7 +169,7 @@ export class GroupRunner {
     return answer;
   }
 
-  /** A client may keep a sequence's value from a transaction that has not committed, so a crash must not forget it. */
+  /** A client may keep a sequence's value from a transaction that has not committed, so a crash must not discard it. */
   #withPositionsSaved(
     wallMs: number,
     outcomes: readonly MemberOutcome[],

@@ -107,7 +107,7 @@ export class KeptAnswers {
    * @param mayExpire if false, answers are deleted only when there are too many
    * @returns whether there is more to delete
    */
-  forgetSome(wallMs: number, mayExpire = true): boolean {
+  discardSome(wallMs: number, mayExpire = true): boolean {
     const last = this.#last;
     const partMs = this.#keptMs / parts;
     // A clock that was set back also closes the age.
@@ -123,11 +123,11 @@ export class KeptAnswers {
     const isOld =
       mayExpire && later.some(({ since }) => since >= leastMs && since <= wallMs - this.#keptMs);
     if (later.length === 0 || (!isOld && this.size <= maxAnswers)) return false;
-    const forget = this.#db.prepare(
+    const discard = this.#db.prepare(
       "DELETE FROM patina_kept_answer WHERE id IN " +
         "(SELECT id FROM patina_kept_answer WHERE id >= ? AND id < ? LIMIT ?)",
     );
-    const { changes } = forget.run(...rangeOf(oldest), thresholds.expiredAnswers);
+    const { changes } = discard.run(...rangeOf(oldest), thresholds.expiredAnswers);
     oldest.answers = Math.max(0, oldest.answers - changes);
     if (changes === thresholds.expiredAnswers) return true;
     this.#db.prepare("DELETE FROM patina_kept_age WHERE age = ?").run(oldest.age);

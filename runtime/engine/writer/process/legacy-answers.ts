@@ -52,7 +52,7 @@ export class LegacyAnswers {
   }
 
   /** @returns whether more expired answers remain */
-  forgetSome(wallMs: number): boolean {
+  discardSome(wallMs: number): boolean {
     const { changes } = this.#db
       .prepare(
         "DELETE FROM patina_answer WHERE n IN " +

@@ -14,7 +14,7 @@ import { type LogMark, Retention } from "../../../../core/revoke/retention.ts";
 
 /** Interval of checkpoints, which make everything safe against power loss and drop content that is no longer needed. */
 const saveEveryMs = 15_000;
-const forgetEveryMs = 60_000;
+const expireEveryMs = 60_000;
 /** How often to check whether versions held back for canary tables are due. */
 const releaseEveryMs = 1000;
 /** How often to retry a schema change that ran out of disk space. */
@@ -30,7 +30,7 @@ const growthShare = 1 / 2;
 const purgeStepEveryMs = 25;
 const maxPurgeSteps = 40;
 
-export type Forgettable = "shared" | "regional";
+export type Purgeable = "shared" | "regional";
 
 /** The log is scrubbed in slices of this length, at most one a second. */
 const scrubSliceMs = 4;
@@ -64,7 +64,7 @@ export class Maintenance {
   #savedMs = machineMs();
   /** When the last slice of a purge ended; null if it left nothing to do. */
   #purgedMs: number | null = null;
-  #forgotMs = 0;
+  #expiredMs = 0;
   #releasedMs = 0;
   #finishedMs = -Infinity;
   /** Wall-clock time of the last finished scrub; 0 if none since startup. */
@@ -99,7 +99,7 @@ export class Maintenance {
   }
 
   /** Which tables have enough tombstones to be worth a purge round; null if none. */
-  get forgettable(): Forgettable | null {
+  get purgeable(): Purgeable | null {
     if (this.#hasManyDead(false)) return "shared";
     return this.#hasManyDead(true) ? "regional" : null;
   }
@@ -182,10 +182,10 @@ export class Maintenance {
       schemaChanges.own.finish(wallMs);
       this.#finishedMs = machineMs();
     }
-    if (nowMs - this.#forgotMs >= forgetEveryMs) {
-      if (this.#outcomes.forgetSome(wallMs, mayExpire)) return "now";
+    if (nowMs - this.#expiredMs >= expireEveryMs) {
+      if (this.#outcomes.discardSome(wallMs, mayExpire)) return "now";
       this.review(mayExpire ? wallMs : 0);
-      this.#forgotMs = nowMs;
+      this.#expiredMs = nowMs;
     }
     if ((wasWritten && this.#updateStatistics()) || isErasing) return "now";
     const free = this.#read("PRAGMA freelist_count");
@@ -202,7 +202,7 @@ export class Maintenance {
    * @param wallMs by the time 0 nothing is old, so only what is of no more use is freed
    */
   review(wallMs = 0): void {
-    this.#store.schemaChanges.undoing.forgetOldUndo(wallMs);
+    this.#store.schemaChanges.undoing.discardOldUndo(wallMs);
     if (this.files.review(wallMs)) this.#erasure.repeat();
   }
 

@@ -214,10 +214,10 @@ export class OutcomeTable {
     }
   }
 
-  /** Forgets some of the keys that are old, or too many. @returns whether there are more. */
-  forgetSome(wallMs: number, mayExpire = true): boolean {
-    const more = mayExpire && this.#first?.forgetSome(wallMs) === true;
-    return this.#kept.forgetSome(wallMs, mayExpire) || more;
+  /** Discards some of the keys that are old, or too many. @returns whether there are more. */
+  discardSome(wallMs: number, mayExpire = true): boolean {
+    const more = mayExpire && this.#first?.discardSome(wallMs) === true;
+    return this.#kept.discardSome(wallMs, mayExpire) || more;
   }
 }
 

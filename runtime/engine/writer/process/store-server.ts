@@ -344,7 +344,7 @@ export class StoreServer {
           type: "upkeep",
           whyHistoryStays: command.erasesHistory === true ? eraseHistoryOf(store) : undefined,
           more: maintenance.run(Date.now(), command.dirty, command.isCutOff, command.isClockOff),
-          forgettable: maintenance.forgettable,
+          purgeable: maintenance.purgeable,
           hasGrown: maintenance.hasGrown(),
           erasure: maintenance.erasure,
           increments: node.listedIncrements,

@@ -8,7 +8,7 @@ import type { SqliteStore } from "../../store/sqlite-store.ts";
 import { asLongMerge } from "../../store/merge/long-merge.ts";
 
 /**
- * Where a backup waits for the node's first snapshot. If its region has forgotten tombstones, its versions cannot wait
+ * Where a backup waits for the node's first snapshot. If its region has purged tombstones, its versions cannot wait
  * for the cluster's schema by themselves: only the backup shows which of their rows were deleted.
  */
 export function waitingRegionOf(path: string): string {
@@ -22,7 +22,7 @@ export function hasRegionalTables({ tables }: SqliteStore): boolean {
 
 /**
  * @returns `held`: the node has all of it already. `refused`: the node has other rows of the region from before the
- *   reseed, or has forgotten tombstones since. Either could bring back what the backup has deleted, or the reverse.
+ *   reseed, or has purged tombstones since. Either could bring back what the backup has deleted, or the reverse.
  *   `unfit`: the node lacks a table or column for rows that cannot wait in quarantine, since their versions are stripped.
  */
 export function takeRegionBackup(
@@ -34,9 +34,8 @@ export function takeRegionBackup(
   const brought = VersionSet.of(regionalVersions(from));
   if (brought.without(held).ranges().length === 0) return "held";
   const isRelated = brought.common(held).ranges().length > 0;
-  const hasForgotten = into.collection.region !== undefined;
-  if (region === undefined ? hasForgotten && isRelated : hasForgotten || isRelated)
-    return "refused";
+  const hasPurged = into.collection.region !== undefined;
+  if (region === undefined ? hasPurged && isRelated : hasPurged || isRelated) return "refused";
   if (region !== undefined && !hasColumnsOf(from, into)) return "unfit";
   // Copy the credentials: peers need them to check the signatures, and the first node may not know these actors.
   copyCredentials(from.engine, into.engine);

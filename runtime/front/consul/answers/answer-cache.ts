@@ -14,7 +14,7 @@ import {
   type Topic,
 } from "./watched-answer.ts";
 
-/** Longer than clients pause between two blocking queries: an answer that was forgotten wakes its client once. */
+/** Longer than clients pause between two blocking queries: an answer that was discarded wakes its client once. */
 const keptMs = 15 * 60_000;
 /** What an answer takes without any item. A pattern also has its program. */
 const baseBytes = 2048;
@@ -46,7 +46,7 @@ export class Answers {
   readonly #state: CatalogState;
   readonly #maxBytes: number;
   readonly #kept = new Map<string, Kept>();
-  /** Those without waiters, which may be forgotten; the least recently used first. */
+  /** Those without waiters, which may be discarded; the least recently used first. */
   readonly #idle = new Set<Kept>();
   readonly #byTopic = new Map<Topic, Set<Kept>>();
   /** How many prefixes of each length are topics, so that a changed key is looked up at those lengths only. */
@@ -110,12 +110,12 @@ export class Answers {
     if (kept.waiters.delete(waiter)) this.#used(kept);
   }
 
-  /** Forgets answers without waiters: those that are old, and more until the rest fits. */
+  /** Discards answers without waiters: those that are old, and more until the rest fits. */
   trim(maxBytes = this.#maxBytes): void {
     const oldMs = performance.now() - keptMs;
     for (const kept of this.#idle) {
       if (this.#bytes <= maxBytes && kept.usedAtMs > oldMs) return;
-      this.#forget(kept);
+      this.#discard(kept);
     }
   }
 
@@ -148,7 +148,7 @@ export class Answers {
     return kept;
   }
 
-  #forget(kept: Kept): void {
+  #discard(kept: Kept): void {
     this.#kept.delete(kept.key);
     this.#idle.delete(kept);
     this.#bytes -= kept.bytes;
@@ -179,7 +179,7 @@ export class Answers {
     kept.bytes = bytes;
   }
 
-  /** Forgets other answers if this one has grown. @throws ServiceError if that is not enough */
+  /** Discards other answers if this one has grown. @throws ServiceError if that is not enough */
   #makeRoom(kept: Kept): void {
     const before = kept.bytes;
     this.#weigh(kept);
@@ -252,7 +252,7 @@ export class Answers {
       // A filter refused a row, the answer is too large, or the file cannot be read. Without waiters, the caller is `find`.
       const failed = [...waiters];
       waiters.clear();
-      this.#forget(kept);
+      this.#discard(kept);
       if (failed.length === 0) throw error;
       return failed.forEach((waiter) => waiter.fail(error));
     }

@@ -72,7 +72,7 @@ export class SessionReads {
   }
 
   /**
-   * Forgets the outdated queries.
+   * Discards the outdated queries.
    * @returns whether there were any, and the tables whose last read is outdated. These stay so until they are read again
    */
   review(migrations: number, hasChanged: HasChanged): { hadOutdated: boolean; tables: string[] } {

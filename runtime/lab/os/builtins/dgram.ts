@@ -36,7 +36,7 @@ export function splitCallback<Callback = () => void>(
 export class UdpSocket extends EventEmitter {
   readonly #thread = running();
   readonly #handle = new Handle(this.#thread);
-  readonly #forget = this.#thread.hold(() => this.close());
+  readonly #discard = this.#thread.hold(() => this.close());
   readonly #machine: Machine;
   #host = "0.0.0.0";
   #port = 0;
@@ -113,7 +113,7 @@ export class UdpSocket extends EventEmitter {
   }
 
   close(closed?: () => void): this {
-    this.#forget();
+    this.#discard();
     this.#handle.setActive(false);
     this.#machine.udpPorts.delete(this.#port);
     this.#port = 0;

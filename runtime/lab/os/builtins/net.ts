@@ -50,7 +50,7 @@ export class Socket extends Duplex {
   readonly #thread = running();
   readonly #handle = new Handle(this.#thread);
   readonly #onread: OnReadOpts | undefined;
-  #forget = this.#thread.hold(() => this.#abandon());
+  #discard = this.#thread.hold(() => this.#abandon());
   #endpoint: Endpoint | null = null;
   /** What it connects to, for the message of an error. */
   #target = { address: "", port: 0 };
@@ -159,7 +159,7 @@ export class Socket extends Duplex {
   /** A closed socket may connect again. */
   #reopen(): void {
     (this as unknown as { _undestroy(): void })._undestroy();
-    this.#forget = this.#thread.hold(() => this.#abandon());
+    this.#discard = this.#thread.hold(() => this.#abandon());
     this.#endpoint = null;
     this.#hasEnded = false;
     this.#excessBytes = 0;
@@ -282,11 +282,11 @@ export class Socket extends Duplex {
     this.connecting = false;
     this.#handle.setActive(false);
     this.#idle?.close();
-    this.#forget();
+    this.#discard();
     // Not `output`: the system closes the sockets of a process that is killed, too.
-    const forget = thread.hold(() => endpoint?.close());
+    const discard = thread.hold(() => endpoint?.close());
     thread.output(() => {
-      forget();
+      discard();
       endpoint?.close();
     });
     done(error);
@@ -331,9 +331,9 @@ export class Server extends EventEmitter {
     }
     const take = inContext((endpoint: Endpoint) => this.#accept(endpoint));
     const accept = (endpoint: Endpoint): void => {
-      const forget = thread.hold(() => endpoint.close());
+      const discard = thread.hold(() => endpoint.close());
       thread.deliver(() => {
-        forget();
+        discard();
         take(endpoint);
       });
     };

@@ -39,7 +39,7 @@ export class OpenFile {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #flags: number;
-  readonly #forget: () => void;
+  readonly #discard: () => void;
   #position = 0;
 
   /** @param path a real one */
@@ -57,7 +57,7 @@ export class OpenFile {
     this.inode = isNew
       ? this.#disk.created(path)
       : this.#disk.inodeWith(real.fstatSync(this.descriptor, { bigint: true }));
-    this.#forget = thread.hold(() => this.close());
+    this.#discard = thread.hold(() => this.close());
     openFiles.set(this.descriptor, this);
     if ((flags & O_TRUNC) !== 0 && !isNew) this.truncate(0);
   }
@@ -122,7 +122,7 @@ export class OpenFile {
   }
 
   close(): void {
-    this.#forget();
+    this.#discard();
     openFiles.delete(this.descriptor);
     real.closeSync(this.descriptor);
   }

@@ -33,7 +33,7 @@ export class Connection {
   /** SQLite itself must not wait: the holder of the lock runs on the same real thread. */
   busyTimeoutMs: number;
   readonly #isFile: boolean;
-  readonly #forget: () => void;
+  readonly #discard: () => void;
   #hasWritten = false;
   #isCapped = false;
 
@@ -47,7 +47,7 @@ export class Connection {
     const abandon = (): void => this.#abandon();
     const cancel = thread.hold(abandon);
     disk.databases.add(abandon);
-    this.#forget = () => {
+    this.#discard = () => {
       cancel();
       disk.databases.delete(abandon);
     };
@@ -83,14 +83,14 @@ export class Connection {
 
   close(): void {
     this.files.close();
-    this.#forget();
+    this.#discard();
   }
 
   /** Closes the connection whatever it is doing, as the end of its process does. */
   #abandon(): void {
     for (const iterator of this.iterators) iterator.return?.();
     this.files.abandon();
-    this.#forget();
+    this.#discard();
   }
 
   #waitingForLocks<T>(statement: () => T): T {

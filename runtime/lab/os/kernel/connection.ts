@@ -143,8 +143,8 @@ export class Endpoint {
   #flush(retransmissions: number): void {
     const { machine } = this;
     const { scheduler } = machine;
-    const isForgotten = !machine.isOn || machine.boots !== this.#boot;
-    if (isForgotten && this.#target !== machine) return;
+    const isDiscarded = !machine.isOn || machine.boots !== this.#boot;
+    if (isDiscarded && this.#target !== machine) return;
     const delayUs = this.#delayUs();
     if (delayUs !== null) {
       this.#lastArrivalUs = Math.max(this.#lastArrivalUs, scheduler.nowUs + delayUs);

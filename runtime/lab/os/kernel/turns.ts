@@ -70,7 +70,7 @@ export function withTurns<T>(work: () => T): T {
 /** Call when a watchdog has aborted a turn, which skips every `finally` on the stack. */
 export function abortTurns(): void {
   endTurns();
-  // Node.js would abort on finding an `AsyncResource` still entered. Only a handled fatal error makes it forget them.
+  // Node.js would abort on finding an `AsyncResource` still entered. Only a handled fatal error makes it discard them.
   process.setUncaughtExceptionCaptureCallback(() => {});
   (Reflect.get(process, "_fatalException") as (error: Error) => void)(new Error("aborted"));
   process.setUncaughtExceptionCaptureCallback(null);

@@ -75,7 +75,7 @@ test("RG01, RG03: each region has its own rows, and a node that moves gets those
     expect(await ams.rows("SELECT id FROM carts")).toEqual([]);
   }));
 
-test("RG08, RG10, RG11: a region forgets its deleted rows, and a node that moves there takes a snapshot", () =>
+test("RG08, RG10, RG11: a region purges its deleted rows, and a node that moves there takes a snapshot", () =>
   simulated(async () => {
     const cluster = await plannedCluster({ nodes: 3, schema });
     const start = (i: number, region: string): Promise<RunningNode> =>

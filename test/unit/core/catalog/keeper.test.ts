@@ -119,7 +119,7 @@ class Bench {
     } else if (step.type === "publish" || step.type === "retract") {
       const { own } = this.entries.get(step.key) ?? none;
       this.entries.set(step.key, { own, row: own, isCurrent: true });
-    } else if (step.type === "forget") this.registered.delete(step.registration);
+    } else if (step.type === "discard") this.registered.delete(step.registration);
     else if (step.type === "dismiss") this.removed.delete(step.registration);
     else if (step.type === "count") this.away.set(step.node, step.awayMs);
     else if (step.type === "reap") {
@@ -184,7 +184,7 @@ describe("the owner", () => {
     bench.removed.add("r1");
     bench.setEntry("web", "r1", null);
     bench.tell({ type: "removal", registration: "r1" });
-    expect(bench.pass(config.dismissAfterMs)).toEqual([{ type: "forget", registration: "r1" }]);
+    expect(bench.pass(config.dismissAfterMs)).toEqual([{ type: "discard", registration: "r1" }]);
     expect(bench.pass(hourMs)).toEqual([{ type: "dismiss", registration: "r1" }]);
   });
 

@@ -292,7 +292,7 @@ describe("announced versions that have not arrived", () => {
     for (const from of [p, q, p]) missing.announced(10, ref(1), from, 60);
     expect(missing.due(59)).toEqual([]);
     expect(missing.due(60)[0]?.sources).toEqual([p, q]);
-    missing.forgetSource(p);
+    missing.discardSource(p);
     expect(missing.due(60)[0]?.sources).toEqual([q]);
     expect(missing.arrived(ref(1))?.announcedMs).toBe(10);
     expect(missing.size).toBe(0);

@@ -117,7 +117,7 @@ describe("arrival", () => {
     fleet.cut([0], [1]);
     fleet.write(0, 1).pass(60_000);
     const lifeCycle = fleet.attach(1, false, 0, true);
-    fleet.node(1).replica.peerHoldings.forgetReports();
+    fleet.node(1).replica.peerHoldings.discardReports();
     lifeCycle.bootstrapNodes = { others: [at(0)], place };
     lifeCycle.isNewCluster = title.endsWith("new cluster");
     lifeCycle.join.readiness.unreached(at(0), { kind });

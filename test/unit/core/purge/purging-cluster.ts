@@ -67,7 +67,7 @@ export class PurgingCluster extends Cluster {
           kept: this.kept.get(n) ?? [],
         };
         this.schedule(n).tick(this.nowMs);
-        const news = { forgettable: null, hasGrown: false, reviewedMs: this.nowMs, erasure };
+        const news = { purgeable: null, hasGrown: false, reviewedMs: this.nowMs, erasure };
         this.schedule(n).storeReported(this.nowMs, {
           ...news,
           historyErasedMs: this.historyErasedMs.get(n) ?? -Infinity,

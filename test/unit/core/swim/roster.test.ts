@@ -22,8 +22,8 @@ class Fixture {
     return slot;
   }
 
-  forget(name: string): void {
-    this.roster.forget(this.directory.slotOf(identity(name).address));
+  discard(name: string): void {
+    this.roster.discard(this.directory.slotOf(identity(name).address));
   }
 
   pass(): number[] {
@@ -130,7 +130,7 @@ describe("digests", () => {
     f.set("a");
     const before = f.roster.root;
     f.set("b", "down", 3);
-    f.forget("b");
+    f.discard("b");
     expect(f.roster.root).toBe(before);
   });
 });
@@ -176,7 +176,7 @@ describe("living addresses", () => {
           if (state !== "forget") {
             f.set(name, state);
             alive.set(name, state);
-          } else if (alive.delete(name)) f.forget(name);
+          } else if (alive.delete(name)) f.discard(name);
           if (!look) continue;
           const expected = [...alive].filter(([, held]) => held === "alive").map(([key]) => key);
           expect(f.roster.aliveAddresses()).toEqual(expected.toSorted());
@@ -241,7 +241,7 @@ describe.each(["alive", "peers"] as const)("views of the set %s", (of) => {
           const entry = directory.intern(identity(about, { region }));
           const slot = directory.slotOfEntry(entry);
           if (state !== "forget") roster.set(slot, entry, state, 0, rng);
-          else if (slot !== selfSlot && roster.entryAt(slot) >= 0) roster.forget(slot);
+          else if (slot !== selfSlot && roster.entryAt(slot) >= 0) roster.discard(slot);
           const expected = [...directory.sortedSlots()]
             .filter((one) => roster.entryAt(one) >= 0)
             .filter((one) => one === selfSlot || included.includes(roster.stateAt(one)))

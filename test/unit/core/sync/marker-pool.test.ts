@@ -116,15 +116,15 @@ describe("markers that wait", () => {
   test("SY10: the open group of a peer that is gone goes at once, and its versions are wanted again", () => {
     pool.add(0, p, books(alice), 1, 3);
     pool.add(0, q, books(alice), 4, 6);
-    expect(pool.forgetOpen(p)).toBe(true);
-    expect(pool.forgetOpen(p)).toBe(false);
+    expect(pool.discardOpen(p)).toBe(true);
+    expect(pool.discardOpen(p)).toBe(false);
     expect(books(alice).wanting(1, 6)).toEqual([[1, 3]]);
   });
 
   test("SY10: a closed group waits on, and expires when nothing changes", () => {
     pool.add(0, p, books(alice), 1, 3);
     pool.close(0, p, lacks([alice, 1, 9]));
-    expect(pool.forgetOpen(p)).toBe(false);
+    expect(pool.discardOpen(p)).toBe(false);
     ledger.hold(alice, 8, 8);
     pool.settle(5000);
     expect(pool.expire(5000)).toBe(0);

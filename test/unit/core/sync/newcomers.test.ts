@@ -73,7 +73,7 @@ test("SY23: a peer's different schema is reported once, and again when it matche
   schemas.heard(a, theirs, theirs, out);
   expect(told()).toEqual(["00000002000000ff", null]);
   schemas.heard(a, theirs, own, out);
-  schemas.forget(a);
+  schemas.discard(a);
   schemas.heard(a, theirs, own, out);
   expect(told()).toHaveLength(2);
   for (let i = 0; i < 1000; i++) schemas.heard(address(`x${i}:1`), theirs, own, out);

@@ -84,7 +84,7 @@ export class EngineSubscribers {
   }
 
   /** Drops the listeners of a subscription that has ended. */
-  forget(live: Subscription): void {
+  discard(live: Subscription): void {
     for (const number of live.listeners) this.#drop(number);
   }
 

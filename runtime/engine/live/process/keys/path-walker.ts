@@ -43,7 +43,7 @@ export class PathWalker {
   }
 
   /** Call when rows of the table have changed; with null, when any may have. */
-  forget(table: string | null): void {
+  discard(table: string | null): void {
     for (const [id, { guard, rows }] of this.#guarded) {
       const isRead = typeof rows !== "number" && guard.steps.some((step) => step.table === table);
       if (table === null || isRead) this.#guarded.delete(id);

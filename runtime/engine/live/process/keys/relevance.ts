@@ -121,7 +121,7 @@ export class Relevance<T extends QueryDependencies> {
       if (followers.size > 0) return;
       paths.delete(id);
       // Writes to the tables of its guards may no longer be reported.
-      this.#walker.forget(null);
+      this.#walker.discard(null);
     };
   }
 
@@ -152,13 +152,13 @@ export class Relevance<T extends QueryDependencies> {
   }
 
   /** Call when any row of any table may have changed. The caller marks all queries. */
-  forget(): void {
-    this.#walker.forget(null);
+  discard(): void {
+    this.#walker.discard(null);
   }
 
   changed({ table: name, keys, former }: TableChange): void {
     const table = foldCase(name);
-    this.#walker.forget(table);
+    this.#walker.discard(table);
     for (const one of this.#any) this.#events.mark(one, null);
     const interest = this.#byTable.get(table);
     if (interest === undefined) return;

@@ -159,7 +159,7 @@ export class SubscribedQuery implements QueryDependencies {
   #dropKeys(): void {
     this.#analysis.dropKeys();
     this.#written = null;
-    this.result.forgetKeys();
+    this.result.discardKeys();
     this.analyzed();
   }
 
@@ -182,14 +182,14 @@ export class SubscribedQuery implements QueryDependencies {
   /** Adapts to a schema change, which may also change what the query reads. Call within a snapshot. */
   adopt(schema: LiveSchema): void {
     this.#setReads(schema.readsOf(this.request.statement.sql), schema);
-    this.result.forgetKeys();
+    this.result.discardKeys();
     this.#written = null;
     const { statement, prompt } = this.request;
     this.#analyze(prompt ? this.#runner.programOf(statement) : null, schema);
   }
 
   /** Forces the next run to be a full run. */
-  forget(): void {
+  discard(): void {
     this.#written = null;
   }
 
@@ -304,7 +304,7 @@ export class SubscribedQuery implements QueryDependencies {
         sort: null,
         obstacle: "ORDER BY on text that is not UTF-8",
       };
-      this.result.forgetKeys();
+      this.result.discardKeys();
     }
     return this.result.replaceAll(this.keyed, fresh);
   }

@@ -113,7 +113,7 @@ export class KeyedRows {
     this.#rows = new SortedRows();
     this.#snapshot = null;
     for (const row of this.#known.keys()) {
-      this.#forget(row);
+      this.#discard(row);
       yield;
     }
   }
@@ -167,7 +167,7 @@ export class KeyedRows {
     yield* mapped(before, (gone, i) => {
       if (stays[i] === 1) return;
       const place = this.#rows.remove(this.#isBefore(gone.row));
-      this.#forget(gone.row);
+      this.#discard(gone.row);
       record("delete", gone, place);
     });
     yield* mapped(fresh, (one, i) => {
@@ -230,7 +230,7 @@ export class KeyedRows {
     }
   }
 
-  #forget(row: number): void {
+  #discard(row: number): void {
     const { keys, bytes } = this.#known.get(row) as Indexed;
     this.#bytes -= bytes;
     this.#known.delete(row);

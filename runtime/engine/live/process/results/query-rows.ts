@@ -56,7 +56,7 @@ export class CurrentRows {
   }
 
   /** Keeps the rows without their keys, which a new schema may change. */
-  forgetKeys(): void {
+  discardKeys(): void {
     const { rows, lastRow } = this;
     this.#byKey = this.#keyed = null;
     this.#list = new ResultList(rows, lastRow);

@@ -97,9 +97,9 @@ export class RerunScheduler {
   #changed(changes: Changes): void {
     if (changes !== null) for (const change of changes) this.relevance.changed(change);
     else {
-      this.relevance.forget();
+      this.relevance.discard();
       for (const live of this.#options.subscriptions) {
-        live.query.forget();
+        live.query.discard();
         this.mark(live);
       }
     }

@@ -6,7 +6,7 @@ import type { Address } from "../../../../../core/base/ids.ts";
 
 /** How long a refusal is reported. Such a node dials again well within this time. */
 const reportedMs = 300_000;
-/** Overflow policy: the node that was refused longest ago is forgotten, and recognized anew if it returns. */
+/** Overflow policy: the node that was refused longest ago is discarded, and recognized anew if it returns. */
 const maxNodes = 4096;
 
 export const tooOldRemedy =

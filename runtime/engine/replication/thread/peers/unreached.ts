@@ -7,7 +7,7 @@ import { explainRefusal } from "./other-cluster.ts";
 import type { Cause } from "../../../transport/transport.ts";
 
 const againMs = 300_000;
-/** The limit on addresses remembered. Past it all are forgotten, and may be logged again. */
+/** The limit on addresses remembered. Past it all are discarded, and may be logged again. */
 const maxLogged = 256;
 
 export class Unreached {

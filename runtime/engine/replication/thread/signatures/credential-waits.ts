@@ -8,7 +8,7 @@ import type { Address } from "../../../../../core/base/ids.ts";
 const askAgainMs = 2000;
 /** How long to wait for a credential in all. For as long again, versions that need it do not hold up that peer's others. */
 export const proofWaitMs = 30_000;
-/** The limit on remembered keys that peers did not prove. On overflow all are forgotten, and are requested again. */
+/** The limit on remembered keys that peers did not prove. On overflow all are discarded, and are requested again. */
 const maxUnprovenKeys = 4096;
 
 export interface CredentialWaitOptions {

@@ -18,7 +18,7 @@ const soleWitnessMs = 30_000;
 /** A node that started empty has finished fetching history once none has arrived for this long. */
 const fetchedMs = 600_000;
 /**
- * Limits on the members remembered per actor, and on actors. Overflow policy: all claims are forgotten and must be made
+ * Limits on the members remembered per actor, and on actors. Overflow policy: all claims are discarded and must be made
  * again.
  */
 const maxClaims = 64;

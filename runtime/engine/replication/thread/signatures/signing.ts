@@ -36,7 +36,7 @@ export interface SigningOptions
   readonly vouched: (by: Peer, credential: Credential) => void;
 }
 
-/** The limit on key requests remembered, to match answers against. Overflow policy: all are forgotten, and are asked again. */
+/** The limit on key requests remembered, to match answers against. Overflow policy: all are discarded, and are asked again. */
 const maxAsked = 4096;
 
 export interface SigningStats extends GateStats, SealCounts {

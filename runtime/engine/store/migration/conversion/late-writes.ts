@@ -87,7 +87,7 @@ export class LateWrites {
   settleRebuilt(wallMs: number, former: Engine): CommitOutcome | null {
     const engine = this.#engine;
     // The snapshot's sender converts its writes itself, and this node those that it has brought unchanged (CT24).
-    engine.formerActors.forgetClosed();
+    engine.formerActors.discardClosed();
     for (const log of former.actors.logs) {
       const carried = engine.actors.find(log.actor);
       const head = Math.min(former.ownHeadOf(log), carried?.head ?? 0);

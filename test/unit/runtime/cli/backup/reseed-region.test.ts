@@ -79,7 +79,7 @@ describe("a reseed with regional tables", () => {
     ]);
   });
 
-  /** Makes `later.backup`, after region b has forgotten a tombstone. */
+  /** Makes `later.backup`, after region b has purged a tombstone. */
   function backUpLater(): void {
     const before = open("b");
     sql(before, ["INSERT INTO r VALUES (5, 'stays'), (6, 'gone')"]);
@@ -91,7 +91,7 @@ describe("a reseed with regional tables", () => {
     backupDatabase(at("b"), at("later.backup"));
   }
 
-  test("RG07: a backup whose region has forgotten tombstones waits for the first snapshot, and brings no row back", async () => {
+  test("RG07: a backup whose region has purged tombstones waits for the first snapshot, and brings no row back", async () => {
     backUpLater();
     await reseedCommand(at("a.backup"), flagsOf("a", "a"), terminal);
     const first = open("a");

@@ -29,7 +29,7 @@ class Node {
 
 /** A rendering whose text differs from that of the file. */
 async function replace(source: RowSource<Node>, meanwhile = () => {}): Promise<Node> {
-  source.forget();
+  source.discard();
   const node = await source.client();
   meanwhile();
   await source.confirm(true);

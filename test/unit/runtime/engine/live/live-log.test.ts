@@ -86,7 +86,7 @@ test("LQ03: a purge keeps the newest changes, and all that the stored rows lack"
   expect(log.firstChange(3)).toBe(1);
   finish(log.purge(3, all.length, Infinity));
   expect(log.firstChange(3)).toBe(minKept + 1);
-  finish(log.forget(3));
+  finish(log.discard(3));
   expect([[...log.load()], log.firstChange(3)]).toEqual([[], null]);
   log.close();
 });
@@ -123,7 +123,7 @@ test("LQ03: a crash at any step of storing or deleting rows leaves all of them, 
     const work = (function* () {
       yield* log.keepRows(3, { rows: rowsOf("[1]"), lastRow: 600 }, 0);
       yield* log.keepRows(3, { rows: rowsOf("[2]"), lastRow: 600 }, 600);
-      yield* log.forget(3);
+      yield* log.discard(3);
     })();
     for (let i = 0; i < steps; i++) isDone = work.next().done === true;
     log.flush();

@@ -18,7 +18,7 @@ import { ReaderServer } from "../../../../../runtime/engine/readers/reader-serve
 interface Event {
   readonly atMs: number;
   readonly call: () => void;
-  forgotten: boolean;
+  discarded: boolean;
 }
 
 export interface Weather {
@@ -52,10 +52,10 @@ export class SimulatedReaders implements ReaderHost {
   }
 
   later(delayMs: number, call: () => void): () => void {
-    const event = { atMs: this.#nowMs + Math.max(0, delayMs), call, forgotten: false };
+    const event = { atMs: this.#nowMs + Math.max(0, delayMs), call, discarded: false };
     this.#events.push(event);
     return () => {
-      event.forgotten = true;
+      event.discarded = true;
     };
   }
 
@@ -82,7 +82,7 @@ export class SimulatedReaders implements ReaderHost {
       });
       if (next < 0) return;
       const [event] = this.#events.splice(next, 1) as [Event];
-      if (event.forgotten) continue;
+      if (event.discarded) continue;
       this.#nowMs = Math.max(this.#nowMs, event.atMs);
       event.call();
       // What waits for promises goes on.

@@ -7,7 +7,7 @@ test("an idle node keeps asking for a round while tombstones remain", async () =
   const answer = {
     type: "upkeep",
     more: "no",
-    forgettable: "shared",
+    purgeable: "shared",
     askedEra: 0,
     increments: null,
     damage: [],

@@ -28,7 +28,7 @@ describe("clocks that wait", () => {
           const model = new Map<RowKey, number>();
           round.forEach(({ rowKey, ask }, i) => {
             if (ask) expect(overlay.get(rowKey)?.cell).toBe(model.get(rowKey));
-            overlay.put({ rowKey, key: [rowKey], cell: i + 1, rowid: 0, forgets: 0 });
+            overlay.put({ rowKey, key: [rowKey], cell: i + 1, rowid: 0, discards: 0 });
             model.set(rowKey, i + 1);
           });
           expect(overlay.size).toBe(round.length);
@@ -59,7 +59,7 @@ describe("clocks that wait", () => {
           const keys = Array.from({ length: size }, (_, k) => 10 * at + k);
           if (single || keys.some((key) => model.has(key))) {
             const rowKey = 10 * at;
-            overlay.put({ rowKey, key: [rowKey], cell, rowid: 0, forgets: 0 });
+            overlay.put({ rowKey, key: [rowKey], cell, rowid: 0, discards: 0 });
             model.set(rowKey, cell);
           } else {
             overlay.putSpan({ first: 10 * at, last: 10 * at + size - 1, cell, step });

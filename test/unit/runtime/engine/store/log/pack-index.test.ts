@@ -65,7 +65,7 @@ describe("what packs tell of their versions", () => {
           const used: PackEntry[] = [];
           for (const [at, forgets] of actions) {
             const pack = packs[at % packs.length] as PackEntry;
-            if (forgets) heads.forget(pack);
+            if (forgets) heads.discard(pack);
             const found = heads.find(pack.last);
             if (forgets) expect(found).toBe(null);
             if (found === null) heads.add(pack);

@@ -105,7 +105,7 @@ describe("the schema and regions", () => {
     expect(undo(ams).at(-1)).toBe(
       "near: the rows of this region are restored; run patina schema undo once in each other region",
     );
-    for (const { sqlite } of nodes) sqlite.schemaChanges.undoing.forgetOldUndo(Date.now());
+    for (const { sqlite } of nodes) sqlite.schemaChanges.undoing.discardOldUndo(Date.now());
     expect([rowsOf(ams), rowsOf(iad)]).toEqual([[["a", "x", 1]], []]);
     // What is written there meanwhile stays.
     write(iad2, "INSERT INTO near VALUES ('c', 'new', 4)");
@@ -189,7 +189,7 @@ describe("the schema and regions", () => {
         const last = activeChanges(stepsIn(ams.sqlite.cluster.rows()))[0]?.id ?? "";
         send(ams, ams.undoSchema({ ...destructive, change: nameOfStep(last) }).versions);
       }
-      for (const { sqlite } of nodes) sqlite.schemaChanges.undoing.forgetOldUndo(Date.now());
+      for (const { sqlite } of nodes) sqlite.schemaChanges.undoing.discardOldUndo(Date.now());
       undo(iad2);
       expect([rowsOf(ams), rowsOf(iad), rowsOf(iad2)]).toEqual([[["a", "x", 1]], inIad, inIad]);
     },

@@ -85,7 +85,7 @@ function collect(...nodes: NodeStore[]): void {
 test.each([
   ["the same node", 0, false, false],
   ["another node", 1, false, false],
-  ["another node, after the tombstone was forgotten", 1, true, false],
+  ["another node, after the tombstone was purged", 1, true, false],
   ["another node, before the table was dropped and brought back", 1, false, true],
 ])("SC08: a row reinserted by %s gets no value from the deleted one", (_, who, forgets, drops) => {
   const [a, b] = [open("a", t), open("b", t)];

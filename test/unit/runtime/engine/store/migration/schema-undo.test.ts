@@ -161,14 +161,14 @@ CREATE TABLE tag (name TEXT NOT NULL PRIMARY KEY, color BLOB); CREATE INDEX by_m
       send(b, a.changeSchema([{ name: "s.sql", text: after }], destructive).versions);
       expect([kept(a), kept(b)]).toEqual([2, 2]);
       send(b, undoNext(a, destructive).versions);
-      b.sqlite.schemaChanges.undoing.forgetOldUndo(Date.now());
+      b.sqlite.schemaChanges.undoing.discardOldUndo(Date.now());
       expect([kept(a), kept(b)]).toEqual([0, 0]);
       send(b, a.changeSchema([{ name: "s.sql", text: after }], destructive).versions);
       for (const node of [a, b]) {
         const { schemaChanges } = node.sqlite;
-        schemaChanges.undoing.forgetOldUndo(Date.now() + 6 * days);
+        schemaChanges.undoing.discardOldUndo(Date.now() + 6 * days);
         expect(schemaChanges.undoing.undoable(Date.now())).toHaveProperty("record");
-        schemaChanges.undoing.forgetOldUndo(Date.now() + 8 * days);
+        schemaChanges.undoing.discardOldUndo(Date.now() + 8 * days);
         expect([schemaChanges.undoing.undoable(Date.now() + 8 * days), kept(node)]).toEqual([
           { why: "none" },
           0,

@@ -91,7 +91,7 @@ describe.each([
         [4, "d", "of c"],
       ]);
       for (const { sqlite } of [a, b, c]) {
-        sqlite.schemaChanges.undoing.forgetOldUndo(Date.now());
+        sqlite.schemaChanges.undoing.discardOldUndo(Date.now());
         expect(ask(sqlite, "SELECT 1 FROM sqlite_schema WHERE name GLOB 'patina_undone*'")).toEqual(
           [],
         );
@@ -276,7 +276,7 @@ describe("local tables", () => {
     meet(a, b, away);
     expect(nodes.map(rowsOf)).toEqual(had);
     for (const { sqlite } of nodes) {
-      sqlite.schemaChanges.undoing.forgetOldUndo(Date.now());
+      sqlite.schemaChanges.undoing.discardOldUndo(Date.now());
       expect([sqlite.check(), sqlite.cluster.left]).toEqual([[], []]);
       expect(ask(sqlite, "SELECT * FROM z")).toEqual(fired);
       expect(ask(sqlite, "SELECT 1 FROM sqlite_schema WHERE name GLOB 'patina_undone*'")).toEqual(
@@ -336,7 +336,7 @@ describe("local tables", () => {
     undoNext(a);
     meet(a, b);
     expect(b.schemaTrouble().join()).toContain("UNIQUE constraint failed: t.w");
-    b.sqlite.schemaChanges.undoing.forgetOldUndo(Date.now());
+    b.sqlite.schemaChanges.undoing.discardOldUndo(Date.now());
     sql(b.sqlite, "DELETE FROM t WHERE id > 1");
     b.migrate([]);
     for (const { sqlite } of [a, b])

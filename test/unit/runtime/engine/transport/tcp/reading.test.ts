@@ -255,7 +255,7 @@ describe("reading from sockets", () => {
     const { state, pipe } = made();
     state.waiting = turnBytes;
     reading.arrived(pipe, 0);
-    reading.forget(pipe);
+    reading.discard(pipe);
     await nextTurn();
     expect(state.handed).toEqual([]);
   });

@@ -63,7 +63,7 @@ test("a key is found until its time is up, and forgotten soon after", () => {
         if (taken.type === "open") kept = new KeptAnswers(db, keptMs);
         else if (taken.type === "pass") {
           nowMs += taken.ms;
-          while (kept.forgetSome(nowMs));
+          while (kept.discardSome(nowMs));
         } else {
           const name = `key ${taken.key}`;
           const known = model.get(name);
@@ -93,7 +93,7 @@ test.each([
     const kept = new KeptAnswers(new Database(":memory:"), keptMs);
     const put = (key: string): void => kept.put({ key, print: bytes("print") }, bytes("answer"));
     const pass = (nowMs: number, isTrusted = true): void => {
-      while (kept.forgetSome(nowMs, isTrusted));
+      while (kept.discardSome(nowMs, isTrusted));
     };
     const nowMs = 2e9;
     put("expired");

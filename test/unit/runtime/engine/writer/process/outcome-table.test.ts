@@ -106,9 +106,9 @@ test("an answer that the first release kept is found by the same token and key, 
   expect(ask("shop", "eu:7", "B")).toMatchObject({ type: "failed" });
   expect(ask("shop", "old", "B")).toEqual({ ...result, version: 7 });
   expect(ask("shop", "7")).toBeNull();
-  table.forgetSome(dayMs);
+  table.discardSome(dayMs);
   expect(table.answers).toBe(2);
-  table.forgetSome(dayMs + 2000);
+  table.discardSome(dayMs + 2000);
   expect([table.answers, ask("shop:eu", "7")]).toEqual([0, null]);
   expect(new OutcomeTable(db, dayMs).answers).toBe(0);
 });

@@ -1,4 +1,4 @@
-/** A branch of two nodes is cut off while the centre forgets deleted rows. */
+/** A branch of two nodes is cut off while the centre purges deleted rows. */
 import { describe, expect, test } from "vitest";
 import { FileNode } from "./returning-nodes.ts";
 import { firstRows } from "../../../../../support/unnamed-inserts.ts";

@@ -1,4 +1,4 @@
-/** Tables from which many rows were deleted and then forgotten, with every kind of key. */
+/** Tables from which many rows were deleted and then purged, with every kind of key. */
 import { describe, expect, test } from "vitest";
 import { usualThresholds } from "../../../../../../runtime/base/process/thresholds.ts";
 import { storeFiles } from "../files.ts";
@@ -18,7 +18,7 @@ const keys = [
   ["(k TEXT PRIMARY KEY NOT NULL, n UNIQUE, v)", "'key' || i"],
 ] as const;
 
-describe.each(keys)("forgotten rows of t %s", (definition, key) => {
+describe.each(keys)("purged rows of t %s", (definition, key) => {
   const schema = [`CREATE TABLE t ${definition}`];
   const files = storeFiles(schema);
   const insert = (from: number, to: number) =>
@@ -85,7 +85,7 @@ describe("tombstones that share a span", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("CT02: of rows deleted one by one, those deleted before the era began are forgotten", () => {
+  test("CT02: of rows deleted one by one, those deleted before the era began are purged", () => {
     const [store, peer] = [files.open("a"), open("b", schema)];
     sql(store, insert);
     for (let k = 1; k <= 10; k++) sql(store, `DELETE FROM t WHERE k = ${k}`);

@@ -42,7 +42,7 @@ export class DeadRows {
   }
 
   /** Does about as much work as dropping `maxRows` tombstones. @returns whether there is more to do. */
-  forgetSome(maxRows: number): boolean {
+  purgeSome(maxRows: number): boolean {
     const engine = this.#engine;
     const { collection, purged } = engine.purges;
     if (this.#pass === null && !this.#isDue) return false;

@@ -9,13 +9,13 @@ import type { VersionSet } from "../../core/sync/version-set.ts";
 import type { Generation } from "../../core/wire/changes.ts";
 
 interface Era {
-  /** The versions held when the era began. A later version's change to a forgotten row belongs to a re-inserted row. */
+  /** The versions held when the era began. A later version's change to a purged row belongs to a re-inserted row. */
   readonly before: VersionSet;
-  /** By row, the causal length of the common slot's tombstone that was forgotten. */
+  /** By row, the causal length of the common slot's tombstone that was purged. */
   readonly rows: Map<string, number>;
 }
 
-export class Forgotten {
+export class PurgedRows {
   readonly #eras: Era[] = [];
   /** By row and inserter, the causal length up to which named generations are over. Names are never used again. */
   readonly #named = new Map<string, number>();
@@ -28,7 +28,7 @@ export class Forgotten {
     this.#eras.push({ before, rows: new Map() });
   }
 
-  /** Whether tombstones of this table may have been forgotten. */
+  /** Whether tombstones of this table may have been purged. */
   covers({ regional }: TableSchema): boolean {
     return regional === true ? this.#coversRegion : this.#coversShared;
   }
@@ -41,7 +41,7 @@ export class Forgotten {
   }
 
   /** Call when these tables were copied from another store. */
-  take(other: Forgotten, tables: ReadonlySet<string>): void {
+  take(other: PurgedRows, tables: ReadonlySet<string>): void {
     const eras = other.#eras.map(({ before, rows }) => {
       return { before, rows: new Map([...rows].filter(([row]) => tables.has(tableOf(row)))) };
     });
@@ -60,7 +60,7 @@ export class Forgotten {
     this.#named.set(slot, Math.max(causalLength, this.#named.get(slot) ?? 0));
   }
 
-  /** Whether this version changed a row before its tombstone was forgotten. */
+  /** Whether this version changed a row before its tombstone was purged. */
   has(actor: ActorId, version: number, change: PreparedChange): boolean {
     if (this.#eras.length + this.#named.size === 0) return false;
     const row = rowOf(change.rules.id, change.keyText);
@@ -73,8 +73,8 @@ export class Forgotten {
     });
   }
 
-  clone(): Forgotten {
-    const copy = new Forgotten();
+  clone(): PurgedRows {
+    const copy = new PurgedRows();
     for (const [slot, length] of this.#named) copy.#named.set(slot, length);
     copy.#coversShared = this.#coversShared;
     copy.#coversRegion = this.#coversRegion;

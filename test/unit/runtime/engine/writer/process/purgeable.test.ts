@@ -18,7 +18,7 @@ describe("upkeep", () => {
     for (const sql of [`INSERT INTO ${table} ${rows} SELECT x FROM c`, `DELETE FROM ${table}`])
       store.transact(1000, (transaction) => transaction.run(sql));
     const outcomes = new OutcomeTable(store.engine.db, 1000);
-    expect(new Maintenance(store, files.path("state.db"), outcomes, null).forgettable).toBe(asks);
+    expect(new Maintenance(store, files.path("state.db"), outcomes, null).purgeable).toBe(asks);
   });
 
   test("CT34: asks for a round when the file has grown by much in an era", () => {
