@@ -5,7 +5,7 @@ import type { Address, NodeId } from "../base/ids.ts";
 import { hexOfLanes } from "../crdt/state-hash.ts";
 import { type Expectation, type Greeting, haveOneOrigin, type History } from "./greeting.ts";
 import { type Claim, unionOfClaims } from "../sequence/claims.ts";
-import { verdictOn } from "./verdict.ts";
+import { decisionOn } from "./decision.ts";
 
 /** Stored in the database, so that copies, backups and snapshots have it too. */
 export interface SavedLineage {
@@ -183,8 +183,8 @@ export class Lineage {
     const mark = this.#sharedMark(peer);
     if (mark !== undefined) this.#recognized = [mark, ...this.#recognized.slice(0, 3)];
     const isRelated = haveCommonPast(own, peer, mark !== undefined);
-    const verdict = verdictOn(own, peer, isRelated);
-    switch (verdict) {
+    const decision = decisionOn(own, peer, isRelated);
+    switch (decision) {
       case "refuse":
         this.#settled.delete(from);
         return false;
@@ -199,7 +199,7 @@ export class Lineage {
         this.#yield(from, own, peer, isRelated);
         return true;
       default:
-        return unreachable(verdict);
+        return unreachable(decision);
     }
   }
 

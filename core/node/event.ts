@@ -255,7 +255,7 @@ export interface MemberNotice {
 export interface Silence {
   /** What does not answer. `flapping`: the member answers again, but has been silent too often. */
   readonly cause: "host" | "region" | "flapping";
-  /** The member that passed the verdict, and the one that agreed. */
+  /** The member that made the failure report, and the one that agreed. */
   readonly watcher: Address;
   readonly witness: Address;
 }

@@ -35,7 +35,7 @@ export interface InquiryOptions {
   readonly send: (to: Address, message: PurgeMessage) => void;
 }
 
-type Verdict = Pick<MemberErasure, "state" | "why">;
+type Decision = Pick<MemberErasure, "state" | "why">;
 
 export class PurgeInquiry {
   readonly #options: InquiryOptions;
@@ -110,7 +110,7 @@ export class PurgeInquiry {
   }
 
   /** @param era the one that the member must erase; Infinity if it has not begun. @param cause why it has not */
-  #judge(member: Member, era: number, cause?: string | null): Verdict {
+  #judge(member: Member, era: number, cause?: string | null): Decision {
     if (!canErase(member)) return { state: "older", why: "it runs release 0.6.0; upgrade it" };
     const answer = this.#answers.get(member.address);
     if (answer === undefined) return { state: "waiting", why: "it has not answered" };

@@ -439,11 +439,11 @@ export class Purger {
   #missedRound(now: Now, from: Address, told: Standing, out: Effect[]): void {
     const wasOverruled = this.#seniority.overruled(from) !== 0;
     // A node that has to be rebuilt gives no snapshot, so whoever it overruled would wait forever.
-    const verdict = this.outdated
+    const decision = this.outdated
       ? "believed"
       : this.#seniority.judge(from, told, historyBeganMs(this.#options, this.#kept));
-    if (verdict === "believed") this.#isLeftBehind(now, from, told.era, out);
-    else if (verdict === "unexplained") this.#ask(now, from, out);
+    if (decision === "believed") this.#isLeftBehind(now, from, told.era, out);
+    else if (decision === "unexplained") this.#ask(now, from, out);
     else if (!wasOverruled) {
       const why =
         "it began with an empty database and has purged tombstones apart from this cluster; it has to be rebuilt";

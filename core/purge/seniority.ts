@@ -13,12 +13,12 @@ import type { RoundHistory, Standing } from "../wire/purge-messages.ts";
 const sameAgeMs = 1000;
 
 /** `unexplained`: the member has yet to send the history of its round. */
-export type Verdict = "believed" | "unexplained" | "overruled";
+export type Decision = "believed" | "unexplained" | "overruled";
 
 export class Seniority {
   readonly #ledger: Ledger;
   /** The rounds that this node does not believe, by member. Entries go when membership discards the member. */
-  readonly #disputed = new Map<Address, { readonly round: number; readonly verdict: Verdict }>();
+  readonly #disputed = new Map<Address, { readonly round: number; readonly decision: Decision }>();
   /** When this node first knew another member. */
   #metMs = Infinity;
 
@@ -37,7 +37,7 @@ export class Seniority {
   /** The member's round that this node has overruled; 0: none. */
   overruled(member: Address): number {
     const disputed = this.#disputed.get(member);
-    return disputed?.verdict === "overruled" ? disputed.round : 0;
+    return disputed?.decision === "overruled" ? disputed.round : 0;
   }
 
   /** Ends the dispute if the member is no longer in that round. */
@@ -50,18 +50,18 @@ export class Seniority {
   }
 
   /** Judges a member's report of a round that this node has missed. @param beganMs when this node's history began */
-  judge(member: Address, told: Standing, beganMs: number): Verdict {
+  judge(member: Address, told: Standing, beganMs: number): Decision {
     // The versions of an overruled round may arrive with a rebuilt node, a moment before their receipts.
     const isSettled = this.overruled(member) === latestOf(told);
-    const verdict = isSettled ? "overruled" : this.#verdictOn(member, told, beganMs);
-    if (verdict === "believed") this.discard(member);
-    else this.#disputed.set(member, { round: latestOf(told), verdict });
-    return verdict;
+    const decision = isSettled ? "overruled" : this.#decisionOn(member, told, beganMs);
+    if (decision === "believed") this.discard(member);
+    else this.#disputed.set(member, { round: latestOf(told), decision });
+    return decision;
   }
 
-  #verdictOn(member: Address, { history }: Standing, beganMs: number): Verdict {
+  #decisionOn(member: Address, { history }: Standing, beganMs: number): Decision {
     if (this.#ledger.heldVersions === 0) return "believed";
-    if (history === undefined) return this.#disputed.get(member)?.verdict ?? "unexplained";
+    if (history === undefined) return this.#disputed.get(member)?.decision ?? "unexplained";
     return this.#isSeniorTo(history, beganMs) ? "overruled" : "believed";
   }
 

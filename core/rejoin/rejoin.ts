@@ -69,7 +69,7 @@ function mayCopy({ into, held, missing, versions, revoked, rows, sealOf }: Unsee
     return changes.every((change) => {
       const birth = birthOf(change);
       if (birth === null)
-        return change.table === schemaTable || rows.get(change).verdict !== "newer row";
+        return change.table === schemaTable || rows.get(change).decision !== "newer row";
       // Members cannot tell that a generation is purged if it came to them in a version that was written again.
       return !known.hasOnlyReceipt(birth) || rows.get(change).theirs !== null;
     });
@@ -88,11 +88,11 @@ function endUnnamedGenerations({ versions, rows }: Unseen, list: LeftOutList): R
       const { table, key, inserter, causalLength } = change;
       if (inserter !== undefined || table === schemaTable) continue;
       const row = rows.get(change);
-      const { verdict, longest } = row;
-      if (verdict === "maybe deleted" && causalLength === row.causalLength)
-        list.add(rowNameOf(change), row, version, change, verdict);
+      const { decision, longest } = row;
+      if (decision === "maybe deleted" && causalLength === row.causalLength)
+        list.add(rowNameOf(change), row, version, change, decision);
       // A tombstone in the snapshot will not do: another member may have its version abridged without it.
-      if (longest % 2 === 1 && verdict !== "new" && verdict !== "merge")
+      if (longest % 2 === 1 && decision !== "new" && decision !== "merge")
         deletes.set(rowNameOf(change), { table, key, causalLength: longest + 1, cells: [] });
     }
   }

@@ -15,14 +15,14 @@ import type { UnnamedGenerations } from "./unnamed-generations.ts";
 import { readSlot, tableOf, type UnseenVersion } from "./unseen-versions.ts";
 
 /** `new`: the snapshot never had the row. `merge`: the snapshot has it. `done`: both sides have deleted it, or this side has purged it. */
-export type Verdict = "new" | "merge" | "done" | LeftOutReason;
+export type Decision = "new" | "merge" | "done" | LeftOutReason;
 
 export interface UnseenRow extends RowSides {
   /** The slot's last causal length on the side that was left behind; 0 if nothing of it remains. */
   readonly causalLength: number;
   /** The highest causal length among the unseen changes. */
   readonly longest: number;
-  readonly verdict: Verdict;
+  readonly decision: Decision;
 }
 
 export interface Write {
@@ -92,16 +92,16 @@ export class UnseenRows {
       if (isApart || isTainted) causalLength = Math.max(causalLength, one.causalLength);
     }
     const writes = all.filter((one) => one.change.causalLength === causalLength);
-    const verdict = this.#judge(writes, ours, theirs);
+    const decision = this.#judge(writes, ours, theirs);
     const tables = [now, before].filter((one) => one !== undefined);
-    const row = { tables, ours, theirs, causalLength, longest, verdict };
+    const row = { tables, ours, theirs, causalLength, longest, decision };
     // A later version may still create the table.
     if (now !== undefined) this.#judged.set(name, row);
     return row;
   }
 
   /** @param writes the unseen changes of the slot's last causal length */
-  #judge(writes: readonly Write[], ours: SlotState | null, theirs: SlotState | null): Verdict {
+  #judge(writes: readonly Write[], ours: SlotState | null, theirs: SlotState | null): Decision {
     const last = writes.at(-1);
     if (last === undefined) return "done";
     const { change, version } = last;

@@ -136,7 +136,7 @@ class Sorting {
 
   #keptOf(
     change: RowChange,
-    { verdict }: UnseenRow,
+    { decision }: UnseenRow,
     isOfRebuild: boolean,
     list: (part: RowChange, reason: LeftOutReason) => void,
   ): RowChange[] {
@@ -146,9 +146,9 @@ class Sorting {
       list(change, "schema changed");
       return isOfRebuild ? [] : [change];
     }
-    if (verdict === "done") return [];
-    if (verdict !== "new" && verdict !== "merge") {
-      list(change, verdict);
+    if (decision === "done") return [];
+    if (decision !== "new" && decision !== "merge") {
+      list(change, decision);
       return [];
     }
     const unknown = change.cells.filter(({ column }) => !columns.includes(column));
@@ -160,9 +160,9 @@ class Sorting {
       (cell) => !("add" in cell) && !(isOfRebuild && unknown.includes(cell)),
     );
     // An insert creates its row even if none of its cells is kept.
-    const isEmpty = cells.length === 0 && change.cells.length > 0 && verdict !== "new";
+    const isEmpty = cells.length === 0 && change.cells.length > 0 && decision !== "new";
     // The version that inserted a new generation is not carried over, so its changes must not wait for it.
-    const isInsert = verdict === "new" && change.inserter !== undefined;
+    const isInsert = decision === "new" && change.inserter !== undefined;
     return isEmpty ? [] : [{ ...change, cells, isInsert }];
   }
 }

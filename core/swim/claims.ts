@@ -21,7 +21,7 @@ import { isDisplaced, isSameMember, placeholderOf } from "./whereabouts.ts";
 
 /** This many suspects at once suggest a partition rather than independent failures. */
 const smallestSide = 4;
-/** How many times a verdict may be postponed because another suspect answered. */
+/** How many times a decision may be postponed because another suspect answered. */
 const maxSpared = 3;
 
 /** Suspicions that expire within this time of each other are closed together. */
@@ -106,7 +106,7 @@ export class Claims {
     if (!words.open && this.#context.suspicions.nextDeadline() <= now.monoMs + 0.001)
       words.begin(now, this.#onTrial(now));
     if (words.open && words.isVoid(now)) for (const slot of words.asked()) this.#adjourn(now, slot);
-    if (words.open && words.isOver(now)) this.#passVerdict(now, out);
+    if (words.open && words.isOver(now)) this.#declareDown(now, out);
     if (words.open) words.questions(now, questions);
     this.#armSuspicion(now, words.open ? 0 : expireTogetherMs, out);
   }
@@ -142,7 +142,7 @@ export class Claims {
   }
 
   /** No pinged suspect answered: declares them all down at the same moment. */
-  #passVerdict(now: Now, out: Effect[]): void {
+  #declareDown(now: Now, out: Effect[]): void {
     const { roster } = this.#context;
     for (const slot of this.#lastWords.asked()) {
       this.#become(now, slot, roster.entryAt(slot), "down", roster.incarnationAt(slot), 0, out);
@@ -159,7 +159,7 @@ export class Claims {
     if (!this.#lastWords.has(slot)) return;
     for (const other of this.#lastWords.asked()) {
       const index = roster.noteAt(other);
-      // A member that can send but not receive must not delay the verdict on the others for ever.
+      // A member that can send but not receive must not delay the decision on the others for ever.
       if (other !== slot && suspicions.sparedAt(index) >= maxSpared) continue;
       suspicions.spare(index, now.monoMs + config.periodMs);
       this.#lastWords.release(other);

@@ -22,7 +22,7 @@ export class FinalProbes {
   readonly #context: Context;
   /** The suspects being pinged. */
   readonly #slots: number[] = [];
-  #verdictMs = Infinity;
+  #decisionMs = Infinity;
   #nextMs = Infinity;
   #gapMs = 0;
   #perRound = 0;
@@ -38,9 +38,9 @@ export class FinalProbes {
     return this.#slots.length > 0;
   }
 
-  /** When the next pings or the verdict are due. */
+  /** When the next pings or the decision are due. */
   get dueMs(): number {
-    return Math.min(this.#nextMs, this.#verdictMs);
+    return Math.min(this.#nextMs, this.#decisionMs);
   }
 
   /** A copy of the list, for callers that release members while they go through it. */
@@ -61,7 +61,7 @@ export class FinalProbes {
     this.#begunShedding = pace.sheds;
     const questions = Math.max(fewestQuestions, slots.length * questionsEach);
     this.#slots.push(...slots);
-    this.#verdictMs = now.monoMs + lastWordMs;
+    this.#decisionMs = now.monoMs + lastWordMs;
     this.#nextMs = now.monoMs;
     this.#gapMs = lastWordMs / Math.min(questions, rounds);
     this.#perRound = Math.min(slots.length, Math.ceil(questions / rounds));
@@ -77,7 +77,7 @@ export class FinalProbes {
 
   /** Whether the time is up. Suspects still on the list have not answered. */
   isOver(now: Now): boolean {
-    return now.monoMs >= this.#verdictMs - 0.001;
+    return now.monoMs >= this.#decisionMs - 0.001;
   }
 
   /** Appends the slots to ping now to `out`. */

@@ -103,7 +103,7 @@ export class Prober {
 
   #period(now: Now, out: Effect[]): void {
     if (this.#slot >= 0) this.#fail(now, out);
-    // Read after the verdict, so that a failure already stretches this period.
+    // Read after the decision, so that a failure already stretches this period.
     this.#longer = this.#stretch() - 1;
     this.#context.arm(timerPeriod, now, this.#context.config.periodMs, out);
     this.#begin(now, out);

@@ -2,7 +2,7 @@
  * The open suspicions of one node, in flat arrays (Lifeguard, section IV-B). Each records its accusers, because
  * independent accusers shorten the timeout. A death learned in a state exchange, or of a member never suspected here,
  * counts as one accuser called hearsay. Alone it confirms nothing. With one first-hand accuser it counts as all
- * confirmations, since a whole side of a partition already reached that verdict.
+ * confirmations, since a whole side of a partition already reached that decision.
  */
 import { assert } from "../base/assert.ts";
 
@@ -53,7 +53,7 @@ export class Suspicions {
     return this.#cells[index * words + accuserWord + which] as number;
   }
 
-  /** How many times the verdict was postponed because a suspect answered the final pings. */
+  /** How many times the decision was postponed because a suspect answered the final pings. */
   sparedAt(index: number): number {
     return this.#cells[index * words + sparedWord] as number;
   }

@@ -146,7 +146,7 @@ export class LiveMerge {
     if (this.#regions.has(n) && this.#regions.get(n) !== region)
       this.#write(offset, { k: "move", n, region, actor });
     this.#regions.set(n, region);
-    // The node repeats the verdicts that still hold.
+    // The node repeats the failure reports that still hold.
     for (const about of this.#silent.get(n) ?? []) this.#write(offset, { k: "cleared", n, about });
     this.#silent.set(n, new Set());
     if (this.#stopped.delete(n)) this.#write(offset, { k: "restart", n, actor });

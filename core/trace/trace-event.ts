@@ -105,14 +105,14 @@ export type TraceEvent =
       readonly epoch: number;
     })
   | (At & {
-      /** The node keeps a member out of its answers, by the verdict of `watcher` and `witness`. */
+      /** The node keeps a member out of its answers, by the failure report of `watcher` and `witness`. */
       readonly k: "silent";
       readonly about: number;
       readonly cause: Silence["cause"];
       readonly watcher: number;
       readonly witness: number;
     })
-  /** The verdict has ended: the member answers, or is down. */
+  /** The failure report has ended: the member answers, or is down. */
   | (At & { readonly k: "cleared"; readonly about: number })
   | (At & {
       readonly k: "commit";

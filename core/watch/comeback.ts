@@ -7,7 +7,7 @@ import type { Now } from "../node/event.ts";
 
 /** This many hosts that have run all along show that the region was only cut off. */
 const enoughSurvivors = 2;
-/** By then the hosts that have returned have passed verdicts on the others. */
+/** By then the hosts that have returned have made failure reports on the others. */
 const patienceMs = 10_000;
 
 export class Comeback {
@@ -37,7 +37,7 @@ export class Comeback {
     );
   }
 
-  /** Whether to stop waiting, and let the verdict on the region run out. */
+  /** Whether to stop waiting, and let the failure report on the region run out. */
   isOver(now: Now): boolean {
     return now.monoMs - this.#sinceMs > patienceMs;
   }

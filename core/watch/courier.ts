@@ -1,19 +1,19 @@
 /**
- * Carries verdicts along the routes of writes, and a little later along the ring, which the watchers keep whole. A verdict
+ * Carries failure reports along the routes of writes, and a little later along the ring, which the watchers keep whole. A report
  * goes only to a member that has just been heard; any other is pinged first. So hosts that can send but not receive
- * convince nobody, and no verdict waits in a queue for a cut to heal.
+ * convince nobody, and no report waits in a queue for a cut to heal.
  */
 import type { Address } from "../base/ids.ts";
 import { type RouteHealth, Routes } from "../gossip/routes.ts";
 import type { Effect, Now } from "../node/event.ts";
-import type { Subject, Verdict } from "../wire/watch-messages.ts";
+import type { Subject, FailureReport } from "../wire/watch-messages.ts";
 import type { WatchParts } from "./probe.ts";
 import { freshMs, pingGapMs } from "./timing.ts";
 import type { SilentMembers } from "./silent-members.ts";
 
-/** The latest verdict of one watcher on one subject. */
+/** The latest failure report of one watcher on one subject. */
 interface Seen {
-  verdict: Verdict;
+  failureReport: FailureReport;
   /** When it came; −Infinity once it is discarded. */
   atMs: number;
 }
@@ -26,11 +26,11 @@ interface Mail {
   pingedMs: number;
 }
 
-/** When many hosts fail at once, verdicts are gathered for this long. The first one does not wait. */
+/** When many hosts fail at once, failure reports are gathered for this long. The first one does not wait. */
 const gatherMs = 40;
-/** Far longer than a verdict travels. */
+/** Far longer than a failure report travels. */
 const rememberMs = 10_000;
-/** The most verdicts that are remembered. Overflow policy: further ones are ignored. */
+/** The most failure reports that are remembered. Overflow policy: further ones are ignored. */
 const maxRemembered = 16_384;
 
 export class Courier {
@@ -44,9 +44,9 @@ export class Courier {
   #seenCount = 0;
   readonly #mail = new Map<Address, Mail>();
   #flushedMs = -Infinity;
-  /** The verdicts that came since the last flush, and those of the one before, which go along the ring next. */
-  #posted: Verdict[] = [];
-  #forRing: Verdict[] = [];
+  /** The failure reports that came since the last flush, and those of the one before, which go along the ring next. */
+  #posted: FailureReport[] = [];
+  #forRing: FailureReport[] = [];
 
   constructor(parts: WatchParts, health: RouteHealth, silent: SilentMembers) {
     this.#parts = parts;
@@ -54,34 +54,34 @@ export class Courier {
     this.#routes = new Routes(parts.members.identity.address, parts.members, health);
   }
 
-  /** Remembers the verdict. @returns false if it, or a later one, has come before */
-  isNews(now: Now, verdict: Verdict): boolean {
-    const known = this.#find(verdict);
+  /** Remembers the failure report. @returns false if it, or a later one, has come before */
+  isNews(now: Now, failureReport: FailureReport): boolean {
+    const known = this.#find(failureReport);
     if (known !== undefined) {
-      if (known.verdict.serial >= verdict.serial) return false;
-      known.verdict = verdict;
+      if (known.failureReport.serial >= failureReport.serial) return false;
+      known.failureReport = failureReport;
       known.atMs = now.monoMs;
       return true;
     }
     if (this.#seenCount >= maxRemembered) return false;
-    const bySubject = this.#seen.get(verdict.watcher) ?? new Map<Subject, Seen>();
-    bySubject.set(verdict.subject, { verdict, atMs: now.monoMs });
-    this.#seen.set(verdict.watcher, bySubject);
+    const bySubject = this.#seen.get(failureReport.watcher) ?? new Map<Subject, Seen>();
+    bySubject.set(failureReport.subject, { failureReport, atMs: now.monoMs });
+    this.#seen.set(failureReport.watcher, bySubject);
     this.#seenCount++;
     return true;
   }
 
-  #find({ watcher, subject }: Verdict): Seen | undefined {
+  #find({ watcher, subject }: FailureReport): Seen | undefined {
     return this.#seen.get(watcher)?.get(subject);
   }
 
-  /** A watcher that has restarted numbers its verdicts from 1 again. */
+  /** A watcher that has restarted numbers its failure reports from 1 again. */
   discard(watcher: Address): void {
     for (const seen of this.#seen.get(watcher)?.values() ?? []) this.#drop(seen);
   }
 
   #drop(seen: Seen): void {
-    const { watcher, subject } = seen.verdict;
+    const { watcher, subject } = seen.failureReport;
     const bySubject = this.#seen.get(watcher);
     bySubject?.delete(subject);
     if (bySubject?.size === 0) this.#seen.delete(watcher);
@@ -89,22 +89,26 @@ export class Courier {
     seen.atMs = -Infinity;
   }
 
-  /** Pings the first recipients of this node's verdicts, so that neither that nor a handshake delays one. */
+  /** Pings the first recipients of this node's failure reports, so that neither that nor a handshake delays one. */
   prepare(now: Now, out: Effect[]): void {
     for (const to of this.#recipients(null)) this.#parts.members.ping(now, to, out);
   }
 
-  /** @param from the member that sent the verdicts; null if they are this node's */
-  post(now: Now, from: Address | null, verdicts: readonly Verdict[]): void {
-    this.#address(now, this.#recipients(from), verdicts);
-    this.#posted.push(...verdicts);
+  /** @param from the member that sent the failure reports; null if they are this node's */
+  post(now: Now, from: Address | null, failureReports: readonly FailureReport[]): void {
+    this.#address(now, this.#recipients(from), failureReports);
+    this.#posted.push(...failureReports);
     this.dueMs = Math.max(now.monoMs, this.#flushedMs + gatherMs);
   }
 
-  #address(now: Now, recipients: readonly Address[], verdicts: readonly Verdict[]): void {
+  #address(
+    now: Now,
+    recipients: readonly Address[],
+    failureReports: readonly FailureReport[],
+  ): void {
     if (recipients.length === 0) return;
-    const contents = verdicts.map((verdict) => this.#find(verdict));
-    const needsAnswer = verdicts.some(({ leaseMs }) => leaseMs > 0);
+    const contents = failureReports.map((failureReport) => this.#find(failureReport));
+    const needsAnswer = failureReports.some(({ leaseMs }) => leaseMs > 0);
     for (const to of recipients) {
       const mail = this.#mail.get(to) ?? {
         contents: new Set(),
@@ -155,13 +159,14 @@ export class Courier {
   /** Sends what is still current: the ping may have been answered only after a cut. */
   #deliver(now: Now, to: Address, mail: Mail, out: Effect[]): void {
     const wasApart = this.#silent.wasApart(now, to);
-    const verdicts: Verdict[] = [];
-    for (const { verdict, atMs } of mail.contents) {
-      const isStale = now.monoMs - atMs > freshMs || (wasApart && verdict.leaseMs > 0);
-      if (!isStale) verdicts.push(verdict);
+    const failureReports: FailureReport[] = [];
+    for (const { failureReport, atMs } of mail.contents) {
+      const isStale = now.monoMs - atMs > freshMs || (wasApart && failureReport.leaseMs > 0);
+      if (!isStale) failureReports.push(failureReport);
     }
     this.#mail.delete(to);
-    if (verdicts.length > 0) this.#parts.contacts.send(to, { kind: "verdicts", verdicts }, out);
+    if (failureReports.length > 0)
+      this.#parts.contacts.send(to, { kind: "verdicts", failureReports }, out);
   }
 
   #recipients(from: Address | null): Address[] {

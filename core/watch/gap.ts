@@ -7,11 +7,11 @@ import type { Seat } from "./ring.ts";
 import { answeringMs } from "./timing.ts";
 
 export interface Gap {
-  /** Those without a verdict, nearest first. A region in which nobody answers is one subject. */
+  /** Those without a failure report, nearest first. A region in which nobody answers is one subject. */
   readonly subjects: readonly Subject[];
   /** The first member that answers; null if the search has not come to one. */
   readonly end: Address | null;
-  /** The member after the first one without a verdict, where the gap usually ends. */
+  /** The member after the first one without a failure report, where the gap usually ends. */
   readonly likelyEnd: Address | null;
 }
 

@@ -1,11 +1,11 @@
 /**
- * The verdicts that this node has passed. Each is sent at once, and again at growing intervals as in Trickle (RFC
- * 6206). It holds for a few intervals, so a lost datagram is soon made up for, and no verdict outlives its watcher long.
+ * The failure reports that this node has made. Each is sent at once, and again at growing intervals as in Trickle (RFC
+ * 6206). It holds for a few intervals, so a lost datagram is soon made up for, and no report outlives its watcher long.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
-import type { Subject, Verdict } from "../wire/watch-messages.ts";
+import type { Subject, FailureReport } from "../wire/watch-messages.ts";
 import type { Courier } from "./courier.ts";
 import { healingMs } from "./timing.ts";
 
@@ -31,7 +31,7 @@ export class Rulings {
   readonly #self: Address;
   readonly #courier: Courier;
   readonly #rulings = new Map<Subject, Ruling>();
-  readonly #unsent: Verdict[] = [];
+  readonly #unsent: FailureReport[] = [];
   #serial = 0;
 
   constructor(self: Address, courier: Courier) {
@@ -43,12 +43,12 @@ export class Rulings {
     return this.#rulings.get(subject)?.isSilent === true;
   }
 
-  /** Call when a verdict is likely. */
+  /** Call when a failure report is likely. */
   prepare(now: Now, out: Effect[]): void {
     this.#courier.prepare(now, out);
   }
 
-  /** Call in every round in which the subject is proven silent. Only then is its verdict repeated. */
+  /** Call in every round in which the subject is proven silent. Only then is its failure report repeated. */
   confirm(now: Now, subject: Subject, witness: Address): void {
     assert(witness !== this.#self, "a watcher is not its own witness");
     const known = this.#rulings.get(subject);
@@ -62,12 +62,12 @@ export class Rulings {
     this.dueMs = now.monoMs;
   }
 
-  /** Stops repeating a verdict, without withdrawing it. */
+  /** Stops repeating a failure report, without withdrawing it. */
   drop(subject: Subject): void {
     if (this.isSilent(subject)) this.#rulings.delete(subject);
   }
 
-  /** Call when members have returned or started, which may have missed the verdicts. */
+  /** Call when members have returned or started, which may have missed the failure reports. */
   repeatWithin(now: Now, delayMs: number): void {
     for (const ruling of this.#rulings.values()) {
       if (!ruling.isSilent) continue;
@@ -76,8 +76,8 @@ export class Rulings {
     }
   }
 
-  /** Removes and returns the verdicts that are to be sent now. */
-  take(now: Now): Verdict[] {
+  /** Removes and returns the failure reports that are to be sent now. */
+  take(now: Now): FailureReport[] {
     if (now.monoMs >= this.dueMs) this.#repeatWithdrawals(now);
     return this.#unsent.splice(0);
   }

@@ -1,4 +1,4 @@
-/** The members that this node keeps out of its answers, by whose verdict, and until when. */
+/** The members that this node keeps out of its answers, by whose failure report, and until when. */
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now, Silence } from "../node/event.ts";
 import type { Membership } from "../swim/membership.ts";
@@ -51,7 +51,7 @@ export class SilentMembers {
     return entry?.state === "silent" || entry?.state === "held" ? entry.silence : null;
   }
 
-  /** Whether the member is, or has just been, on the other side of a cut. Each side's verdicts are false on the other. */
+  /** Whether the member is, or has just been, on the other side of a cut. Each side's failure reports are false on the other. */
   wasApart(now: Now, member: Address): boolean {
     const entry = this.#entries.get(member);
     if (entry === undefined) return false;
@@ -78,7 +78,7 @@ export class SilentMembers {
   silenced(now: Now, about: Address, silence: Silence, leaseMs: number, out: Effect[]): void {
     const untilMs = now.monoMs + leaseMs;
     let entry = this.#entries.get(about);
-    // The watcher repeats its verdict for as long as the witness's last finding holds.
+    // The watcher repeats its failure report for as long as the witness's last finding holds.
     if (now.monoMs - (entry?.answeredMs ?? -Infinity) < findingMs) return;
     const isNarrower = entry?.silence.cause === "region" && silence.cause === "host";
     if (entry?.state === "silent" && !isNarrower) {
@@ -114,7 +114,7 @@ export class SilentMembers {
     if (isChange) this.#changed(now, about, out);
   }
 
-  /** A host with a verdict of its own may be dead, so its watcher gets time to say that again. */
+  /** A host with a failure report of its own may be dead, so its watcher gets time to say that again. */
   regionReturned(now: Now, about: Address, out: Effect[]): void {
     const entry = this.#entries.get(about);
     if (entry?.state !== "silent") return;
@@ -142,7 +142,7 @@ export class SilentMembers {
         this.#become(entry, "back", now.monoMs + calmMs);
         this.#changed(now, about, out);
       } else if (this.#members.stateOf(about) !== "suspect") {
-        // A suspect stays out: its watcher stops repeating the verdict when it has it as down, which may be sooner.
+        // A suspect stays out: its watcher stops repeating the failure report when it has it as down, which may be sooner.
         this.#returned(now, about, out);
       }
     }

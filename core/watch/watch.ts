@@ -15,7 +15,7 @@ import {
   decodeWatch,
   hostSubject,
   isRegion,
-  type Verdict,
+  type FailureReport,
   type WatchMessage,
 } from "../wire/watch-messages.ts";
 import { Contacts } from "./contacts.ts";
@@ -126,7 +126,7 @@ export class Watch {
     else if (state !== "suspect") this.#silent.gone(now, about, out);
   }
 
-  /** A member that has just started has no verdicts: none that are stale, and none of this node's. */
+  /** A member that has just started has no failure reports: none that are stale, and none of this node's. */
   #started(now: Now, member: Address, out: Effect[]): void {
     this.#watcher.restarted(now, member);
     this.#signOfLife(now, member, out);
@@ -189,14 +189,14 @@ export class Watch {
         }
         break;
       case "verdicts":
-        this.#accept(now, from, message.verdicts, out);
+        this.#accept(now, from, message.failureReports, out);
         break;
       default:
         unreachable(message);
     }
   }
 
-  /** The witness of a verdict on a host withdraws it too, since the watcher may have died meanwhile. */
+  /** The witness of a failure report on a host withdraws it too, since the watcher may have died meanwhile. */
   #recant(now: Now, member: Address): void {
     const { identity, isOverloaded } = this.#parts.members;
     const silence = this.silenceOf(member);
@@ -212,19 +212,24 @@ export class Watch {
     this.#arm(now, out);
   }
 
-  #accept(now: Now, from: Address | null, verdicts: readonly Verdict[], out: Effect[]): void {
-    if (verdicts.length === 0) return;
-    const news = verdicts.filter(
+  #accept(
+    now: Now,
+    from: Address | null,
+    failureReports: readonly FailureReport[],
+    out: Effect[],
+  ): void {
+    if (failureReports.length === 0) return;
+    const news = failureReports.filter(
       (one) => (from === null || this.#isCredible(now, one)) && this.#courier.isNews(now, one),
     );
     const { changes } = this.#health;
-    for (const verdict of news) this.#apply(now, verdict, out);
+    for (const failureReport of news) this.#apply(now, failureReport, out);
     const isShed =
       this.#parts.members.isOverloaded && from !== null && this.#health.changes === changes;
     if (news.length > 0 && !isShed) this.#courier.post(now, from, news);
   }
 
-  #isCredible(now: Now, { subject, watcher, leaseMs }: Verdict): boolean {
+  #isCredible(now: Now, { subject, watcher, leaseMs }: FailureReport): boolean {
     const { members, ring } = this.#parts;
     if (!members.isPeer(watcher)) return false;
     if (leaseMs === 0) return true;
@@ -232,7 +237,7 @@ export class Watch {
     return !namesSelf && !this.#silent.wasApart(now, watcher);
   }
 
-  #apply(now: Now, { subject, watcher, witness, leaseMs }: Verdict, out: Effect[]): void {
+  #apply(now: Now, { subject, watcher, witness, leaseMs }: FailureReport, out: Effect[]): void {
     const { ring, contacts } = this.#parts;
     const cause = isRegion(subject) ? "region" : "host";
     const covered = ring.membersOf(subject);

@@ -1,6 +1,6 @@
 /**
  * Watches the next member of the ring. When its heartbeat is missing, the watcher pings it, searches the ring for the
- * end of the gap, and asks witnesses. A verdict needs the member at the end of the gap to agree, and nobody to object.
+ * end of the gap, and asks witnesses. A failure report needs the member at the end of the gap to agree, and nobody to object.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -82,7 +82,7 @@ export class Watcher {
     if (from === this.#watched) this.#beatMs = now.monoMs;
   }
 
-  /** A sign of life closes the member's case, and that of its region unless there is a verdict on it. */
+  /** A sign of life closes the member's case, and that of its region unless there is a failure report on it. */
   heard(now: Now, member: Address): void {
     if (this.#cases.size === 0) return;
     for (const subject of this.#parts.ring.subjectsOf(member)) {
@@ -158,7 +158,7 @@ export class Watcher {
     return Math.min(monoMs + (isWithinMargin ? pingGapMs : quickRoundMs), nearest.overdueMs);
   }
 
-  /** Starts what takes time as soon as a verdict is likely. */
+  /** Starts what takes time as soon as a failure report is likely. */
   #anticipate(now: Now, { probe, overdueMs }: Case, out: Effect[]): void {
     if (probe.pings === 2 * leastPings && !isRegion(probe.subject))
       this.#parts.members.probeNext(nameOf(probe.subject) as Address);
@@ -186,7 +186,7 @@ export class Watcher {
     if (this.#width === 1) this.#widensMs = now.monoMs + timeoutMs;
   }
 
-  /** A verdict stays this node's concern until its subject answers or is down, even if the gap has closed before it. */
+  /** A failure report stays this node's concern until its subject answers or is down, even if the gap has closed before it. */
   #closeCases(now: Now, { subjects, end }: Gap): void {
     const { ring } = this.#parts;
     const rulings = this.#rulings;

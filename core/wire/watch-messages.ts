@@ -32,13 +32,13 @@ export interface Finding {
   readonly answered: Address | null;
 }
 
-export interface Verdict {
+export interface FailureReport {
   readonly subject: Subject;
   readonly watcher: Address;
   readonly witness: Address;
-  /** Rises with each verdict that the watcher sends, repetitions included. */
+  /** Rises with each failure report that the watcher sends, repetitions included. */
   readonly serial: number;
-  /** How long the subject counts as silent unless the verdict is repeated. 0: it answers again. */
+  /** How long the subject counts as silent unless the failure report is repeated. 0: it answers again. */
   readonly leaseMs: number;
 }
 
@@ -46,7 +46,7 @@ export type WatchMessage =
   | { readonly kind: "heartbeat" }
   | { readonly kind: "inquiry"; readonly subjects: readonly Subject[] }
   | { readonly kind: "findings"; readonly findings: readonly Finding[] }
-  | { readonly kind: "verdicts"; readonly verdicts: readonly Verdict[] };
+  | { readonly kind: "verdicts"; readonly failureReports: readonly FailureReport[] };
 
 export function isWatchMessage(bytes: Uint8Array): boolean {
   const kind = bytes[1] ?? 0;
@@ -73,7 +73,7 @@ export function encodeWatch(message: WatchMessage, datagramBytes: number): Uint8
     case "findings":
       return pack(message.findings, writeFinding);
     case "verdicts":
-      return pack(message.verdicts, writeVerdict);
+      return pack(message.failureReports, writeFailureReport);
   }
 }
 
@@ -115,12 +115,12 @@ function writeFinding(w: Writer, { subject, answered }: Finding): void {
   w.string(answered ?? "");
 }
 
-function writeVerdict(w: Writer, verdict: Verdict): void {
-  writeSubject(w, verdict.subject);
-  w.string(verdict.watcher);
-  w.string(verdict.witness);
-  w.varint(verdict.serial);
-  w.u16(verdict.leaseMs);
+function writeFailureReport(w: Writer, failureReport: FailureReport): void {
+  writeSubject(w, failureReport.subject);
+  w.string(failureReport.watcher);
+  w.string(failureReport.witness);
+  w.varint(failureReport.serial);
+  w.u16(failureReport.leaseMs);
 }
 
 function readRecords<Item>(r: Reader, read: (r: Reader) => Item): Item[] {
@@ -151,7 +151,7 @@ function readFinding(r: Reader): Finding {
   return { subject: readSubject(r), answered: readAddress(r) || null };
 }
 
-function readVerdict(r: Reader): Verdict {
+function readFailureReport(r: Reader): FailureReport {
   return {
     subject: readSubject(r),
     watcher: readAddress(r),
@@ -165,7 +165,7 @@ const decoders = decoderTable<WatchMessage>({
   heartbeat: () => ({ kind: "heartbeat" }),
   inquiry: (r) => ({ kind: "inquiry", subjects: readRecords(r, readSubject) }),
   findings: (r) => ({ kind: "findings", findings: readRecords(r, readFinding) }),
-  verdicts: (r) => ({ kind: "verdicts", verdicts: readRecords(r, readVerdict) }),
+  verdicts: (r) => ({ kind: "verdicts", failureReports: readRecords(r, readFailureReport) }),
 });
 
 export function decodeWatch(bytes: Uint8Array): Decoded<WatchMessage> {

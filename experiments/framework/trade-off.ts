@@ -1,4 +1,4 @@
-/** The time to detect a crash against false verdicts, for each detector at several timeouts. Part of experiments 01 and 02. */
+/** The time to detect a crash against false failure reports, for each detector at several timeouts. Part of experiments 01 and 02. */
 import type { Panel } from "../../runtime/lab/plot/figure.ts";
 import { quantile } from "../../runtime/lab/plot/statistics.ts";
 import { lanLatencyMs } from "../../sim/labs/swim/lab.ts";
@@ -140,7 +140,7 @@ function claims({ tradeOff }: TradeOff): Claim[] {
         target(atMost(2)),
       ),
       claim(
-        "Under strain it passes {} false verdicts",
+        "Under strain it makes {} false failure reports",
         own.falseVerdicts,
         whole,
         target(exactly(0)),
@@ -161,7 +161,10 @@ function table({ tradeOff }: TradeOff): string {
     (detectedMs / 1000).toFixed(1),
     falseVerdicts.toLocaleString("en"),
   ]);
-  return markdownTable([["detector", "until all know of a crash, s", "false verdicts"], ...rows]);
+  return markdownTable([
+    ["detector", "until all know of a crash, s", "false failure reports"],
+    ...rows,
+  ]);
 }
 
 /** Where 0 is drawn on a logarithmic scale. */
@@ -181,7 +184,7 @@ export function tradeOffPanels(title: string, { tradeOff = [] }: Partial<TradeOf
   const format = (value: number): string => (value < 1 ? "0" : value.toLocaleString("en"));
   const x = { label: "seconds until all know of a crash", scale: "linear" } as const;
   const y = {
-    label: "false verdicts",
+    label: "false failure reports",
     scale: "log",
     ticks: [foot, 10, 100, 1000, 1e4],
     format,

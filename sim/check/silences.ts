@@ -1,4 +1,4 @@
-/** Checks the verdicts of the watch (WA01, WA07, WA08) against the faults of the scenario. */
+/** Checks the failure reports of the watch (WA01, WA07, WA08) against the faults of the scenario. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Notice } from "../../core/node/event.ts";
 import type { SwimConfig } from "../../core/swim/config.ts";
@@ -8,7 +8,7 @@ import type { Fault, Scenario } from "../scenario/scenario.ts";
 
 /** Three before 30 calm seconds, and three after them. */
 const mostReturnsPerMinute = 6;
-/** A verdict may still be on its way for this long after an outage. */
+/** A failure report may still be on its way for this long after an outage. */
 const travelMs = 3000;
 
 interface Outage {
@@ -20,7 +20,7 @@ interface Outage {
 export class Silences implements Check {
   readonly #context: CheckContext;
   readonly #config: SwimConfig;
-  /** Undefined if the scenario has faults, such as heavy loss, under which verdicts may be false. */
+  /** Undefined if the scenario has faults, such as heavy loss, under which failure reports may be false. */
   readonly #allowed: number | undefined;
   readonly #outages: readonly Outage[];
   /** By observer and member: when the member was taken back in the last minute. */
@@ -45,7 +45,7 @@ export class Silences implements Check {
       this.#checkDeath(observer, notice.about);
     if (notice.type !== "silence") return;
     if (notice.silence === null) this.#checkReturn(observer, notice.about);
-    else if (notice.silence.cause !== "flapping") this.#checkVerdict(observer, notice.about);
+    else if (notice.silence.cause !== "flapping") this.#checkFailureReport(observer, notice.about);
   }
 
   dying(node: SimNode): void {
@@ -56,7 +56,7 @@ export class Silences implements Check {
     return this.#context.kernel.nowUs / 1000;
   }
 
-  #checkVerdict(observer: SimNode, about: Address): void {
+  #checkFailureReport(observer: SimNode, about: Address): void {
     if (this.#allowed === undefined) return;
     const awayMs = this.#awayMs(observer, about);
     if (awayMs > this.#config.silentAfterMs || ++this.#falseCount <= this.#allowed) return;
@@ -64,7 +64,7 @@ export class Silences implements Check {
   }
 
   /**
-   * Purges, votes and waits act on deaths, which must not come with the quick verdict. And only a death takes a
+   * Purges, votes and waits act on deaths, which must not come with the quick failure report. And only a death takes a
    * service's last instance away (CA10), so overload and loss must cause none.
    */
   #checkDeath(observer: SimNode, about: Address): void {

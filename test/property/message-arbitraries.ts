@@ -399,7 +399,7 @@ const subject = fc.oneof(
   name.map((text): Subject => `region ${text}`),
 );
 const anyFinding = fc.record({ subject, answered: fc.option(anyMember) });
-const anyVerdict = fc.record({
+const anyFailureReport = fc.record({
   subject,
   watcher: anyMember,
   witness: anyMember,
@@ -412,7 +412,7 @@ export const kindCases: Readonly<Record<MessageKind, KindCase>> = {
   heartbeat: watch(fc.record({ kind: typed("heartbeat") })),
   inquiry: watch(fc.record({ kind: typed("inquiry"), subjects: few(subject) })),
   findings: watch(fc.record({ kind: typed("findings"), findings: few(anyFinding) })),
-  verdicts: watch(fc.record({ kind: typed("verdicts"), verdicts: few(anyVerdict) })),
+  verdicts: watch(fc.record({ kind: typed("verdicts"), failureReports: few(anyFailureReport) })),
   regional: regional({
     any: fc.record({ type: typed("push"), hops: u8, chunk: anySealedChunk }),
     encode: ({ chunk, hops }) => encodePush(chunk, hops),

@@ -3,12 +3,12 @@ import { Kind } from "./kinds.ts";
 import type { Trace } from "./trace.ts";
 
 /** By member: the `silent` event that is in force. */
-export type Verdicts = ReadonlyMap<number, number>;
+export type FailureReports = ReadonlyMap<number, number>;
 
-const none: Verdicts = new Map();
+const none: FailureReports = new Map();
 
-/** Verdicts are kept in memory, so they end with the node's process, without a `cleared`. */
-export function endsVerdicts(kind: number): boolean {
+/** Failure reports are kept in memory, so they end with the node's process, without a `cleared`. */
+export function endsFailureReports(kind: number): boolean {
   return kind === Kind.crash || kind === Kind.restart || kind === Kind.leave;
 }
 
@@ -18,14 +18,14 @@ export class Silences {
   readonly #byObserver = new Map<number, Map<number, number>>();
   #next = 0;
 
-  /** @param events those that begin or end verdicts, ascending. */
+  /** @param events those that begin or end failure reports, ascending. */
   constructor(trace: Trace, events: Int32Array) {
     this.#trace = trace;
     this.#events = events;
   }
 
-  /** The observer's verdicts just after `event`. Valid until another event is asked for. */
-  at(observer: number, event: number): Verdicts {
+  /** The observer's failure reports just after `event`. Valid until another event is asked for. */
+  at(observer: number, event: number): FailureReports {
     if (this.#next > 0 && (this.#events[this.#next - 1] as number) > event) {
       this.#byObserver.clear();
       this.#next = 0;
@@ -38,10 +38,10 @@ export class Silences {
   #take(event: number): void {
     const { kind, node, peer } = this.#trace;
     const [observer, about] = [node[event] as number, peer[event] as number];
-    const verdicts = this.#byObserver.get(observer) ?? new Map<number, number>();
-    this.#byObserver.set(observer, verdicts);
-    if (kind[event] === Kind.silent) verdicts.set(about, event);
-    else if (kind[event] === Kind.cleared) verdicts.delete(about);
-    else verdicts.clear();
+    const failureReports = this.#byObserver.get(observer) ?? new Map<number, number>();
+    this.#byObserver.set(observer, failureReports);
+    if (kind[event] === Kind.silent) failureReports.set(about, event);
+    else if (kind[event] === Kind.cleared) failureReports.delete(about);
+    else failureReports.clear();
   }
 }

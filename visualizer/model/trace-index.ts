@@ -16,7 +16,7 @@ import { buildMarks, type Mark } from "./marks.ts";
 import { findMilestones, isRebuild, type Milestone } from "./milestones.ts";
 import { buildModuleEvents, type ModuleEvents } from "./module-events.ts";
 import { buildRegions, type Regions } from "./regions.ts";
-import { endsVerdicts } from "./silences.ts";
+import { endsFailureReports } from "./silences.ts";
 import { buildStory, type Episode } from "./story.ts";
 import { tellers } from "./tellers.ts";
 import { buildTimeline, type Timeline } from "./timeline.ts";
@@ -35,7 +35,7 @@ export interface TraceIndex {
   };
   /** `member` and `restart` events, ascending. */
   readonly memberEvents: Int32Array<ArrayBuffer>;
-  /** Events that begin or end verdicts of silence, ascending. */
+  /** Events that begin or end failure reports of silence, ascending. */
   readonly silenceEvents: Int32Array<ArrayBuffer>;
   /** See `knownFromStart`. */
   readonly known: Uint8Array<ArrayBuffer>;
@@ -43,7 +43,7 @@ export interface TraceIndex {
   readonly earliestSend: Float64Array<ArrayBuffer>;
   /**
    * Events that change a node's data or view, ascending: commits, applies, buffered parts, members,
-   * verdicts, calls.
+   * failure reports, calls.
    */
   readonly markEvents: Int32Array<ArrayBuffer>;
   /** Node starts and stops, and violations, ascending. They are few, and are always drawn. */
@@ -145,7 +145,8 @@ function buildMessages(
     const kind = trace.kind[i] as number;
     const isStartOrStop = kind >= Kind.crash && kind <= Kind.join && !isRebuild(trace, i);
     if (isStartOrStop || kind === Kind.violation) startAndStopEvents.push(i);
-    if (kind === Kind.silent || kind === Kind.cleared || endsVerdicts(kind)) silenceEvents.push(i);
+    if (kind === Kind.silent || kind === Kind.cleared || endsFailureReports(kind))
+      silenceEvents.push(i);
     if (isMark(kind)) markEvents.push(i);
     switch (kind) {
       case Kind.member:

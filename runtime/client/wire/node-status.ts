@@ -14,7 +14,7 @@ export interface Member {
   readonly silence?: {
     /** What does not answer. `flapping`: the member answers again, but has been silent too often. */
     readonly cause: "host" | "region" | "flapping";
-    /** The addresses of the member that passed the verdict, and of the one that agreed. */
+    /** The addresses of the member that made the failure report, and of the one that agreed. */
     readonly watcher: string;
     readonly witness: string;
   };

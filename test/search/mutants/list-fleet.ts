@@ -129,7 +129,7 @@ export const fleetMutants: readonly Mutant[] = [
   },
   {
     name: "careless-fork-is-admitted",
-    file: "core/lineage/verdict.ts",
+    file: "core/lineage/decision.ts",
     find: "!isMerge && claimsConflict(own.claims, peer.claims)",
     replace: "false",
     fault: "hosts that went on from a backup admit an old disk that has the same keys",

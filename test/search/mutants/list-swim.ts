@@ -190,7 +190,7 @@ export const swimMutants: readonly Mutant[] = [
   {
     name: "swim-suspicions-never-end",
     file: "core/swim/claims.ts",
-    find: "if (words.open && words.isOver(now)) this.#passVerdict(now, out);",
+    find: "if (words.open && words.isOver(now)) this.#declareDown(now, out);",
     replace: "",
     fault: "a dead member stays suspect for ever",
     sim: members,

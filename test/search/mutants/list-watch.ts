@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const silentHosts = {
-  tests: ["test/unit/core/watch/verdicts.test.ts"],
+  tests: ["test/unit/core/watch/failure-reports.test.ts"],
   sim: [{ scenario: "silent-hosts", seeds: 20 }],
 };
 

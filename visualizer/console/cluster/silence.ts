@@ -4,7 +4,7 @@ import { silenceReason } from "../../model/words/silence-reason.ts";
 
 export type MemberStanding = Exclude<Member["state"], "left"> | "stopped" | "silent";
 
-/** A verdict says more than `alive` or `suspect` does: the member gets no requests. The node's problems call `left` stopped. */
+/** A failure report says more than `alive` or `suspect` does: the member gets no requests. The node's problems call `left` stopped. */
 export function standingOf({ state, silence }: Member): MemberStanding {
   if (silence !== undefined) return "silent";
   return state === "left" ? "stopped" : state;

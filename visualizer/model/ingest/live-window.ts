@@ -1,11 +1,11 @@
 /**
  * Keeps a live trace in bounded memory: the latest events, in blocks of lines. When there are too
  * many, the oldest blocks are dropped and the rest is re-read, preceded by lines that restore each
- * node's state, membership view and verdicts at that point.
+ * node's state, membership view and failure reports at that point.
  */
 import { isObject } from "../../../core/base/is-object.ts";
 import { Kind, type KindName } from "../kinds.ts";
-import { endsVerdicts } from "../silences.ts";
+import { endsFailureReports } from "../silences.ts";
 import { TraceBuilder } from "./ingest.ts";
 import type { JsonObject } from "./line-fields.ts";
 
@@ -134,12 +134,13 @@ class Present {
       return;
     const event = JSON.parse(line) as JsonObject;
     const { k, n, about } = event;
-    const verdicts = `silent ${String(n)} `;
-    if (endsVerdicts(Kind[k as KindName]))
-      for (const key of this.#last.keys()) if (key.startsWith(verdicts)) this.#last.delete(key);
+    const failureReports = `silent ${String(n)} `;
+    if (endsFailureReports(Kind[k as KindName]))
+      for (const key of this.#last.keys())
+        if (key.startsWith(failureReports)) this.#last.delete(key);
     if (k === "member") this.#last.set(`member ${String(n)} ${String(about)}`, line);
-    else if (k === "silent") this.#last.set(verdicts + String(about), line);
-    else if (k === "cleared") this.#last.delete(verdicts + String(about));
+    else if (k === "silent") this.#last.set(failureReports + String(about), line);
+    else if (k === "cleared") this.#last.delete(failureReports + String(about));
     else if (k === "state") this.#last.set(`state ${String(n)}`, line);
     else if (k === "move") this.#last.set(`move ${String(n)}`, line);
     else if (k === "join") this.#joined.set(n as number, event);

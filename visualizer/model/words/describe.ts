@@ -68,7 +68,7 @@ export function titleOf(trace: Trace, i: number): string {
     case Kind.member:
       return `${name} considers ${peer} ${stateNames[trace.label[i] as number]}`;
     case Kind.silent:
-      return `${name} takes ${peer} for silent: ${verdictReason(trace, i)}`;
+      return `${name} takes ${peer} for silent: ${failureReportReason(trace, i)}`;
     case Kind.cleared:
       return `${name} no longer takes ${peer} for silent`;
     case Kind.commit:
@@ -119,8 +119,8 @@ export function waitingText(trace: Trace, open: readonly number[]): string {
   return `${versionName(trace, oldest)} since ${formatTime(trace.t[oldest] as number)}${more}`;
 }
 
-/** Who passed the verdict of a `silent` event, who agreed, and why. */
-export function verdictReason(trace: Trace, i: number): string {
+/** Who made the failure report of a `silent` event, who agreed, and why. */
+export function failureReportReason(trace: Trace, i: number): string {
   const { cause, watcher, witness } = sideObject(trace, trace.ref[i] as number);
   return silenceReason(
     cause,
@@ -129,7 +129,7 @@ export function verdictReason(trace: Trace, i: number): string {
   );
 }
 
-/** A verdict may come from a member that the node has not heard of. */
+/** A failure report may come from a member that the node has not heard of. */
 function judgeName(trace: Trace, n: unknown): string | null {
   return isNodeNumber(n) ? nodeName(trace, n) : null;
 }
@@ -169,7 +169,7 @@ export function fieldsOf(trace: Trace, i: number, rows?: RowReader): Field[] {
       ];
     case Kind.silent:
     case Kind.cleared:
-      return [...fields, ...verdictFields(trace, i)];
+      return [...fields, ...failureReportFields(trace, i)];
     case Kind.commit:
       return [...fields, ...commitFields(trace, i, rows)];
     case Kind.apply:
@@ -200,12 +200,15 @@ export function fieldsOf(trace: Trace, i: number, rows?: RowReader): Field[] {
   }
 }
 
-function verdictFields(trace: Trace, i: number): Field[] {
+function failureReportFields(trace: Trace, i: number): Field[] {
   const about = { name: "about", value: nodeName(trace, trace.peer[i] as number) };
   if (trace.kind[i] === Kind.cleared)
     return [
       about,
-      { name: "why", value: "it answers again, is down or has left, or the verdict has expired" },
+      {
+        name: "why",
+        value: "it answers again, is down or has left, or the failure report has expired",
+      },
     ];
   const { cause, watcher, witness } = sideObject(trace, trace.ref[i] as number);
   return [

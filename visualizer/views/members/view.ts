@@ -13,7 +13,7 @@ import { type Standing, standings } from "../../model/kinds.ts";
 import { aliveFromStart, maxMatrixNodes, stateOf } from "../../model/members.ts";
 import { conditionText, sicknessAt, statusesAt } from "../../model/timeline.ts";
 import { nodeName } from "../../model/trace.ts";
-import { verdictReason } from "../../model/words/describe.ts";
+import { failureReportReason } from "../../model/words/describe.ts";
 import { CanvasView } from "../canvas-view.ts";
 import type { Actions, Scene } from "../view.ts";
 
@@ -116,14 +116,14 @@ export class MembersView extends CanvasView {
     else if (subject === undefined) this.actions.set({ observer });
     else {
       const last =
-        verdictOf(scene, observer, subject) ??
+        failureReportOf(scene, observer, subject) ??
         (loaded.members.last[observer * loaded.members.nodes + subject] as number);
       if (last >= 0) this.actions.select({ type: "event", event: last });
     }
   }
 }
 
-function verdictOf(
+function failureReportOf(
   { loaded, state }: Scene,
   observer: number,
   subject: number,
@@ -132,7 +132,7 @@ function verdictOf(
 }
 
 function standingOf(scene: Scene, observer: number, subject: number): Standing {
-  if (verdictOf(scene, observer, subject) !== undefined) return "silent";
+  if (failureReportOf(scene, observer, subject) !== undefined) return "silent";
   const { trace, members } = scene.loaded;
   const event = members.last[observer * members.nodes + subject] as number;
   return stateOf(trace, event);
@@ -329,13 +329,13 @@ function tipLines(scene: Scene, [row, column]: readonly [number, number]): strin
     return [nodeName(trace, observer), conditionText(timeline, observer, state.t)];
   const event = members.last[observer * members.nodes + subject] as number;
   const title = `${nodeName(trace, observer)} about ${nodeName(trace, subject)}`;
-  const verdict = verdictOf(scene, observer, subject);
+  const failureReport = failureReportOf(scene, observer, subject);
   const since = (i: number): string => `for ${formatDuration(state.t - (trace.t[i] as number))}`;
   const sickness = sicknessAt(timeline, subject, state.t);
   const remarks = [
-    ...(verdict === undefined
+    ...(failureReport === undefined
       ? []
-      : [`silent ${since(verdict)}: ${verdictReason(trace, verdict)}`]),
+      : [`silent ${since(failureReport)}: ${failureReportReason(trace, failureReport)}`]),
     ...(sickness === "" ? [] : [`in truth it is sick: ${sickness}`]),
   ];
   if (event === aliveFromStart) return [title, "alive, since the run began", ...remarks];

@@ -1,5 +1,5 @@
 /**
- * What happens on a node: commits, applies, membership, verdicts, calls, notes, starts and stops, milestones
+ * What happens on a node: commits, applies, membership, failure reports, calls, notes, starts and stops, milestones
  * and violations, as shapes on its lane.
  */
 import type { Loaded } from "../../app/loaded.ts";
@@ -100,7 +100,7 @@ export function drawMarks(
 /** How far above its lane a mark is. Clients and waiting versions are below it, and beliefs and notes above. */
 export function markRise(sort: Sort | null, { laneHeight }: Geometry): number {
   if (sort === "member") return 11;
-  // Above the beliefs, since a verdict ends at the very moment when its member is declared down.
+  // Above the beliefs, since a failure report ends at the very moment when its member is declared down.
   if (sort === "silent" || sort === "cleared") return Math.min(21, laneHeight * 0.45);
   if (sort === "wait") return -Math.min(10, laneHeight * 0.3);
   if (sort === "note") return Math.min(18, laneHeight * 0.35);
@@ -119,8 +119,8 @@ export function markSigns(palette: Palette): ReadonlyMap<Sort, LegendItem> {
     ["applySync", ["applied (sync)", fillSign(planes.sync, (ctx) => ctx.rect(-3.5, -3.5, 7, 7))]],
     ["buffer", ["part of a version", strokeSign(soft, (ctx) => circle(ctx, 0, 0, 3))]],
     ["wait", ["waits for an earlier write", fillSign(copper, (ctx) => waitShape(ctx, -5, 8, 0))]],
-    ["silent", ["peer silent", (ctx) => drawVerdict(ctx, "silent", 0, 0, palette)]],
-    ["cleared", ["verdict ends", (ctx) => drawVerdict(ctx, "cleared", 0, 0, palette)]],
+    ["silent", ["peer silent", (ctx) => drawFailureReport(ctx, "silent", 0, 0, palette)]],
+    ["cleared", ["failure report ends", (ctx) => drawFailureReport(ctx, "cleared", 0, 0, palette)]],
     ["call", ["call until its answer", fillSign(soft, (ctx) => callShape(ctx, -8, 8, 0))]],
     ["failure", ["failed", strokeSign(drop, (ctx) => failureShape(ctx, 0, 0))]],
     ["life", ["starts", (ctx) => drawStartOrStop(ctx, Kind.restart, 0, 0, palette)]],
@@ -144,8 +144,8 @@ function waitShape(ctx: Ctx, from: number, to: number, y: number): void {
   ctx.rect(from, y - 0.75, to - from, 1.5);
 }
 
-/** The ring loses its bar when the verdict ends. */
-function drawVerdict(
+/** The ring loses its bar when the failure report ends. */
+function drawFailureReport(
   ctx: Ctx,
   sort: "silent" | "cleared",
   x: number,
@@ -228,7 +228,7 @@ function drawSort(
     case "silent":
     case "cleared":
       for (const [x, y] of events.map(place))
-        drawVerdict(ctx, sort, x, y - markRise(sort, g), palette);
+        drawFailureReport(ctx, sort, x, y - markRise(sort, g), palette);
       break;
     case "applyGossip":
     case "applySync":

@@ -53,7 +53,7 @@ describe("a suspect whose time is up", () => {
     expect(deathOf(true) - deathOf(false)).toBeGreaterThan(lanProfile.periodMs / 2);
   });
 
-  test("SW30: a suspect that is heard but never refutes postpones the verdict on others at most three times", () => {
+  test("SW30: a suspect that is heard but never refutes postpones the decision on others at most three times", () => {
     const solo = new Solo().among(a, b, c, d);
     const accusers = [c, d, identity("e")];
     solo.hear(d, record(a, "suspect", 0, { accusers }), record(b, "suspect", 0, { accusers }));

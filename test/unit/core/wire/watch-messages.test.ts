@@ -8,7 +8,7 @@ const subject = fc.oneof(
   member.map((name): Subject => `host ${name}`),
   fc.string({ unit: "grapheme-composite", maxLength: 12 }).map((name): Subject => `region ${name}`),
 );
-const verdict = fc.record({
+const failureReport = fc.record({
   subject,
   watcher: member,
   witness: member,
@@ -16,17 +16,17 @@ const verdict = fc.record({
   leaseMs: fc.nat(65_535),
 });
 
-test("WA04: verdicts of any number are read back from datagrams that fit the path", () => {
+test("WA04: failure reports of any number are read back from datagrams that fit the path", () => {
   fc.assert(
-    fc.property(fc.array(verdict, { maxLength: 60, size: "max" }), (verdicts) => {
-      const read = encodeWatch({ kind: "verdicts", verdicts }, 512).flatMap((bytes) => {
+    fc.property(fc.array(failureReport, { maxLength: 60, size: "max" }), (failureReports) => {
+      const read = encodeWatch({ kind: "verdicts", failureReports }, 512).flatMap((bytes) => {
         expect(bytes.length).toBeLessThanOrEqual(512);
         const decoded = decodeWatch(bytes);
         return decoded.type === "message" && decoded.message.kind === "verdicts"
-          ? decoded.message.verdicts
+          ? decoded.message.failureReports
           : [];
       });
-      expect(read).toEqual(verdicts);
+      expect(read).toEqual(failureReports);
     }),
   );
 });

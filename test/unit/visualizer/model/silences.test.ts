@@ -42,12 +42,12 @@ test("WA10: the inspector names the judges that are known", () => {
   ]);
 });
 
-test("WA10: a verdict about nobody is damage, and is not shown", () => {
+test("WA10: a failure report about nobody is damage, and is not shown", () => {
   const { count, problem } = read({ ...silent, about: -1 });
   expect([count, problem?.kind]).toEqual([0, "damaged"]);
 });
 
-test("WA10: a verdict and its end have marks", () => {
+test("WA10: a failure report and its end have marks", () => {
   const trace = read(silent, cleared);
   expect([...buildIndex(trace).markEvents].map((i) => sortOf(trace, i))).toEqual([
     "silent",
@@ -55,7 +55,7 @@ test("WA10: a verdict and its end have marks", () => {
   ]);
 });
 
-test("WA10: verdicts follow the cursor in both directions", () => {
+test("WA10: failure reports follow the cursor in both directions", () => {
   const silences = silencesOf(read(silent, cleared));
   expect([0, 1, 0, -1].map((event) => silences.at(4, event).has(2))).toEqual([
     true,
@@ -74,17 +74,20 @@ test.each([
   ["the member's restart", { k: "restart", n: 2 }, [byHost]],
   ["its end on another node", { ...cleared, n: 0 }, [byHost]],
   ["a newer one", { ...silent, cause: "region" }, [byRegion]],
-])("WA10: a verdict after %s, in a file and once a live window has moved on", (_, next, titles) => {
-  const sends = Array.from({ length: 200 }, (_none, m) => ({ ...send, m }));
-  const text = lines(header(5), silent, { ...next, t: 2 }, ...sends);
-  const window = new LiveWindow(80);
-  window.push(text);
-  expect(window.takeShift().events).toBeGreaterThan(2);
-  for (const trace of [readTrace(text), window.builder.snapshot()]) {
-    const verdicts = silencesOf(trace).at(4, trace.count - 1);
-    expect([...verdicts.values()].map((i) => titleOf(trace, i))).toEqual(titles);
-  }
-});
+])(
+  "WA10: a failure report after %s, in a file and once a live window has moved on",
+  (_, next, titles) => {
+    const sends = Array.from({ length: 200 }, (_none, m) => ({ ...send, m }));
+    const text = lines(header(5), silent, { ...next, t: 2 }, ...sends);
+    const window = new LiveWindow(80);
+    window.push(text);
+    expect(window.takeShift().events).toBeGreaterThan(2);
+    for (const trace of [readTrace(text), window.builder.snapshot()]) {
+      const failureReports = silencesOf(trace).at(4, trace.count - 1);
+      expect([...failureReports.values()].map((i) => titleOf(trace, i))).toEqual(titles);
+    }
+  },
+);
 
 test.each(["heartbeat", "inquiry", "findings", "verdicts"])(
   "WA10: the message %s is explained, unless it is a module's",

@@ -70,7 +70,7 @@ export function logNotice(notice: Notice, reports: Reports, listed: Set<string>)
   }
 }
 
-/** A verdict also ends when its member is down, which has a line of its own. */
+/** A failure report also ends when its member is down, which has a line of its own. */
 export function logSilence(
   member: Member | undefined,
   silence: Silence | null,

@@ -132,7 +132,7 @@ test("WA03: the last living host of a region stays", () => {
   }
 });
 
-test("WA05: when the watcher dies too, the next one keeps the verdict up", () => {
+test("WA05: when the watcher dies too, the next one keeps the failure report up", () => {
   const { outages, silenceAt, numberOf } = fleetOf({ profile: "wan" });
   outages.crash([5], 2500);
   outages.crash([numberOf(silenceAt(0, 5)!.watcher)], 90_000);
@@ -142,7 +142,7 @@ test("WA05: when the watcher dies too, the next one keeps the verdict up", () =>
 test.each([
   ["is withdrawn by the witness if the watcher dies", ["watcher"], 6000],
   ["runs out if both die", ["watcher", "witness"], 18_000],
-] as const)("WA05, WA06: a verdict %s", (_, roles, withinMs) => {
+] as const)("WA05, WA06: a failure report %s", (_, roles, withinMs) => {
   const { outages, cause, silenceAt, numberOf } = fleetOf({ profile: "wan" });
   cause({ kind: "pause", node: 5 });
   outages.observe(2500);
@@ -191,7 +191,7 @@ test("WA05: the last survivor does not take a dead host back", () => {
   expect(outages.changes).toBe(4);
 });
 
-test("WA05: a node that starts is told of the verdicts in force", () => {
+test("WA05: a node that starts is told of the failure reports in force", () => {
   const { outages, cause, silenceAt } = fleetOf({ profile: "wan" });
   outages.crash([5, 8], 9000);
   cause({ kind: "restart", node: 8 });
@@ -242,7 +242,7 @@ test("WA08: an idle node sends no more messages than without the watch", () => {
   expect(sent(1000)).toBeLessThanOrEqual(sent(0));
 });
 
-test("WA01: silentAfterMs delays the verdict, and 0 leaves it to SWIM", () => {
+test("WA01: silentAfterMs delays the failure report, and 0 leaves it to SWIM", () => {
   const untilMs = (silentAfterMs: number) =>
     fleetOf({ profile: "wan", swim: { silentAfterMs } }).outages.crash([5], 10_000).allMs;
   expect(Math.abs(untilMs(4000) - 4800)).toBeLessThan(600);
@@ -283,7 +283,7 @@ test("SW41: lan raises hardly a suspicion across the world at 5 % loss", () => {
   expect(raised.reduce((a, b) => a + b)).toBeLessThan(3);
 });
 
-test("WA06: a host that its witness hears before its watcher does is not dropped again by a repeated verdict", () => {
+test("WA06: a host that its witness hears before its watcher does is not dropped again by a repeated failure report", () => {
   for (let afterMs = 2300; afterMs < 4300; afterMs += 50) {
     const { outages, cutLink, silenceAt, numberOf } = fleetOf({ profile: "wan" });
     outages.cut([13], afterMs);

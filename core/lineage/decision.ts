@@ -3,7 +3,7 @@ import { claimsConflict } from "../sequence/claims.ts";
 import { compareSides, type Greeting, haveOneOrigin, mayJoin } from "./greeting.ts";
 
 /** `prevail`: the peer must enter this node's cluster. `yield`: the reverse. `unite`: neither gives anything up. */
-export type Verdict = "refuse" | "prevail" | "unite" | "yield";
+export type Decision = "refuse" | "prevail" | "unite" | "yield";
 
 /**
  * Sides with a common past are `related`, or `forked` if they have since claimed the same numbers. Sides without one
@@ -14,7 +14,7 @@ type Relation = "related" | "forked" | "invited" | "foreign";
 /** How this side compares with the peer's. `pinned`: level, but it may have given keys, and so cannot yield. */
 type Standing = "ahead" | "level" | "pinned" | "behind";
 
-const verdicts: Readonly<Record<Relation, Readonly<Record<Standing, Verdict>>>> = {
+const decisions: Readonly<Record<Relation, Readonly<Record<Standing, Decision>>>> = {
   related: { ahead: "prevail", level: "unite", pinned: "unite", behind: "yield" },
   // A side that yields gives up its claims, which ends the conflict.
   forked: { ahead: "prevail", level: "refuse", pinned: "refuse", behind: "yield" },
@@ -24,8 +24,8 @@ const verdicts: Readonly<Record<Relation, Readonly<Record<Standing, Verdict>>>> 
 };
 
 /** @param isRelated whether the two sides have a common past (LN01) */
-export function verdictOn(own: Greeting, peer: Greeting, isRelated: boolean): Verdict {
-  return verdicts[relationOf(own, peer, isRelated)][standingOf(own, peer)];
+export function decisionOn(own: Greeting, peer: Greeting, isRelated: boolean): Decision {
+  return decisions[relationOf(own, peer, isRelated)][standingOf(own, peer)];
 }
 
 function relationOf(own: Greeting, peer: Greeting, isRelated: boolean): Relation {
