@@ -14,7 +14,7 @@ export const storeMarks = [
   "clocks: read ahead",
   "clocks: deleted as a range",
   "clocks: outgrow the redo record",
-  "fold: forced",
+  "flush: forced",
   "redo record: spilled",
   "origin: displaced",
   "stamps: joined",

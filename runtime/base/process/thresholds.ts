@@ -25,10 +25,10 @@ const values = {
   /** A transaction that changes more clocks writes them directly, and not into its redo record. */
   clocksInLog: [1024, 1, 4, 12],
 
-  // Folding. These bound memory use and the replay after a crash.
-  foldAtVersions: [3072, 1, 3, 8],
-  foldAtClocks: [8192, 2, 8, 30],
-  foldAtUnpackedBytes: [512 * KiB, 100, 600],
+  // Flushing. These bound memory use and the replay after a crash.
+  flushAtVersions: [3072, 1, 3, 8],
+  flushAtClocks: [8192, 2, 8, 30],
+  flushAtUnpackedBytes: [512 * KiB, 100, 600],
 
   // The log
   /** Payloads of at least this size are compressed individually; for smaller ones it is not worth the time. */
@@ -100,8 +100,8 @@ const values = {
   groupBytes: [MiB, 300],
   /** Bytes of the node's own versions per answer when catching up after a restart. */
   catchUpBytes: [8 * MiB, 1, 300],
-  /** An idle writer folds at this many versions. Folding thousands at the next checkpoint would block it for 30 ms. */
-  idleFoldAtVersions: [128, 1, 4],
+  /** An idle writer flushes at this many versions. Flushing thousands at the next checkpoint would block it for 30 ms. */
+  idleFlushAtVersions: [128, 1, 4],
   /** A purge round needs this many tombstones. */
   purgeAtTombstones: [1000, 1, 5],
   /** Or the file has grown by this much. */
@@ -162,7 +162,7 @@ export const usualThresholds = choose(() => 0);
 
 /**
  * The thresholds of a seed; adding a threshold does not change the others. At least 40 % are small. The rest stay as
- * usual, since a store that always folds at once never has much to replay.
+ * usual, since a store that always flushes at once never has much to replay.
  */
 export function thresholdsOf(seed: string): Thresholds {
   const percent = 40 + ((hashText(seed).lo >>> 0) % 61);

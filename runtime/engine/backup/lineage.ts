@@ -18,7 +18,7 @@ const usualLagMs = 30_000;
 export type Lineage = Pick<Head, "node" | "cluster" | "authors" | "versions" | "regionalVersions">;
 
 export function sampleActors(db: Db): string[] {
-  // `held` is written only when the log is folded.
+  // `held` is written only when the log is flushed.
   const select = `SELECT actor FROM patina_actor WHERE held <> x''
     OR n IN (SELECT actor FROM patina_log WHERE id > (SELECT folded FROM patina_state))`;
   const authors = db.prepare(select).pluck().all() as string[];
@@ -36,9 +36,9 @@ export function countVersions(db: Db, region: string): Pick<Head, "versions" | "
   const rows = db.prepare(select).raw().all() as [ActorId, Uint8Array, string][];
   const mark = markOf(region);
   const counts = { versions: 0, regionalVersions: 0 };
-  for (const [actor, folded, unfolded] of rows) {
-    const held = decodeRanges(folded);
-    for (const version of JSON.parse(unfolded) as number[]) held.add(version);
+  for (const [actor, flushed, unflushed] of rows) {
+    const held = decodeRanges(flushed);
+    for (const version of JSON.parse(unflushed) as number[]) held.add(version);
     counts[isOfRegion(actor, mark) ? "regionalVersions" : "versions"] += held.count;
   }
   return counts;

@@ -461,7 +461,7 @@ export class SqliteStore implements Store {
     const plan = this.#engine.byId.get(table);
     if (plan === undefined) return [];
     return this.#work.guard(() => {
-      this.#engine.foldNow();
+      this.#engine.flushNow();
       return rangeDigests(this.#engine, plan, from, to, parts);
     });
   }
@@ -475,7 +475,7 @@ export class SqliteStore implements Store {
     const plan = this.#engine.byId.get(table);
     if (plan === undefined) return { rows: [], next: null };
     return this.#work.guard(() => {
-      this.#engine.foldNow();
+      this.#engine.flushNow();
       return readRows(this.#engine, plan, from, to, maxBytes);
     });
   }
@@ -513,7 +513,7 @@ export class SqliteStore implements Store {
 
   /** Writes buffered clocks and versions to their tables. The store does so by itself when there are many. */
   fold(): void {
-    this.#work.guard(() => this.#engine.foldNow());
+    this.#work.guard(() => this.#engine.flushNow());
   }
 
   get baseline(): readonly VersionRange[] {

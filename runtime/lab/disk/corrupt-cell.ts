@@ -11,7 +11,7 @@ const everything = new Uint8Array(0);
 
 /** Changes the first written last-write-wins cell of a live row; false if there is none. */
 export function corruptOneCell(engine: Engine): boolean {
-  engine.foldNow();
+  engine.flushNow();
   for (const plan of engine.plans.values()) {
     const { rules, sum } = plan;
     for (const rows of new KeyRange(engine, plan, everything, everything).batches(true)) {

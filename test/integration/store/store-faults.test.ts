@@ -78,7 +78,7 @@ describe("a full disk", () => {
     expect(step).toBeGreaterThan(20);
     expect(stepsOf(store)).toBe(step);
     store.abandon();
-    // To look through it takes room: what waits is folded first.
+    // To look through it takes room: what waits is flushed first.
     store = open();
     expect(stepsOf(store)).toBe(step);
     expect(store.check()).toEqual([]);

@@ -46,7 +46,7 @@ export function checkTail(engine: Engine): Problem[] {
     }
     checkSpans(engine, plan, deleted, problems);
   }
-  checkHeld(engine, engine.folded, problems);
+  checkHeld(engine, engine.flushed, problems);
   return problems;
 }
 
@@ -88,7 +88,7 @@ function checkPages(db: Db): Problem[] {
 export function checkStore(engine: Engine): Problem[] {
   const problems = checkPages(engine.db);
   if (problems.length > 0) return problems;
-  engine.foldNow();
+  engine.flushNow();
   const live = new Map(engine.censuses.all.map(({ id }) => [id, 1]));
   let whole = true;
   for (const plan of engine.plans.values()) {

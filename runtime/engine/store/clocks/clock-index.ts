@@ -1,5 +1,5 @@
 /**
- * The buffered clocks of one table, which are newer than its clock table. Many are folded without ever being looked up,
+ * The buffered clocks of one table, which are newer than its clock table. Many are flushed without ever being looked up,
  * so they are appended to a list and hashed only on demand. A `Map` would work, but V8 searches its table of all known
  * strings for each new string key.
  */

@@ -1,6 +1,6 @@
 /**
  * Buffers clocks that are not in their clock tables yet. Each small transaction writes its clocks into its own log row,
- * and they are folded into the tables many transactions at a time. Clocks of consecutive new rows are buffered as one
+ * and they are flushed into the tables many transactions at a time. Clocks of consecutive new rows are buffered as one
  * span. A transaction that changes many clocks, or those of neighbouring existing rows, writes them to the tables
  * directly.
  */
@@ -87,9 +87,9 @@ export class ClockBuffer {
     this.#spanPlans = none;
   }
 
-  /** Folds the buffer, and makes the rest of the transaction write clocks directly. */
+  /** Flushes the buffer, and makes the rest of the transaction write clocks directly. */
   writeDirectly(plans: Iterable<TablePlan>): void {
-    this.fold(plans);
+    this.flush(plans);
     this.#direct = true;
   }
 
@@ -305,15 +305,15 @@ export class ClockBuffer {
   }
 
   /** Flushes the direct writes, so that the clock tables can be read again. */
-  flush(): void {
+  writePending(): void {
     this.#endRun();
     for (const writer of this.#writers.values()) writer.flush();
   }
 
   /** Moves all buffered clocks into the clock tables. */
-  fold(plans: Iterable<TablePlan>): void {
-    this.flush();
-    for (const plan of plans) foldClocks(this.#statements, plan);
+  flush(plans: Iterable<TablePlan>): void {
+    this.writePending();
+    for (const plan of plans) flushClocks(this.#statements, plan);
     this.#size = 0;
   }
 
@@ -342,7 +342,7 @@ function owned(value: Value): Value {
   return value instanceof Uint8Array ? value.slice() : value;
 }
 
-function foldClocks(statements: StatementCache, plan: TablePlan): void {
+function flushClocks(statements: StatementCache, plan: TablePlan): void {
   const { overlay, rowids } = plan;
   if (overlay.size === 0) return;
   const writer = new ClockWriter(statements, plan);

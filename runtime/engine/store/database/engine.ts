@@ -1,6 +1,6 @@
 /**
  * The in-memory state of an open store, and its write transactions. A transaction's changes to clocks, digests and
- * bookkeeping go into memory and into its version's log row (`redo-record.ts`); in a later transaction, `fold` moves
+ * bookkeeping go into memory and into its version's log row (`redo-record.ts`); in a later transaction, `flush` moves
  * them into their own tables. When a transaction fails, the in-memory state is reloaded from the file.
  */
 import { type RowKey } from "../clocks/clock-index.ts";
@@ -28,7 +28,7 @@ import { FormerActors } from "../log/former-actors.ts";
 import { PackedLog } from "../log/packed-log.ts";
 import { StampLog } from "../log/stamp-log.ts";
 import { RowStore } from "../tables/row-store.ts";
-import { readDigests, readState, readUnfolded, writeState } from "./stored-state.ts";
+import { readDigests, readState, readUnflushed, writeState } from "./stored-state.ts";
 import { TableWrites } from "./table-writes.ts";
 import { summaryOf } from "./summary.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -64,7 +64,7 @@ export interface Sealer {
 
 /** What a transaction did, for its log row. */
 export interface Settled {
-  /** The redo record. Null if the changes are too many for one; they are then folded at once. */
+  /** The redo record. Null if the changes are too many for one; they are then flushed at once. */
   readonly effects: Uint8Array | null;
   readonly live: RefChanges;
 }
@@ -161,10 +161,10 @@ export class Engine {
   #rows = new Map<TablePlan, RowStore>();
   /** The row stores of tables that have an aside table. */
   #asides: readonly RowStore[] = [];
-  /** What `patina_object` says of each table, by its number, so that a fold writes only the digests that differ. */
+  /** What `patina_object` says of each table, by its number, so that a flush writes only the digests that differ. */
   #storedDigests = new Map<number, readonly number[]>();
   #nextId = 1;
-  #folded = 0;
+  #flushed = 0;
   /** The last log id before the current transaction. */
   #idBefore = 0;
   /** Whether the log has had a far-future stamp. Never reset, since the removal of the last one is not tracked. */
@@ -294,9 +294,9 @@ export class Engine {
     names.since = this.#nextId;
   }
 
-  /** The log is folded up to this id. */
-  get folded(): number {
-    return this.#folded;
+  /** The log is flushed up to this id. */
+  get flushed(): number {
+    return this.#flushed;
   }
 
   /** The id of the last log row so far. */
@@ -446,7 +446,7 @@ export class Engine {
       else older.push(id, delta);
       this.live.add(id, delta);
     }
-    this.waiting.flush();
+    this.waiting.writePending();
     if (this.waiting.tooMany) return { effects: null, live };
     const clock = this.clock.save();
     const effects = encodeRedoRecord(clock, this.#farSeen, this.#planList, this.waiting, older);
@@ -455,10 +455,10 @@ export class Engine {
 
   /**
    * Commits the transaction.
-   * @param mustFold whether its changes are in no redo record, and so must be folded now
+   * @param mustFlush whether its changes are in no redo record, and so must be flushed now
    */
-  commit(mustFold = false): void {
-    this.#prepareCommit(mustFold);
+  commit(mustFlush = false): void {
+    this.#prepareCommit(mustFlush);
     this.#commit();
   }
 
@@ -476,14 +476,14 @@ export class Engine {
     this.changes.committed(this.lastId);
   }
 
-  #prepareCommit(mustFold: boolean): void {
+  #prepareCommit(mustFlush: boolean): void {
     this.indexes.mend();
     const full =
-      this.log.tailSize >= this.thresholds.foldAtVersions ||
-      this.waiting.size >= this.thresholds.foldAtClocks ||
-      this.packs.waitingBytes >= this.thresholds.foldAtUnpackedBytes;
-    if (full) mark("fold: forced");
-    if (full || mustFold || this.waiting.tooMany) this.fold();
+      this.log.tailSize >= this.thresholds.flushAtVersions ||
+      this.waiting.size >= this.thresholds.flushAtClocks ||
+      this.packs.waitingBytes >= this.thresholds.flushAtUnpackedBytes;
+    if (full) mark("flush: forced");
+    if (full || mustFlush || this.waiting.tooMany) this.flush();
     else if (!this.actors.allStored) {
       for (const log of this.actors.logs) if (!log.stored) saveActor(this.statements, log);
       this.actors.allStored = true;
@@ -510,11 +510,11 @@ export class Engine {
   }
 
   /** Writes all buffered state to its tables. Call inside a transaction. */
-  fold(): void {
-    assert(this.db.inTransaction, "a fold runs inside a write transaction");
-    this.waiting.fold(this.plans.values());
-    this.log.fold();
-    this.live.fold();
+  flush(): void {
+    assert(this.db.inTransaction, "a flush runs inside a write transaction");
+    this.waiting.flush(this.plans.values());
+    this.log.flush();
+    this.live.flush();
     this.packs.pack(this.lastId);
     for (const log of this.actors.logs) saveActor(this.statements, log);
     const sums = this.statements.get(
@@ -526,14 +526,14 @@ export class Engine {
       sums.run(sum.a, sum.b, sum.rows, dead, n);
       this.#storedDigests.set(n, [n, sum.a, sum.b, sum.rows, dead]);
     }
-    this.#folded = this.lastId;
+    this.#flushed = this.lastId;
     this.#saveState(false);
   }
 
-  /** Folds in a transaction of its own, so that the tables are up to date. Call outside a transaction. */
-  foldNow(): void {
+  /** Flushes in a transaction of its own, so that the tables are up to date. Call outside a transaction. */
+  flushNow(): void {
     if (this.log.tailSize === 0 && this.waiting.size === 0 && this.live.isEmpty) return;
-    this.inTransaction(() => this.fold());
+    this.inTransaction(() => this.flush());
   }
 
   /** Runs `work` as an internal transaction of the store, with constraints off. */
@@ -555,7 +555,7 @@ export class Engine {
     if (usual === 1) this.db.pragma("synchronous = FULL");
     try {
       this.inTransaction(() => {
-        this.fold();
+        this.flush();
         this.log.shrink(upTo, this.baseline.keptUpTo);
       });
     } finally {
@@ -576,7 +576,7 @@ export class Engine {
       if (node !== null) this.formerActors.close((n) => this.actors.byNumber(n).head);
       this.identity = node === null ? { ...identity, actor } : { actor, node, epoch: 0 };
       this.#own = this.actors.findOrAdd(actor);
-      this.fold();
+      this.flush();
     });
   }
 
@@ -591,12 +591,12 @@ export class Engine {
     this.identity.epoch = epoch;
   }
 
-  /** Folds buffered state and records a clean shutdown. */
+  /** Flushes buffered state and records a clean shutdown. */
   close(): void {
     if (!this.db.open) return;
     try {
       this.inTransaction(() => {
-        this.fold();
+        this.flush();
         this.sequences.positions.saveExactly();
         this.#saveState(true);
       });
@@ -608,7 +608,7 @@ export class Engine {
   #saveState(clean: boolean): void {
     const { actor, node, epoch } = this.identity;
     const clock = this.clock.save();
-    const [farSeen, folded, nextId] = [this.#farSeen, this.#folded, this.#nextId];
+    const [farSeen, flushed, nextId] = [this.#farSeen, this.#flushed, this.#nextId];
     const { normalised } = this;
     const { packed } = this.packs;
     writeState(this.statements, {
@@ -617,7 +617,7 @@ export class Engine {
       epoch,
       clock,
       farSeen,
-      folded,
+      flushed,
       packed,
       nextId,
       normalised,
@@ -629,7 +629,7 @@ export class Engine {
   reload(): void {
     const state = readState(this.statements);
     this.identity = { actor: state.actor, node: state.node, epoch: state.epoch };
-    this.#folded = state.folded;
+    this.#flushed = state.flushed;
     this.#nextId = state.nextId;
     this.normalised = state.normalised;
     this.#farSeen = state.farSeen;
@@ -649,7 +649,7 @@ export class Engine {
     this.#own = this.actors.findOrAdd(state.actor);
     this.#loadDigests();
     let { clock } = state;
-    for (const row of readUnfolded(this.statements, state.folded)) {
+    for (const row of readUnflushed(this.statements, state.flushed)) {
       if (row.version > 0) {
         this.actors.byNumber(row.actor).hold(row.version, row.version);
         this.log.addTail(row.actor, row.version, row.id);

@@ -5,7 +5,7 @@
  * - `patina_log`: one row for each version held with its content, except those in packs. `id` rises as versions
  *   arrive here; clocks point to it. `live`: the version's initial reference count (pieces of state that it wrote);
  *   NULL while it is quarantined. `sum`: the payload's checksum (`payload.ts`). `effects`: the transaction's changes to
- *   clocks and digests (`redo-record.ts`); a large record goes into `patina_effects` until it is folded. A version of
+ *   clocks and digests (`redo-record.ts`); a large record goes into `patina_effects` until it is flushed. A version of
  *   several chunks has its payloads in `patina_chunk`. `actor` 0 and `version` 0 do not occur together with a payload:
  *   a row with version 0 holds only a stamp, such as one that came by repair.
  * - `patina_pack`: small versions, many to a row. `head` lists them, and `content` is their payloads and seals
@@ -25,7 +25,7 @@
  * - `patina_quarantine`: versions that wait for a schema that knows them, or for the release of a canary table.
  * - `patina_object`: tables, indexes, views and triggers of the schema files. For replicated tables also the digest,
  *   and the log id since which each column exists.
- * - `patina_state`: one row with this node's identity, its clock, how far the log is folded, and how the file was
+ * - `patina_state`: one row with this node's identity, its clock, how far the log is flushed, and how the file was
  *   last opened and closed (`stored-state.ts`). `normalised` equals `next_id` once all values are in this release's
  *   form (`legacy-values.ts`).
  * - `patina_local_commits`: a counter for readers (`tables/local-commits.ts`).

@@ -9,8 +9,8 @@ export interface StoredState {
   readonly epoch: number;
   readonly clock: ClockState;
   readonly farSeen: boolean;
-  /** The log is folded up to this id. */
-  readonly folded: number;
+  /** The log is flushed up to this id. */
+  readonly flushed: number;
   /** Log rows up to this id are already packed, or will never be. */
   readonly packed: number;
   readonly nextId: number;
@@ -50,7 +50,7 @@ export function readState(statements: StatementCache): StoredState {
       farCounter: row["far_counter"] as number,
     },
     farSeen: row["far_seen"] === 1,
-    folded: row["folded"] as number,
+    flushed: row["folded"] as number,
     packed: row["packed"] as number,
     nextId: row["next_id"] as number,
     // If an older release wrote in the meantime, it advanced `next_id` but not `normalised`.
@@ -67,7 +67,7 @@ export function readState(statements: StatementCache): StoredState {
 }
 
 export function writeState(statements: StatementCache, state: Omit<StoredState, "opened">): void {
-  const { actor, node, epoch, clock, farSeen, folded, packed, nextId, normalised, clean } = state;
+  const { actor, node, epoch, clock, farSeen, flushed, packed, nextId, normalised, clean } = state;
   statements
     .get(
       "UPDATE patina_state SET actor = ?, node = ?, epoch = ?, clock_ms = ?, clock_counter = ?, far_ms = ?, " +
@@ -82,7 +82,7 @@ export function writeState(statements: StatementCache, state: Omit<StoredState, 
       clock.farMs,
       clock.farCounter,
       Number(farSeen),
-      folded,
+      flushed,
       packed,
       nextId,
       normalised ? nextId : 0,
@@ -107,8 +107,8 @@ export function writePlace(db: Db, place: string): void {
   db.prepare("UPDATE patina_state SET boot = ?").run(`${bootId} ${place} ${address}`);
 }
 
-/** A log row whose redo record has not been folded into the metadata tables yet. */
-export interface UnfoldedRow {
+/** A log row whose redo record has not been flushed into the metadata tables yet. */
+export interface UnflushedRow {
   readonly id: number;
   readonly actor: number;
   readonly version: number;
@@ -117,13 +117,16 @@ export interface UnfoldedRow {
   readonly effects: Uint8Array | null;
 }
 
-export function readUnfolded(statements: StatementCache, folded: number): readonly UnfoldedRow[] {
+export function readUnflushed(
+  statements: StatementCache,
+  flushed: number,
+): readonly UnflushedRow[] {
   return statements
     .get(
       "SELECT l.id, actor, version, live, coalesce(l.effects, e.effects) AS effects " +
         "FROM patina_log AS l LEFT JOIN patina_effects AS e ON e.id = l.id WHERE l.id > ? ORDER BY l.id",
     )
-    .all(folded) as UnfoldedRow[];
+    .all(flushed) as UnflushedRow[];
 }
 
 /**

@@ -65,7 +65,7 @@ function* rewrite(
     while (batch.length > 0) {
       const endMs = machineMs() + stepMs;
       engine.inTransaction(() => {
-        engine.fold();
+        engine.flush();
         for (let row = batch.pop(); row; row = machineMs() < endMs ? batch.pop() : undefined) {
           const replacements = replace(row.values);
           if (replacements === null) continue;

@@ -1,6 +1,6 @@
 /**
  * Stores small versions many to a row in `patina_pack`. A version is first committed as a row of `patina_log`. It moves
- * into a pack with its neighbours once there are enough of them and its effects are folded.
+ * into a pack with its neighbours once there are enough of them and its effects are flushed.
  */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -87,7 +87,7 @@ export class PackedLog {
   }
 
   /**
-   * Writes as many full packs as possible. Call at the end of a fold, in its transaction.
+   * Writes as many full packs as possible. Call at the end of a flush, in its transaction.
    * @param lastId the last log row.
    */
   pack(lastId: number): void {

@@ -12,7 +12,7 @@ import type { StatementCache } from "../../../base/sqlite/db.ts";
 /** The number of reference counts in one block. Log row `id` is in block `floor(id / 256)`. */
 const idsPerBlock = 256;
 
-/** The change buffer's capacity between folds; a large transaction grows it temporarily. */
+/** The change buffer's capacity between flushes; a large transaction grows it temporarily. */
 const maxKept = 16_384;
 
 /** A scratch buffer for the codes of the current block. */
@@ -67,7 +67,7 @@ export class RefCounts {
     this.#changedPieces[at] = pieces;
   }
 
-  /** Discards unfolded changes. */
+  /** Discards unflushed changes. */
   clear(): void {
     this.#changes = 0;
     this.#block = -1;
@@ -79,7 +79,7 @@ export class RefCounts {
     this.#bornPieces = [];
   }
 
-  fold(): void {
+  flush(): void {
     if (this.isEmpty) return;
     // New versions are usually consecutive, and fill one block after another.
     for (let i = 0; i < this.#bornIds.length; i++) {
@@ -141,7 +141,7 @@ export class RefCounts {
     return ids.filter((id) => id > after);
   }
 
-  /** Those of these log rows whose count is zero. @param ids ascending, with all changes folded */
+  /** Those of these log rows whose count is zero. @param ids ascending, with all changes flushed */
   deadAmong(ids: readonly number[]): number[] {
     const blocks = Map.groupBy(ids, (id) => Math.floor(id / idsPerBlock));
     return [...blocks].flatMap(([block, some]) => {
@@ -164,9 +164,9 @@ export class RefCounts {
     }
   }
 
-  /** All counted rows with their counts. Everything must be folded first. */
+  /** All counted rows with their counts. Everything must be flushed first. */
   *all(): Generator<readonly [id: number, count: number]> {
-    assert(this.isEmpty, "reference counts are folded before they are read");
+    assert(this.isEmpty, "reference counts are flushed before they are read");
     const blocks = this.#statements.get("SELECT block, counts FROM patina_live").raw().all();
     for (const [block, counts] of blocks as [number, Uint8Array][]) {
       const codes = decodeBlock(counts);
@@ -178,7 +178,7 @@ export class RefCounts {
   }
 
   /**
-   * The counted rows of the next block after `block`, as last folded; null if there is no next block.
+   * The counted rows of the next block after `block`, as last flushed; null if there is no next block.
    * @throws CorruptionError
    */
   blockAfter(block: number): { readonly block: number; readonly ids: readonly number[] } | null {

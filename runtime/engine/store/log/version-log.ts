@@ -187,7 +187,7 @@ export class VersionLog {
   }
 
   /** Writes the pending runs to `patina_run`. */
-  fold(): void {
+  flush(): void {
     if (this.#tailSize === 0) return;
     const tail = this.#tail;
     // A run has consecutive log ids, so only the first can continue one that is stored.
@@ -307,7 +307,7 @@ export class VersionLog {
 
   /** Drops the content of versions that no state refers to any more, in the log rows after `after` and up to `upTo`. @returns how many. */
   shrink(upTo = Infinity, after = 0): number {
-    assert(this.#tailSize === 0, "the log is folded before it shrinks");
+    assert(this.#tailSize === 0, "the log is flushed before it shrinks");
     const dead = this.#live.dead(after).filter((id) => id <= upTo);
     if (dead.length === 0) return 0;
     const stripped = this.#stamps.remove(dead);
@@ -323,7 +323,7 @@ export class VersionLog {
 
   /**
    * Drops the content of the applied versions that pass the test, up to log row `last`, even if state still refers to
-   * them. Such a version is left in `patina_stripped`. Each batch runs in a transaction, with the log folded.
+   * them. Such a version is left in `patina_stripped`. Each batch runs in a transaction, with the log flushed.
    * @returns a generator of the work that each batch has done, in the clocks that a purge could drop in that time
    */
   *strip(
@@ -368,7 +368,7 @@ export class VersionLog {
 
   /** Call once the contents of these versions are gone. One that nothing refers to needs no stamp. */
   #keepStamps(versions: readonly StrippedVersion[]): void {
-    this.#live.fold();
+    this.#live.flush();
     const dead = new Set(this.#live.deadAmong(versions.map(({ id }) => id)));
     this.#live.discard([...dead]);
     this.#stamps.add(versions.filter(({ id }) => !dead.has(id)));

@@ -35,7 +35,7 @@ export function isStripped({ stamps, statements }: Engine, origin: Origin): bool
 }
 
 /**
- * Call with all clocks of `from` folded.
+ * Call with all clocks of `from` flushed.
  * @param takes whether the pieces of this actor are copied
  * @returns what the schema of `into` lacks for some of them, which were skipped
  * @throws WireError
@@ -180,7 +180,7 @@ class CopiedStamps {
         note.run(theirs, origin.id);
       }
       engine.indexes.mend();
-      engine.fold();
+      engine.flush();
     });
     this.#used.clear();
   }

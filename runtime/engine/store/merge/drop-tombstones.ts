@@ -42,7 +42,7 @@ const skippedPerRow = 16;
 /** Looking up a listed row, or preparing a table's statements, takes as long as dropping this many clocks in a scan. */
 const [lookupWork, tableWork] = [4, 32];
 
-/** Each batch runs in a transaction, with all clocks folded. Yields the work that it has done, in clocks. */
+/** Each batch runs in a transaction, with all clocks flushed. Yields the work that it has done, in clocks. */
 export function* dropTombstones(
   engine: Engine,
   plan: TablePlan,

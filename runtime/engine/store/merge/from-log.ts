@@ -19,7 +19,7 @@ interface Logged {
 }
 
 /**
- * Call inside a transaction, with everything folded.
+ * Call inside a transaction, with everything flushed.
  * @param former the table under its losing definition, whose rows have what is left of stripped versions
  * @param columns replay only these columns, and only into existing rows; null: all
  */

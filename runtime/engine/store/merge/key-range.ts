@@ -25,7 +25,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 /** Approximate size of a row state in a message, without its key and cells. */
 const rowOverheadBytes = 32;
 
-/** Iterates over keys and their clocks in byte order, starting at `from`. All buffered clocks must be folded first. */
+/** Iterates over keys and their clocks in byte order, starting at `from`. All buffered clocks must be flushed first. */
 export class KeyRange {
   readonly #engine: Engine;
   readonly #plan: TablePlan;

@@ -19,7 +19,7 @@ export function normaliseStored(engine: Engine): void {
   if (engine.normalised) return;
   engine.begin();
   try {
-    engine.fold();
+    engine.flush();
     for (const plan of engine.plans.values()) {
       // Normalise the keys first, while no clocks are buffered.
       if (!plan.schema.rowidKey) normaliseKeys(engine, plan);

@@ -52,9 +52,9 @@ export class DeadRows {
     let hasStripped = null as boolean | null;
     try {
       engine.inTransaction(() => {
-        engine.fold();
+        engine.flush();
         hasStripped = advance(pass.batches, this.#scope.maxRows);
-        engine.fold();
+        engine.flush();
       });
     } catch (error) {
       // The pass and the lists count on work that is now rolled back.

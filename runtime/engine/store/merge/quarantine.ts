@@ -244,7 +244,7 @@ function releaseSome(
   engine.settle();
   // Listeners tell commits apart by the last log id, and these versions have had theirs since they arrived.
   if (released.length > 0) engine.nextId();
-  // Starts reference counting for these versions. The pieces they won are added at the next fold.
+  // Starts reference counting for these versions. The pieces they won are added at the next flush.
   const count = engine.statements.get("UPDATE patina_log SET live = 0 WHERE id = ?");
   for (const { id } of released) {
     count.run(id);

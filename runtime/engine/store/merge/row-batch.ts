@@ -324,7 +324,7 @@ export class RowBatch {
       const { rowKey, key } = held;
       this.#engine.putClock(plan, key, rowKey, this.#cellOf(held), dense);
     }
-    this.#engine.waiting.flush();
+    this.#engine.waiting.writePending();
     if (plan.hasAside) this.#place(retries);
     else this.#write();
     this.#clear();
@@ -365,7 +365,7 @@ export class RowBatch {
       this.#engine.placeClock(plan, key, rowKey, this.#cellOf(held), at, discards, bornAs !== 0);
     }
     this.#engine.waiting.placeBorn(plan);
-    this.#engine.waiting.flush();
+    this.#engine.waiting.writePending();
   }
 
   #write(): void {

@@ -51,7 +51,7 @@ export function rowWithKey(engine: Engine, plan: TablePlan, key: readonly Value[
   // The range would scan for a key that it cannot decode, and find a fraction inside a span of integer keys.
   if (decodeKey(keyBytes(text), plan.keyAffinities) === null) return null;
   if (plan.byInteger && storageClassOf(stored[0] as Value) !== "integer") return null;
-  engine.foldNow();
+  engine.flushNow();
   const [rows] = new KeyRange(engine, plan, keyBytes(text), keyBytes(`${text}\0`)).batches(false);
   return rows?.[0] ?? null;
 }

@@ -12,7 +12,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import { isStripped } from "./copy-stripped.ts";
 import { allRows } from "./key-range.ts";
 
-/** Reads the whole table, in key order. All clocks must be folded first. */
+/** Reads the whole table, in key order. All clocks must be flushed first. */
 export function* strippedChanges(
   engine: Engine,
   plan: TablePlan,

@@ -40,7 +40,7 @@ export function backfillFor(engine: Engine, table: TableSchema, isUndo = false):
     const after = next.get(idOf(before));
     if (after === undefined || !keptDefault(before, after)) return false;
     if (isUndo && before.notNull && after.defaultValue === null) return false;
-    engine.foldNow();
+    engine.flushNow();
     return hasUnwritten(engine.db, plan, before);
   });
   return columns.length === 0 ? null : { table: plan.id, columns: columns.map(idOf), from: "" };
@@ -60,7 +60,7 @@ export function backfill(
     const cell = copiedCell(column, column.defaultValue);
     return work.columns.includes(cell.column) ? [{ at, cell }] : [];
   });
-  engine.foldNow();
+  engine.flushNow();
   let count = 0;
   for (const rows of new KeyRange(engine, plan, keyBytes(work.from), keyBytes("")).batches(false)) {
     const changes = rows.flatMap((row) => {

@@ -64,7 +64,7 @@ export function restoreConverted(
   tables: readonly TableSchema[],
 ): void {
   if (!isTable(engine.db, from)) return;
-  engine.foldNow();
+  engine.flushNow();
   for (const batch of savedRows(engine.db, from, ["changes"])) {
     for (const { values } of batch) {
       const saved = [...decodeChanges(values[0] as Uint8Array)];

@@ -163,7 +163,7 @@ function copyEach(
   to: TableSchema,
   change: (row: Row) => RowChange | RowChange[],
 ): void {
-  engine.foldNow();
+  engine.flushNow();
   for (const rows of allRows(engine, from, true)) {
     writer.copy(
       to,

@@ -31,7 +31,7 @@ export function carryLateRows(
   entries: readonly LeftOut[],
 ): readonly LeftOut[] {
   let left = entries;
-  former?.foldNow();
+  former?.flushNow();
   engine.inTransaction(() => {
     discardThoseOfSource(engine);
     if (former === null) return;

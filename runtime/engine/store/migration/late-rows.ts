@@ -219,7 +219,7 @@ export class LateRows {
       if (sql === null || step === undefined) continue;
       if (FormerTable.find(engine, owner, name) !== null) continue;
       const former = FormerTable.standIn(engine, owner, sql);
-      engine.foldNow();
+      engine.flushNow();
       yield* this.#copyBatch(wallMs, batch, former.targetIn(steps), (states, target) =>
         former.strandedIn(states, target, id.split("/"), step.held),
       );

@@ -180,7 +180,7 @@ export function copiesOf(
     const isOwn = saved.inserter === late.author;
     return !isOwn && wasCopiedByInserter(engine, saved, there, step) ? [] : insertInto(there, copy);
   };
-  engine.foldNow();
+  engine.flushNow();
   return rows.flatMap(copyOf);
 }
 

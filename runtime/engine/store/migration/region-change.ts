@@ -65,7 +65,7 @@ function storedSources({ db }: Engine): readonly SchemaSource[] {
   });
 }
 
-/** Discards the region's versions. Everything must be folded, and no row may refer to them any more. */
+/** Discards the region's versions. Everything must be flushed, and no row may refer to them any more. */
 function discardVersions(engine: Engine): void {
   const { actors, db, live, log, origins, region } = engine;
   const waiting = db.prepare("SELECT id FROM patina_quarantine").pluck().all() as number[];
@@ -78,12 +78,12 @@ function discardVersions(engine: Engine): void {
   }
   engine.heldBack = null;
   engine.censuses.drop(({ actor }) => region.has(actor));
-  live.fold();
+  live.flush();
   log.shrink();
   for (const actor of actors.logs) {
     if (!region.has(actor.actor)) continue;
     db.prepare("DELETE FROM patina_part WHERE actor = ?").run(actor.n);
     actor.discard();
   }
-  engine.fold();
+  engine.flush();
 }

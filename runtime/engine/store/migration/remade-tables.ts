@@ -72,7 +72,7 @@ export class RemadeTables {
   readonly #leaving: ApplyOptions["leaving"];
   readonly #transferable: Transferable;
 
-  /** Call inside a transaction, with everything folded, before the schema is applied. */
+  /** Call inside a transaction, with everything flushed, before the schema is applied. */
   constructor(
     engine: Engine,
     sources: readonly SchemaSource[],
@@ -139,7 +139,7 @@ export class RemadeTables {
       for (const sql of indexes) db.exec(sql);
     }
     engine.settle();
-    engine.fold();
+    engine.flush();
     for (const { name } of this.#tables) {
       for (const table of [name, clockNameOf(name), rowidClockNameOf(name), asideNameOf(name)]) {
         db.exec(`DROP TABLE IF EXISTS ${quoteName(table)}`);

@@ -123,7 +123,7 @@ export class TableChanges {
     this.#capture.dropAsideTriggers();
     engine.begin();
     try {
-      engine.fold();
+      engine.flush();
       const shapes = engine.changes.shapes();
       const changed = change();
       if (changed) this.reload();
@@ -228,7 +228,7 @@ export class TableChanges {
     }
   }
 
-  /** Reloads the in-memory state after tables changed. Call with everything folded. */
+  /** Reloads the in-memory state after tables changed. Call with everything flushed. */
   reload(): void {
     const engine = this.#engine;
     engine.adopt(loadPlans(engine.db, engine.plans));

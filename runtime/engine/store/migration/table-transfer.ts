@@ -26,7 +26,7 @@ export function mayTransfer(from: TablePlan, to: TablePlan): boolean {
 }
 
 /**
- * Call with everything folded. `to` is empty, and has an aside table if rows of `from` stand aside.
+ * Call with everything flushed. `to` is empty, and has an aside table if rows of `from` stand aside.
  * @throws MissingAsideTableError if SQLite rejects a row. The transaction must then be rolled back.
  */
 export function transferTable(

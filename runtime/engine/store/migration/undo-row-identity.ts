@@ -82,7 +82,7 @@ export function* savedRows(
 /** Records the current causal lengths. Call inside a transaction, like all functions below. */
 export function saveCausalLengths(engine: Engine, saved: Saved): void {
   const { plan } = saved;
-  engine.fold();
+  engine.flush();
   // The column's default is right for all rows that were never inserted a second time.
   const isLater = (cell: ClockCell): boolean => wasReinserted(plan, cell);
   if (![plan, plan.rowids].some((one) => one !== null && hasClock(engine.db, one, isLater))) return;
@@ -124,7 +124,7 @@ function* changedRows(
   { copy, keys, plan, heads }: Saved,
   steps: readonly SchemaStep[],
 ): Generator<{ readonly rowid: bigint; readonly generation: number }> {
-  engine.fold();
+  engine.flush();
   for (const batch of savedRows(engine.db, copy, [generationColumn, ...keys])) {
     const rows = readRows(
       engine,

@@ -107,7 +107,7 @@ function keepsValues(
   const keepsDefault = (old: ColumnSchema, column: ColumnSchema): boolean => {
     if (valuesEqual(old.defaultValue, column.defaultValue)) return true;
     if (copies === undefined && keptDefault(old, column)) return true;
-    engine.foldNow();
+    engine.flushNow();
     return !hasUnwritten(engine.db, plan, old);
   };
   const known = new Map(from.columns.map((column) => [idOf(column), column]));

@@ -174,7 +174,7 @@ class RowTrial {
     const hidden = shown.map(() => 0);
     const copy = copyStamp({ ms: Date.now(), counter: 0 }).ms;
     let batch = 0;
-    engine.foldNow();
+    engine.flushNow();
     for (const rows of allRows(engine, plan, true)) {
       batch++;
       for (const row of rows.filter(({ alive }) => alive)) {

@@ -46,7 +46,7 @@ export function runRevert(
 ): Reverted {
   const revert = new Revert(engine, wallMs, job);
   const chunks = schemaChanges.trial(() => {
-    engine.foldNow();
+    engine.flushNow();
     if (job.type === "rows") revert.planRows(job);
     else revert.planIncrements(job);
     return job.applies ? revert.encode() : null;

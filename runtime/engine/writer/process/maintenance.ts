@@ -160,7 +160,7 @@ export class Maintenance {
       this.#unsaved = false;
       return "now";
     }
-    if (this.#store.engine.log.tailSize >= thresholds.idleFoldAtVersions) this.#store.fold();
+    if (this.#store.engine.log.tailSize >= thresholds.idleFlushAtVersions) this.#store.fold();
     const isPurging = this.#purge(nowMs);
     // Erasing a large file takes minutes, so the other work goes on beside it.
     const isErasing = this.#erasure.step();

@@ -14,7 +14,7 @@ import type { TablePlan } from "../../store/tables/table-plan.ts";
  * @returns where they differ; null if they agree. It names no key, since it goes to the log
  */
 export function findDifference(built: Engine, witness: Engine, scope: Scope): string | null {
-  for (const engine of [built, witness]) engine.foldNow();
+  for (const engine of [built, witness]) engine.flushNow();
   const [ours, theirs] = [stableIn(built, scope), stableIn(witness, scope)];
   if (ours.without(theirs).count + theirs.without(ours).count > 0)
     return "in the versions that their last purge has covered";

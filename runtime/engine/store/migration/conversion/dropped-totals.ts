@@ -62,7 +62,7 @@ export function droppedTotals(
 
 function* totalsIn(engine: Engine, plan: TablePlan, at: number): Generator<[string, string]> {
   const own = engine.actorOf(plan);
-  engine.foldNow();
+  engine.flushNow();
   for (const rows of allRows(engine, plan, true)) {
     for (const generation of rows.flatMap(generationsOf)) {
       for (const { origin, total } of generation.counters?.[at]?.tallies ?? []) {

@@ -135,7 +135,7 @@ export class LateWrites {
         : readWrites(engine, unseen, tables, readSavedWrites(engine)),
     );
     if (rows.size === 0) return null;
-    engine.foldNow();
+    engine.flushNow();
     const scratches = new Map<string, ScratchTable>();
     try {
       const steps = this.#prepare(conversions, scratches);

@@ -61,7 +61,7 @@ export class RecentCells {
         latest.add(cellName(change, column), ms);
     }
     if (!engine.purges.any) return latest.record();
-    engine.foldNow();
+    engine.flushNow();
     for (const id of tables) {
       const plan = engine.byId.get(id);
       if (plan !== undefined) this.#noteAll(plan);

@@ -111,7 +111,7 @@ export function readStrippedWrites(
 ): UnseenWrite[] {
   const stable = VersionSet.of(versions).common(engine.purges.purged.stable);
   if (stable.count === 0) return [];
-  engine.foldNow();
+  engine.flushNow();
   const writes: UnseenWrite[] = [];
   for (const plan of [...tables].flatMap((id) => engine.byId.get(id) ?? [])) {
     const changes = strippedChanges(engine, plan, (one) => stable.has(one.actor, one.version));

@@ -135,7 +135,7 @@ export class LeftOutEntry {
     const values = [...this.#key].map(([name, v]) => [this.#idNow(name), v] as const);
     const key = keyOf(this.#own.schema, new Map(values));
     if (key === null) return undefined;
-    engine.foldNow();
+    engine.flushNow();
     return readRows(engine, this.#own, [key])[0];
   }
 

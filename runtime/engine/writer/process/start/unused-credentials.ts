@@ -41,7 +41,7 @@ export function dropUnusedCredentials(store: SqliteStore, path: string, clusterI
   }
 }
 
-/** The other nodes, by `nodePrefixOf`, of whose versions only markers are left. Call after a fold. */
+/** The other nodes, by `nodePrefixOf`, of whose versions only markers are left. Call after a flush. */
 function idleActors({ db, identity }: Engine): Set<string> {
   const select = (sql: string): Set<string> =>
     new Set(db.prepare<[], string>(sql).pluck().all().map(nodePrefixOf));

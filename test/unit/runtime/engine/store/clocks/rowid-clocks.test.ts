@@ -226,7 +226,7 @@ describe("clocks under rowids", () => {
   );
   const act = fc.oneof(
     { weight: 8, arbitrary: fc.tuple(fc.nat(1), fc.array(step, { minLength: 1, maxLength: 4 })) },
-    { weight: 2, arbitrary: fc.constantFrom("sync", "fold 0", "fold 1", "reopen") },
+    { weight: 2, arbitrary: fc.constantFrom("sync", "flush 0", "flush 1", "reopen") },
   );
 
   test("CR1: whatever is done to rows, each keeps its own clock", () => {
@@ -238,8 +238,8 @@ describe("clocks under rowids", () => {
           if (what === "sync") {
             sync(left, right);
             sync(right, left);
-          } else if (what === "fold 0") left.checkpoint();
-          else if (what === "fold 1") right.checkpoint();
+          } else if (what === "flush 0") left.checkpoint();
+          else if (what === "flush 1") right.checkpoint();
           else if (what === "reopen") {
             left.abandon();
             left = files.open("a");

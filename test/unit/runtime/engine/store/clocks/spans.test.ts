@@ -146,18 +146,18 @@ interface Step {
   readonly verb: "insert" | "delete" | "update" | "each";
   readonly from: number;
   readonly count: number;
-  readonly fold: boolean;
+  readonly flush: boolean;
 }
 
 const step: fc.Arbitrary<Step> = fc.record({
   verb: fc.constantFrom("insert", "delete", "update", "each"),
   from: fc.integer({ min: -30, max: 150 }),
   count: fc.oneof(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 15, max: 90 })),
-  fold: fc.boolean(),
+  flush: fc.boolean(),
 });
 
 /** The same is done to a table whose clocks stand in spans, and to one whose clocks cannot. */
-function run(store: SqliteStore, { verb, from, count, fold }: Step): void {
+function run(store: SqliteStore, { verb, from, count, flush }: Step): void {
   const range = keys(from, from + count - 1);
   // Names in the order of the numbers.
   const name = "printf('%04d', k + 1000)";
@@ -183,7 +183,7 @@ function run(store: SqliteStore, { verb, from, count, fold }: Step): void {
       `${range} ${what[0]} named ${what[1]} WHERE k IN (SELECT ${name} FROM n)`,
     );
   }
-  if (fold) store.checkpoint();
+  if (flush) store.checkpoint();
 }
 
 const everything = new Uint8Array(0);
@@ -211,7 +211,7 @@ describe("clocks of neighbours in any history", () => {
         expect(store.check()).toEqual([]);
         expect(other.check()).toEqual([]);
         // What one of them does to rows of the other's goes by their clocks.
-        run(other, { verb: "delete", from: 0, count: 60, fold: true });
+        run(other, { verb: "delete", from: 0, count: 60, flush: true });
         sync(other, store);
         expect(fullState(store)).toEqual(fullState(other));
       }),

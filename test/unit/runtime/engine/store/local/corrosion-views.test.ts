@@ -1,4 +1,4 @@
-/** How far a node is, as clients of Corrosion read it: what the store says that it holds, whatever is folded. */
+/** How far a node is, as clients of Corrosion read it: what the store says that it holds, whatever is flushed. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Chunk } from "../../../../../../core/node/store.ts";
@@ -62,7 +62,7 @@ test("BK22: Corrosion clients read each actor's last version and gaps, after any
   const chunks = actors.flat();
   const step = fc.oneof(
     { weight: 6, arbitrary: fc.nat(chunks.length - 1) },
-    fc.constantFrom("write" as const, "fold" as const, "restart" as const),
+    fc.constantFrom("write" as const, "flush" as const, "restart" as const),
   );
   let runs = 0;
   fc.assert(
@@ -72,7 +72,7 @@ test("BK22: Corrosion clients read each actor's last version and gaps, after any
       for (const next of steps) {
         if (typeof next === "number") store.receive(t0, [chunks[next] as Chunk], []);
         else if (next === "write") sql(store, "INSERT INTO t (v) VALUES ('own')");
-        else if (next === "fold") store.checkpoint();
+        else if (next === "flush") store.checkpoint();
         else {
           store.close();
           store = files.open("a", { path });
