@@ -1,5 +1,5 @@
 /**
- * The peers' side of anti-entropy. They all share one ledger, in which a version is held from the moment that it is
+ * The peers' side of anti-entropy. They all share one version tracker, in which a version is held from the moment that it is
  * written. They have no rows, and serve versions from the history.
  */
 import type { Address } from "../../core/base/ids.ts";
@@ -7,7 +7,7 @@ import type { Effect } from "../../core/node/event.ts";
 import { IdSource, machines } from "../../core/node/ids.ts";
 import type { Chunk, Served, VersionRange, Want } from "../../core/node/store.ts";
 import { lanSync } from "../../core/sync/config.ts";
-import { Ledger } from "../../core/sync/ledger.ts";
+import { VersionTracker } from "../../core/sync/version-tracker.ts";
 import { Serving } from "../../core/sync/serving.ts";
 import { decodeMessage } from "../../core/wire/envelope.ts";
 import {
@@ -26,8 +26,8 @@ const bucketBits = 6;
 export class Holdings {
   readonly #history: History;
   readonly #node: Address;
-  readonly #ledger = new Ledger([]);
-  readonly #serving = new Serving(this.#ledger, lanSync, new IdSource(machines.sync));
+  readonly #tracker = new VersionTracker([]);
+  readonly #serving = new Serving(this.#tracker, lanSync, new IdSource(machines.sync));
   /** The hash of the node's schema, which the peers report as their own. */
   #schema: WireHash | null = null;
   #questions = 0;
@@ -38,14 +38,14 @@ export class Holdings {
   }
 
   hold({ actor, version }: Pick<Chunk, "actor" | "version">): void {
-    this.#ledger.hold(actor, version, version);
+    this.#tracker.hold(actor, version, version);
   }
 
   /** Sends nothing until the node has sent a digest of its own. */
   sendDigest(isReply: boolean, out: Effect[]): void {
     if (this.#schema === null) return;
     const bytes = encodeDigest({
-      holdings: this.#ledger.hash,
+      holdings: this.#tracker.hash,
       schema: this.#schema,
       // The peers cannot compute a hash of rows. This flag makes the node ignore it.
       quarantined: true,
@@ -83,20 +83,20 @@ export class Holdings {
   /** Follows `core/sync/sync.ts`. */
   #compare({ holdings, schema, reply }: Digest, out: Effect[]): void {
     this.#schema = schema;
-    if (equalHashes(holdings, this.#ledger.hash)) return;
-    if (this.#ledger.hasHeld(holdings)) {
+    if (equalHashes(holdings, this.#tracker.hash)) return;
+    if (this.#tracker.hasHeld(holdings)) {
       if (!reply) this.sendDigest(true, out);
       return;
     }
-    const buckets = this.#ledger.bucketHashes(bucketBits);
-    const bytes = encodeAsk(++this.#questions, this.#ledger.hash, buckets);
+    const buckets = this.#tracker.bucketHashes(bucketBits);
+    const bytes = encodeAsk(++this.#questions, this.#tracker.hash, buckets);
     const to = this.#node;
     out.push({ type: "send", to, plane: "sync", reliable: true, kind: "syncSummary", bytes });
   }
 
   /** The node's own versions count as held once it lists them, so that an idle fleet agrees. */
   #holdUnfetched({ actor, from, to }: VersionRange): void {
-    if (this.#history.versionsOf(actor) === undefined) this.#ledger.hold(actor, from, to);
+    if (this.#history.versionsOf(actor) === undefined) this.#tracker.hold(actor, from, to);
   }
 
   /** Oldest first, as a node serves. */

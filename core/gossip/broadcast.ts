@@ -10,7 +10,7 @@ import type { Effect, MemberState, Now } from "../node/event.ts";
 import { notify } from "../node/notify.ts";
 import type { IdSource } from "../node/ids.ts";
 import type { Chunk } from "../node/store.ts";
-import { maxVersion, type Verdict } from "../sync/actor-ledger.ts";
+import { maxVersion, type Verdict } from "../sync/actor-versions.ts";
 import { decodeMessage, wireVersion } from "../wire/envelope.ts";
 import {
   encodePush,

@@ -67,11 +67,11 @@ export class Arrival {
 
   /** Why the database is not complete; null if it is. */
   look(nowMs: number, facts: ArrivalFacts): string | null {
-    const { peerHoldings, ledger, membership } = this.#replica;
+    const { peerHoldings, ledger: tracker, membership } = this.#replica;
     this.awaited = [];
     if (membership.aliveCount !== this.#peers) this.#peersChangedMs = nowMs;
     this.#peers = membership.aliveCount;
-    const known = ledger.heldVersions + facts.missing;
+    const known = tracker.heldVersions + facts.missing;
     const complete = this.#completeIn(peerHoldings);
     if (complete.length > 0) this.hasOnlyBackup = false;
     // A peer that founded a cluster while it was cut off is complete too, but lacks most of what others hold.
@@ -85,7 +85,7 @@ export class Arrival {
     this.hasFounded =
       this.#isNobodyElseLeft(nowMs, facts) || (isFirst && this.#mayFound(nowMs, facts));
     if (this.hasFounded) return null;
-    if (isFetching) return catchingUp(facts.missing, known, peerHoldings.ledger.stagedVersions);
+    if (isFetching) return catchingUp(facts.missing, known, peerHoldings.tracker.stagedVersions);
     const waits = `${transientStates.joining}: no node with the cluster's data has answered`;
     if (facts.absent.length === 0) return waits;
     this.awaited = facts.absent;
@@ -179,10 +179,10 @@ function whyShortOf(
   { idleMs }: ArrivalFacts,
 ): string | null {
   const missing = Math.min(...sources.map(({ held }) => holdings.lacking(held)));
-  const total = holdings.ledger.heldVersions + missing;
+  const total = holdings.tracker.heldVersions + missing;
   return missing <= (idleMs < stuckMs ? 0 : total * negligibleShare)
     ? null
-    : catchingUp(missing, total, holdings.ledger.stagedVersions);
+    : catchingUp(missing, total, holdings.tracker.stagedVersions);
 }
 
 function some(addresses: readonly Address[]): string {

@@ -72,7 +72,7 @@ export class Departure {
   #unconfirmedIn({ holdings, actor }: Group): VersionSet {
     let rest = this.#owed.get(holdings) ?? holdings.held();
     // The replica may learn of the last commits only now.
-    for (const [from, to] of holdings.ledger.get(actor)?.held.ranges() ?? [])
+    for (const [from, to] of holdings.tracker.get(actor)?.held.ranges() ?? [])
       rest.add({ actor: actor, from, to });
     for (const { isLeaving, held } of holdings.reports.values())
       if (!isLeaving) rest = rest.without(held);

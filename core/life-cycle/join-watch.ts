@@ -94,7 +94,7 @@ export class JoinWatch {
       isReseeded,
       told: isRegionSilent && nowMs - this.#beganMs < regionHasMs ? 0 : catchUp.peers,
       missing: catchUp.missing(canSend) + (regional?.catchUp.missing(canSend) ?? 0),
-      staged: replica.ledger.stagedVersions + (regional?.ledger.stagedVersions ?? 0),
+      staged: replica.ledger.stagedVersions + (regional?.tracker.stagedVersions ?? 0),
       total: catchUp.total + (regional?.catchUp.total ?? 0),
     };
   }

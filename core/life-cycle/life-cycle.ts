@@ -165,7 +165,7 @@ export class LifeCycle {
   /** For the next run: how many versions the node holds if it has abandoned none, and else 0. */
   get sharedVersions(): number {
     if (this.handedOver?.abandoned !== 0) return 0;
-    return this.#holdings().reduce((sum, { ledger }) => sum + ledger.heldVersions, 0);
+    return this.#holdings().reduce((sum, { tracker }) => sum + tracker.heldVersions, 0);
   }
 
   /** RD05. */
@@ -294,7 +294,7 @@ export class LifeCycle {
       for (const { compared } of this.#holdings())
         for (const peer of compared) if (!isAlive(peer)) compared.delete(peer);
     for (const holdings of this.#holdings()) {
-      const { ahead, ledger } = holdings;
+      const { ahead, tracker } = holdings;
       if (ahead === null || !this.isComplete) continue;
       const missing = holdings.lacking(ahead.held);
       const sinceMs = (this.#aheadSinceMs ??= nowMs);
@@ -310,7 +310,7 @@ export class LifeCycle {
         this.#arrival = new Arrival(nowMs, this.#replica);
       holdings.ahead = { ...ahead, wasEmpty: false };
       return isAlive(ahead.peer)
-        ? catchingUp(missing, ledger.heldVersions + missing, ledger.stagedVersions)
+        ? catchingUp(missing, tracker.heldVersions + missing, tracker.stagedVersions)
         : null;
     }
     this.#aheadSinceMs = null;

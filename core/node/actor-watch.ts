@@ -14,7 +14,7 @@ import { defaultDriftMs } from "../clock/hybrid-clock.ts";
 import type { Identity } from "../swim/identity.ts";
 import type { Member } from "../swim/roster.ts";
 import { lastAddressOf } from "../swim/whereabouts.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";
 import type { Effect, FreshAuthor, Now } from "./event.ts";
 import { IdSource, machines } from "./ids.ts";
@@ -46,7 +46,7 @@ export interface Others {
 export class ActorWatch {
   readonly #doubt: ActorDoubt;
   readonly #others: Others;
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #timer: TimerSlot;
   readonly #renaming: TimerSlot;
   #actor: ActorId;
@@ -71,12 +71,12 @@ export class ActorWatch {
     doubt: ActorDoubt,
     actor: ActorId,
     others: Others,
-    ledger: Ledger,
+    tracker: VersionTracker,
     ids = new IdSource(machines.replica),
   ) {
     this.#doubt = doubt;
     this.#others = others;
-    this.#ledger = ledger;
+    this.#tracker = tracker;
     this.#actor = actor;
     this.#shown = actor;
     this.#timer = new TimerSlot(ids);
@@ -130,12 +130,17 @@ export class ActorWatch {
   /** Handles one page of a peer's holdings. */
   told(peer: Address, entries: readonly HoldingsEntry[], last: boolean): void {
     if (last) this.agreed();
-    this.compare(peer, entries, this.#actor, this.#ledger);
+    this.compare(peer, entries, this.#actor, this.#tracker);
   }
 
-  /** Checks for later versions of this node's actor. @param own this node's actor in that ledger */
-  compare(peer: Address, entries: readonly HoldingsEntry[], own: ActorId, ledger: Ledger): void {
-    const head = ledger.get(own)?.head ?? 0;
+  /** Checks for later versions of this node's actor. @param own this node's actor in that version tracker */
+  compare(
+    peer: Address,
+    entries: readonly HoldingsEntry[],
+    own: ActorId,
+    tracker: VersionTracker,
+  ): void {
+    const head = tracker.get(own)?.head ?? 0;
     for (const { actor, held } of entries) {
       if (actor !== own || (held.at(-1)?.[1] ?? 0) <= head) continue;
       const why = `${peer} has later versions written by this node than this node's database, which must be an older copy`;

@@ -7,7 +7,7 @@
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Members } from "../sync/contacts.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import { emptyBuckets, firstToken } from "../sync/peer-holdings.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { decodeMessage } from "../wire/envelope.ts";
@@ -26,15 +26,15 @@ interface Asked {
 }
 
 export class Handover {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #members: Members;
   readonly #rng: Rng;
   readonly #timer: TimerSlot;
   #nextToken: number;
   #asked: Asked | null = null;
 
-  constructor(ledger: Ledger, members: Members, ids: IdSource, rng: Rng) {
-    this.#ledger = ledger;
+  constructor(tracker: VersionTracker, members: Members, ids: IdSource, rng: Rng) {
+    this.#tracker = tracker;
     this.#members = members;
     this.#rng = rng;
     this.#timer = new TimerSlot(ids);
@@ -54,7 +54,7 @@ export class Handover {
     const peer = this.#members.aliveAt(this.#rng.below(count));
     const asked = { peer, token: this.#nextToken++, nextPage: 0, held: new VersionSet() };
     this.#asked = asked;
-    const bytes = encodeAsk(asked.token, this.#ledger.hash, emptyBuckets);
+    const bytes = encodeAsk(asked.token, this.#tracker.hash, emptyBuckets);
     out.push({ type: "send", to: peer, plane: "sync", reliable: true, kind: "syncSummary", bytes });
   }
 
@@ -87,9 +87,9 @@ export class Handover {
     }
     if (!last) return;
     this.#asked = null;
-    const isHeld = this.#ledger.actors().every(({ actor, held }) => {
+    const isHeld = this.#tracker.actors().every(({ actor, held }) => {
       return held.ranges().every(([from, to]) => asked.held.hasAll({ actor, from, to }));
     });
-    if (isHeld) out.push({ type: "handedOver", upTo: this.#ledger.get(own)?.head ?? 0 });
+    if (isHeld) out.push({ type: "handedOver", upTo: this.#tracker.get(own)?.head ?? 0 });
   }
 }

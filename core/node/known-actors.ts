@@ -5,7 +5,7 @@ import type { Membership } from "../swim/membership.ts";
 import type { Actors } from "../sync/stalls.ts";
 import type { Now } from "./event.ts";
 import { nodePrefixOf } from "./region.ts";
-import type { ActorLedger } from "../sync/actor-ledger.ts";
+import type { ActorVersions } from "../sync/actor-versions.ts";
 
 export class KnownActors implements Actors {
   /** Null while the replica is being put together. */
@@ -40,7 +40,7 @@ export class KnownActors implements Actors {
   }
 
   /** How many of an actor's versions are known to be missing. The rest of one that was lost with it will never come. */
-  behind(now: Now, versions: ActorLedger): number {
+  behind(now: Now, versions: ActorVersions): number {
     const { actor, behind, held, partialCount, staged } = versions;
     if (partialCount === 0 || staged?.isEmpty === false) return behind;
     const isGone = (this.memberOf(actor)?.state ?? "left") === "left" && !this.awaitsMember(now);

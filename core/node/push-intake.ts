@@ -1,13 +1,13 @@
 /**
- * Receives chunks from broadcast: checks the ledger for duplicates, queues new chunks in the inbox, and reports missed
+ * Receives chunks from broadcast: checks the version tracker for duplicates, queues new chunks in the inbox, and reports missed
  * ones to anti-entropy. This is a class rather than a few closures because V8 kept finished simulations alive through
  * such closures.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Intake } from "../gossip/broadcast.ts";
-import type { Verdict } from "../sync/actor-ledger.ts";
+import type { Verdict } from "../sync/actor-versions.ts";
 import type { Inbox } from "../sync/inbox.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import type { Sync } from "../sync/sync.ts";
 import type { Effect, Now } from "./event.ts";
 import type { Chunk } from "./store.ts";
@@ -20,20 +20,20 @@ const maxCreditMs = 2000;
 export class PushIntake implements Intake {
   /** The sender of the latest push, and so the peer to ask about a gap. */
   lastPusher: Address | null = null;
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #inbox: Inbox;
   readonly #sync: Sync;
   /** Whether a push has put something into the inbox since the last flush. */
   #taken = false;
 
-  constructor(ledger: Ledger, inbox: Inbox, sync: Sync) {
-    this.#ledger = ledger;
+  constructor(tracker: VersionTracker, inbox: Inbox, sync: Sync) {
+    this.#tracker = tracker;
     this.#inbox = inbox;
     this.#sync = sync;
   }
 
   verdict(actor: ActorId, version: number, index: number, count: number): Verdict {
-    return this.#ledger.verdict(actor, version, index, count);
+    return this.#tracker.verdict(actor, version, index, count);
   }
 
   take({ monoMs }: Now, chunk: Chunk, from: Address): void {
@@ -41,7 +41,7 @@ export class PushIntake implements Intake {
     this.#inbox.take(chunk, "gossip", monoMs);
     this.#taken = true;
     const part =
-      chunk.count > 1 ? this.#ledger.get(chunk.actor)?.partial(chunk.version) : undefined;
+      chunk.count > 1 ? this.#tracker.get(chunk.actor)?.partial(chunk.version) : undefined;
     if (part === undefined) return;
     const earnedMs = Math.max(part.pushedUntilMs ?? Infinity, monoMs) + chunkCreditMs;
     part.pushedUntilMs = Math.min(earnedMs, monoMs + maxCreditMs);

@@ -1,6 +1,6 @@
 /**
  * Replicates the versions that write regional tables among the members of this node's region. It runs the same state
- * machines as the whole cluster, with a separate ledger. This class translates between them and the replica: their
+ * machines as the whole cluster, with a separate version tracker. This class translates between them and the replica: their
  * messages get the region's mark, and their timers and store requests get negative ids.
  */
 import type { ActorId, Address } from "../base/ids.ts";
@@ -12,7 +12,7 @@ import type { Peers } from "../gossip/overlay.ts";
 import type { QueueSize } from "../swim/membership.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
 import type { Members } from "../sync/contacts.ts";
-import { Ledger } from "../sync/ledger.ts";
+import { VersionTracker } from "../sync/version-tracker.ts";
 import { StateView } from "../sync/state-view.ts";
 import { isPurge } from "../wire/purge-messages.ts";
 import { messageKinds } from "../wire/kinds.ts";
@@ -61,7 +61,7 @@ const bareStanding = Uint8Array.of(wireVersion, messageKinds.standing);
 export class RegionalGroup {
   readonly name: string;
   readonly mark: RegionMark;
-  readonly ledger: Ledger;
+  readonly tracker: VersionTracker;
   actor: ActorId;
   readonly #group: ReplicationGroup;
   readonly #members: RegionMembers;
@@ -79,7 +79,7 @@ export class RegionalGroup {
     this.name = name;
     this.mark = markOf(name);
     this.actor = regionalActor(actor, this.mark);
-    this.ledger = new Ledger(holdings, this.mark);
+    this.tracker = new VersionTracker(holdings, this.mark);
     this.#members = new RegionMembers(name, members);
     this.#actorWatch = options.actorWatch;
     this.#purger = options.purger;
@@ -92,7 +92,7 @@ export class RegionalGroup {
       sides: options.sides,
       actors: options.actors,
       stallOf: options.stallOf,
-      ledger: this.ledger,
+      tracker: this.tracker,
       state,
       ids,
       config,
@@ -101,7 +101,7 @@ export class RegionalGroup {
       actorWatch: this,
     });
     this.#handover = options.moves
-      ? new Handover(this.ledger, this.#members, ids, rng.fork("handover"))
+      ? new Handover(this.tracker, this.#members, ids, rng.fork("handover"))
       : null;
   }
 
@@ -303,7 +303,7 @@ export class RegionalGroup {
   // `told` and `agreed` make this group the actor watch of its own anti-entropy.
 
   told(peer: Address, entries: readonly HoldingsEntry[]): void {
-    this.#actorWatch.compare(peer, entries, this.actor, this.ledger);
+    this.#actorWatch.compare(peer, entries, this.actor, this.tracker);
   }
 
   agreed(): void {

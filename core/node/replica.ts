@@ -16,11 +16,11 @@ import type { BroadcastStats } from "../gossip/broadcast.ts";
 import type { Directory } from "../swim/directory.ts";
 import type { Identity } from "../swim/identity.ts";
 import { Membership, type QueueSize } from "../swim/membership.ts";
-import type { ActorLedger } from "../sync/actor-ledger.ts";
+import type { ActorVersions } from "../sync/actor-versions.ts";
 import type { CatchUp } from "../sync/catch-up.ts";
 import type { ChunkPool } from "../sync/chunk-pool.ts";
 import type { Sides } from "../sync/healing.ts";
-import { Ledger } from "../sync/ledger.ts";
+import { VersionTracker } from "../sync/version-tracker.ts";
 import type { Condition, PeerHoldings } from "../sync/peer-holdings.ts";
 import { StateView } from "../sync/state-view.ts";
 import type { SyncStats } from "../sync/sync.ts";
@@ -82,7 +82,7 @@ export interface ReplicaStats {
 /** Keeps the data of revoked members out (`core/revoke`). */
 interface Guard {
   admits(nowMs: number, from: Address): boolean;
-  readonly voided: Ledger["voided"];
+  readonly voided: VersionTracker["voided"];
 }
 
 const noSchema = "0000000000000000";
@@ -110,7 +110,7 @@ const noSchema = "0000000000000000";
 export class Replica {
   #actor: ActorId;
   readonly membership: Membership;
-  readonly ledger: Ledger;
+  readonly ledger: VersionTracker;
   /** Who is a member, and who is absent. */
   readonly members: MemberView;
   /** The members that are absent or have ended. */
@@ -154,7 +154,7 @@ export class Replica {
     const { moves = false } = options;
     this.#options = { config, rng, moves, ...(chunks === undefined ? {} : { chunks }) };
     const [holdings, regional] = splitHoldings(options);
-    this.ledger = new Ledger(holdings);
+    this.ledger = new VersionTracker(holdings);
     const ids = new IdSource(machines.replica);
     this.#actorWatch = new ActorWatch(doubt, actor, this.membership, this.ledger, ids);
     const state = new StateView(summary, hashOfHex(options.schema ?? noSchema));
@@ -165,7 +165,7 @@ export class Replica {
       self: self.address,
       members: this.membership,
       sides: this.#sides,
-      ledger: this.ledger,
+      tracker: this.ledger,
       state,
       ids,
       config,
@@ -189,7 +189,7 @@ export class Replica {
       self: self.address,
       membership,
       members: this.members,
-      ledger: this.ledger,
+      tracker: this.ledger,
       state,
       region: () => this.#region,
       ids,
@@ -203,10 +203,10 @@ export class Replica {
     });
     this.#actors.purger = this.#purger;
     if (summary.regional !== undefined) this.#enterRegion(self.region, summary, regional, moves);
-    // Each ledger takes those of its own actors.
+    // Each version tracker takes those of its own actors.
     for (const range of options.staged ?? []) {
       this.ledger.stage(range);
-      this.#region?.ledger.stage(range);
+      this.#region?.tracker.stage(range);
     }
   }
 
@@ -245,7 +245,7 @@ export class Replica {
   guard(guard: Guard): void {
     this.#guard = guard;
     this.ledger.voided = guard.voided;
-    if (this.#region !== null) this.#region.ledger.voided = guard.voided;
+    if (this.#region !== null) this.#region.tracker.voided = guard.voided;
   }
 
   /** Whether any versions are held but not applied yet. */
@@ -278,9 +278,9 @@ export class Replica {
     return this.#watch?.silenceOf(member) ?? null;
   }
 
-  /** The ledger entry of an actor, regional or not. */
-  booksOf(actor: ActorId): ActorLedger | undefined {
-    return this.ledger.get(actor) ?? this.#region?.ledger.get(actor);
+  /** The version tracker entry of an actor, regional or not. */
+  booksOf(actor: ActorId): ActorVersions | undefined {
+    return this.ledger.get(actor) ?? this.#region?.tracker.get(actor);
   }
 
   /** Whether the store holds a version, or never will because its actor was revoked. Version 0 is always held. */
@@ -298,7 +298,7 @@ export class Replica {
   /** Sorts peers by how soon they can confirm a version that this node wrote as `actor`. */
   nearestFirst(actor: ActorId, peers: readonly Address[]): Address[] {
     const group =
-      this.#region?.ledger.get(actor) === undefined ? this.#all.broadcast : this.#region;
+      this.#region?.tracker.get(actor) === undefined ? this.#all.broadcast : this.#region;
     return group.nearestFirst(peers);
   }
 
@@ -606,7 +606,7 @@ export class Replica {
     });
     this.#region = region;
     region.peerHoldings.condition = this.peerHoldings.condition;
-    region.ledger.voided = this.ledger.voided;
+    region.tracker.voided = this.ledger.voided;
     this.ledger.without = region.mark;
     return region;
   }

@@ -1,5 +1,5 @@
 /**
- * A group of members that replicate the same versions, with its ledger, broadcast and anti-entropy. The whole cluster
+ * A group of members that replicate the same versions, with its version tracker, broadcast and anti-entropy. The whole cluster
  * is one such group. If there are regional tables, each region is another (`regional-group.ts`).
  */
 import type { Address } from "../base/ids.ts";
@@ -13,7 +13,7 @@ import type { Members } from "../sync/contacts.ts";
 import type { Sides } from "../sync/healing.ts";
 import { Inbox, maxInboxChunks, type Received } from "../sync/inbox.ts";
 import { maxActors } from "../sync/actor-limit.ts";
-import { type Ledger, maxPartials } from "../sync/ledger.ts";
+import { type VersionTracker, maxPartials } from "../sync/version-tracker.ts";
 import type { StateView } from "../sync/state-view.ts";
 import { Sync, type SyncOptions } from "../sync/sync.ts";
 import type { ReplicaConfig } from "./config.ts";
@@ -30,7 +30,7 @@ export interface GroupOptions {
   readonly sides: Sides;
   readonly stallOf?: StallOf | undefined;
   readonly actors: SyncOptions["actors"];
-  readonly ledger: Ledger;
+  readonly tracker: VersionTracker;
   readonly state: StateView;
   readonly ids: IdSource;
   readonly config: ReplicaConfig;
@@ -41,7 +41,7 @@ export interface GroupOptions {
 }
 
 export class ReplicationGroup {
-  readonly ledger: Ledger;
+  readonly tracker: VersionTracker;
   readonly state: StateView;
   readonly broadcast: Broadcast;
   readonly sync: Sync;
@@ -50,15 +50,15 @@ export class ReplicationGroup {
   readonly #intake: PushIntake;
 
   constructor(options: GroupOptions) {
-    const { self, members, sides, ledger, state, ids, config, rng, chunks, actorWatch } = options;
-    this.ledger = ledger;
+    const { self, members, sides, tracker, state, ids, config, rng, chunks, actorWatch } = options;
+    this.tracker = tracker;
     this.state = state;
-    this.#inbox = new Inbox(ledger, config.sync, ids, chunks);
+    this.#inbox = new Inbox(tracker, config.sync, ids, chunks);
     const gossipIds = new IdSource(machines.gossip);
     this.#batching = new Batching(config.gossip.batchMs ?? 0, members, gossipIds);
     this.sync = new Sync({
       self,
-      ledger,
+      tracker,
       inbox: this.#inbox,
       state,
       members,
@@ -73,7 +73,7 @@ export class ReplicationGroup {
       config: config.sync,
       rng: rng.fork("sync"),
     });
-    this.#intake = new PushIntake(ledger, this.#inbox, this.sync);
+    this.#intake = new PushIntake(tracker, this.#inbox, this.sync);
     this.broadcast = new Broadcast({
       self,
       config: config.gossip,
@@ -124,7 +124,7 @@ export class ReplicationGroup {
   /** Call when a transaction of this node is durable. */
   committed(now: Now, chunks: readonly Chunk[], busy: number, out: Effect[]): void {
     const { actor, version } = chunks[0] as Chunk;
-    this.ledger.hold(actor, version, version);
+    this.tracker.hold(actor, version, version);
     this.#batching.setBusy(now, busy);
     this.broadcast.committed(now, chunks, out);
     this.sync.committed(now, out);
@@ -149,9 +149,9 @@ export class ReplicationGroup {
     const { lastPusher } = this.#intake;
     if (received === null || received.via !== "gossip" || lastPusher === null) return;
     for (const { actor, version } of received.outcomes) {
-      const ledger = this.ledger.get(actor);
-      if (ledger === undefined || version === 1 || ledger.held.hasAll(1, version)) continue;
-      this.sync.gap(now, lastPusher, ledger, version - 1, out);
+      const tracker = this.tracker.get(actor);
+      if (tracker === undefined || version === 1 || tracker.held.hasAll(1, version)) continue;
+      this.sync.gap(now, lastPusher, tracker, version - 1, out);
     }
   }
 
@@ -167,8 +167,8 @@ export class ReplicationGroup {
 
   queues(): QueueSize[] {
     return [
-      { name: "actors", size: this.ledger.actorCount, max: maxActors },
-      { name: "partials", size: this.ledger.partialCount, max: maxPartials },
+      { name: "actors", size: this.tracker.actorCount, max: maxActors },
+      { name: "partials", size: this.tracker.partialCount, max: maxPartials },
       { name: "inbox", size: this.#inbox.size, max: maxInboxChunks },
       // A single chunk may exceed this bound.
       { name: "inboxBytes", size: this.#inbox.bytes, max: this.#inbox.maxBytes },

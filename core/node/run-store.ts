@@ -1,6 +1,6 @@
 /**
  * Runs the protocol's store requests. The host calls this on the store's thread and hands the answer back as a `stored`
- * event. The host must deliver answers and `committed` events in the order in which the store did the work: the ledger
+ * event. The host must deliver answers and `committed` events in the order in which the store did the work: the version tracker
  * and the state hash are derived from them, and must describe the same moment when they are compared with another
  * node's.
  */

@@ -109,7 +109,7 @@ export class Gate implements VersionGate {
     return outcomeOf(store, batch, unstaged);
   }
 
-  /** Shared and regional versions have separate ledgers, and each learns only from the answers to its own requests. */
+  /** Shared and regional versions have separate version trackers, and each learns only from the answers to its own requests. */
   #stagedActors(store: Store, { region }: Delivery): ActorId[] {
     const { actors } = this.#stage;
     if (actors.size === 0) return [];
@@ -136,7 +136,7 @@ export class Gate implements VersionGate {
       this.#needs.delete(actor);
       changed.push(actor);
     }
-    // Even if nothing has changed: the ledger may have missed an earlier answer.
+    // Even if nothing has changed: the version tracker may have missed an earlier answer.
     for (const { actor } of vouched) changed.push(actor);
     if (changed.length === 0) return [];
     return [...new Set(changed)].map((actor) => {

@@ -8,7 +8,7 @@ import type { Stage } from "./stage.ts";
 
 /** The store holds the rows of one call in memory. */
 const maxBatchChunks = 1024;
-/** The most staged versions whose merge is reported one by one, for traces. The ledger learns of all, as ranges. */
+/** The most staged versions whose merge is reported one by one, for traces. The version tracker learns of all, as ranges. */
 const maxLate = 16_384;
 
 export class MergeBatch {

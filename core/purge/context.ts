@@ -8,7 +8,7 @@ import type { PurgeConfig } from "../node/config.ts";
 import type { IdSource } from "../node/ids.ts";
 import { type PurgeState, withRegion } from "../node/purge-state.ts";
 import type { RegionMark } from "../node/region.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import type { StateView } from "../sync/state-view.ts";
 import { type PurgeMessage, encodePurge, kindOfPurge } from "../wire/purge-messages.ts";
 import type { StallOf } from "../stall/stall.ts";
@@ -18,7 +18,7 @@ import type { Membership } from "../swim/membership.ts";
 /** What a purger needs to know about the node's regional versions. It is replaced when the node changes region. */
 export interface OwnRegion {
   readonly mark: RegionMark;
-  readonly ledger: Ledger;
+  readonly tracker: VersionTracker;
   /** Whether versions wait to be applied. */
   readonly waiting: boolean;
 }
@@ -31,7 +31,7 @@ export interface PurgerOptions extends PurgeConfig {
   /** Takes the messages about records, which releases up to 0.5.0 send as messages of purges. */
   readonly heardRecords: (now: Now, from: Address, message: RecordMessage, out: Effect[]) => void;
   readonly stallOf?: StallOf;
-  readonly ledger: Ledger;
+  readonly tracker: VersionTracker;
   readonly state: StateView;
   /** Returns the node's regional state, or null if there are no regional tables. */
   readonly region: () => OwnRegion | null;

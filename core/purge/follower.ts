@@ -9,7 +9,7 @@ import type { Effect, MemberNotice, Now } from "../node/event.ts";
 import { type AgreedRound, lastRoundOf, ownEra, type Participant } from "../node/purge-state.ts";
 import type { VersionRange } from "../node/store.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import type { PurgeAnswer, PurgeOrder, HeldOfActor, HeldPart } from "../wire/purge-messages.ts";
 import { maxRangesPerEntry } from "../wire/sync-messages.ts";
 import { hasAbsentees, hasRetired } from "./awaited.ts";
@@ -153,10 +153,10 @@ export class Follower {
   settle(now: Now, out: Effect[]): void {
     const part = this.#part;
     const agree = part?.agree ?? null;
-    if (part === null || agree === null || !holds(this.#options.ledger, agree.all)) return;
+    if (part === null || agree === null || !holds(this.#options.tracker, agree.all)) return;
     // A node that has changed region since then agrees only for the shared tables.
     const own = this.closingRegion === 0 ? null : part.region;
-    if (own !== null && !holds(own.ledger, agree.region?.all ?? [])) return;
+    if (own !== null && !holds(own.tracker, agree.region?.all ?? [])) return;
     part.agree = null;
     const { round, stable, regions, beganMs = 0 } = agree;
     const refuse = (later: Now, why: string, effects: Effect[]): void =>
@@ -250,9 +250,9 @@ export class Follower {
     const region =
       own === null
         ? null
-        : { mark: own.mark, era: ownEra(this.#kept.value, own.mark), actors: heldIn(own.ledger) };
-    const actors = heldIn(this.#options.ledger);
-    const parts = [this.#options.ledger, own?.ledger ?? []].flat().flatMap(partsIn);
+        : { mark: own.mark, era: ownEra(this.#kept.value, own.mark), actors: heldIn(own.tracker) };
+    const actors = heldIn(this.#options.tracker);
+    const parts = [this.#options.tracker, own?.tracker ?? []].flat().flatMap(partsIn);
     const beganMs = historyBeganMs(this.#options, this.#kept);
     this.#told.answer(
       now,
@@ -275,9 +275,9 @@ export class Follower {
   }
 }
 
-function heldIn(ledger: Ledger): HeldOfActor[] {
+function heldIn(tracker: VersionTracker): HeldOfActor[] {
   const told: HeldOfActor[] = [];
-  for (const actor of ledger.actors()) {
+  for (const actor of tracker.actors()) {
     const held = actor.held.ranges();
     const coming = actor.coming();
     for (let i = 0; i < held.length || i < coming.length; i += maxRangesPerEntry) {
@@ -289,8 +289,8 @@ function heldIn(ledger: Ledger): HeldOfActor[] {
   return told;
 }
 
-function partsIn(ledger: Ledger): HeldPart[] {
-  return ledger.actors().flatMap((one) =>
+function partsIn(tracker: VersionTracker): HeldPart[] {
+  return tracker.actors().flatMap((one) =>
     one.partials().flatMap(({ version, count, have, pending }) => {
       const chunks = have.clone();
       chunks.addAll(pending);
@@ -300,6 +300,8 @@ function partsIn(ledger: Ledger): HeldPart[] {
   );
 }
 
-function holds(ledger: Ledger, versions: readonly VersionRange[]): boolean {
-  return versions.every(({ actor, from, to }) => ledger.get(actor)?.held.hasAll(from, to) === true);
+function holds(tracker: VersionTracker, versions: readonly VersionRange[]): boolean {
+  return versions.every(
+    ({ actor, from, to }) => tracker.get(actor)?.held.hasAll(from, to) === true,
+  );
 }

@@ -98,7 +98,7 @@ export class Purger {
       },
     });
     this.#leftBehind = new LeftBehind(options);
-    this.#seniority = new Seniority(options.ledger);
+    this.#seniority = new Seniority(options.tracker);
     this.#fresh = options.beganEmpty;
     this.#gate();
   }
@@ -414,7 +414,7 @@ export class Purger {
   /** Notes that others have agreed to a round without this node. If that lasts, they have left it behind. */
   #noteLeftOut(now: Now, from: Address, told: Standing, out: Effect[]): void {
     const own = Math.max(this.#kept.value.era, this.#kept.agreed);
-    const waitMs = this.#options.ledger.heldVersions === 0 ? leftOutMs.whenEmpty : leftOutMs.usual;
+    const waitMs = this.#options.tracker.heldVersions === 0 ? leftOutMs.whenEmpty : leftOutMs.usual;
     if (told.agreed <= own || told.agreed === this.#follower.round) {
       this.#leftOut = null;
       this.#leftBehind.denies(from, !told.fresh && told.era === this.#kept.value.era);

@@ -6,7 +6,7 @@ import type { Address } from "../base/ids.ts";
 import { type PurgeState, reseededEra } from "../node/purge-state.ts";
 import type { Now } from "../node/event.ts";
 import type { Replica } from "../node/replica.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import { hasAbsentees, hasRetired } from "./awaited.ts";
 import type { PurgeMessage, PurgeProgress } from "./wire.ts";
 import { canErase, olderMembers, untilUpgraded } from "./older-members.ts";
@@ -101,7 +101,7 @@ export class PurgeSchedule {
     const isKnown = lastMs > 0 && lastMs <= now.wallMs;
     const sinceMs = now.monoMs - (isKnown ? now.wallMs - lastMs : withinMs * share.others);
     this.#shared = this.#track(replica.ledger, sinceMs);
-    this.#regional = replica.regional && this.#track(replica.regional.ledger, sinceMs);
+    this.#regional = replica.regional && this.#track(replica.regional.tracker, sinceMs);
     this.#look(now.monoMs);
   }
 
@@ -235,8 +235,8 @@ export class PurgeSchedule {
     return this.#store !== null && this.#store.reviewedMs >= sinceMs;
   }
 
-  #track(ledger: Ledger, sinceMs: number): UnpurgedWrites {
-    return new UnpurgedWrites(ledger, this.#options.withinMs * share.batch, sinceMs);
+  #track(tracker: VersionTracker, sinceMs: number): UnpurgedWrites {
+    return new UnpurgedWrites(tracker, this.#options.withinMs * share.batch, sinceMs);
   }
 
   #all(): UnpurgedWrites[] {
@@ -244,10 +244,10 @@ export class PurgeSchedule {
   }
 
   #look(nowMs: number): void {
-    const ledger = this.#options.replica.regional?.ledger;
+    const tracker = this.#options.replica.regional?.tracker;
     // The node has its first regional table, or has moved.
-    if (ledger !== undefined && ledger !== this.#regional?.ledger)
-      this.#regional = this.#track(ledger, nowMs);
+    if (tracker !== undefined && tracker !== this.#regional?.tracker)
+      this.#regional = this.#track(tracker, nowMs);
     for (const writes of this.#all()) writes.look(nowMs);
     const { era, free, stable, region } = this.#collection;
     if (era !== this.#era) {

@@ -5,7 +5,7 @@
  */
 import type { Address } from "../base/ids.ts";
 import { sharesHistory } from "../sync/receipts.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RoundHistory, Standing } from "../wire/purge-messages.ts";
 
@@ -16,14 +16,14 @@ const sameAgeMs = 1000;
 export type Decision = "believed" | "unexplained" | "overruled";
 
 export class Seniority {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   /** The rounds that this node does not believe, by member. Entries go when membership discards the member. */
   readonly #disputed = new Map<Address, { readonly round: number; readonly decision: Decision }>();
   /** When this node first knew another member. */
   #metMs = Infinity;
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger;
+  constructor(tracker: VersionTracker) {
+    this.#tracker = tracker;
   }
 
   met(wallMs: number): void {
@@ -60,18 +60,18 @@ export class Seniority {
   }
 
   #decisionOn(member: Address, { history }: Standing, beganMs: number): Decision {
-    if (this.#ledger.heldVersions === 0) return "believed";
+    if (this.#tracker.heldVersions === 0) return "believed";
     if (history === undefined) return this.#disputed.get(member)?.decision ?? "unexplained";
     return this.#isSeniorTo(history, beganMs) ? "overruled" : "believed";
   }
 
   #isSeniorTo({ beganMs: theirsMs, stable }: RoundHistory, beganMs: number): boolean {
     if (theirsMs - beganMs <= sameAgeMs) return false;
-    const held = VersionSet.heldIn(this.#ledger.holdings());
+    const held = VersionSet.heldIn(this.#tracker.holdings());
     if (sharesHistory(held, VersionSet.of(stable))) return false;
     // A node that has always been alone may only have started early, or have a slow clock.
     const versions = stable.reduce((sum, { from, to }) => sum + to - from + 1, 0);
-    return this.#metMs < theirsMs || this.#ledger.heldVersions > versions;
+    return this.#metMs < theirsMs || this.#tracker.heldVersions > versions;
   }
 }
 

@@ -1,9 +1,9 @@
 /**
- * Since when a node has held the versions of one ledger that are not erased yet. It times them in batches, on its own
+ * Since when a node has held the versions of one version tracker that are not erased yet. It times them in batches, on its own
  * monotonic clock: a version's stamp is only as good as its actor's clock.
  */
 import type { VersionRange } from "../node/store.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import { VersionSet } from "../sync/version-set.ts";
 
 /** Overflow policy: the last batch grows, so that its newer versions count as older than they are. */
@@ -17,7 +17,7 @@ export interface Unerased {
 }
 
 export class UnpurgedWrites {
-  readonly ledger: Ledger;
+  readonly tracker: VersionTracker;
   readonly #batchMs: number;
   /** Oldest first. Each has all versions that were held and not stable when it was closed. */
   #closed: { readonly sinceMs: number; readonly versions: VersionSet }[] = [];
@@ -28,9 +28,9 @@ export class UnpurgedWrites {
   #count = 0;
   #lookedMs: number;
 
-  /** @param sinceMs stands for the arrival of what the ledger holds already */
-  constructor(ledger: Ledger, batchMs: number, sinceMs: number) {
-    this.ledger = ledger;
+  /** @param sinceMs stands for the arrival of what the version tracker holds already */
+  constructor(tracker: VersionTracker, batchMs: number, sinceMs: number) {
+    this.tracker = tracker;
     this.#batchMs = batchMs;
     this.#lookedMs = sinceMs;
   }
@@ -48,9 +48,9 @@ export class UnpurgedWrites {
   /** Call about once a second, and before the other methods. */
   look(nowMs: number): void {
     // What has arrived since the last look must not count as held at that look.
-    if (this.ledger.heldVersions !== this.#count)
+    if (this.tracker.heldVersions !== this.#count)
       this.#openMs = Math.min(this.#openMs, this.#lookedMs + 1, nowMs);
-    this.#count = this.ledger.heldVersions;
+    this.#count = this.tracker.heldVersions;
     this.#lookedMs = nowMs;
     this.closeUpTo(nowMs - this.#batchMs);
   }
@@ -59,7 +59,7 @@ export class UnpurgedWrites {
   closeUpTo(atMs: number): void {
     if (this.#openMs > atMs) return;
     const held = new VersionSet();
-    for (const { actor, held: versions } of this.ledger.actors()) held.addAll(actor, versions);
+    for (const { actor, held: versions } of this.tracker.actors()) held.addAll(actor, versions);
     const last = this.#closed.length === maxBatches ? this.#closed.pop() : undefined;
     const sinceMs = last?.sinceMs ?? this.#openMs;
     this.#closed.push({ sinceMs, versions: held.without(this.#stable) });

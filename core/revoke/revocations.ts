@@ -96,8 +96,8 @@ export class Revocations {
 
   /** The versions that the node holds. @param orComing also those that it holds in part, or is storing */
   held(orComing: boolean): VersionRange[] {
-    const { ledger, regional } = this.host.replica;
-    return [...ledger.actors(), ...(regional?.ledger.actors() ?? [])].flatMap((one) => {
+    const { ledger: tracker, regional } = this.host.replica;
+    return [...tracker.actors(), ...(regional?.tracker.actors() ?? [])].flatMap((one) => {
       const ranges = [...one.held.ranges(), ...(orComing ? one.coming() : [])];
       return ranges.map(([from, to]) => ({ actor: one.actor, from, to }));
     });

@@ -7,18 +7,18 @@ import { getOrAdd } from "../base/get-or-add.ts";
 import type { Address } from "../base/ids.ts";
 import { IntervalSet } from "../base/interval-set.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";
-import type { ActorLedger } from "./actor-ledger.ts";
-import type { Ledger } from "./ledger.ts";
+import type { ActorVersions } from "./actor-versions.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 
 /** Maximum ranges kept. Overflow policy: further ranges are ignored; anti-entropy still fetches them. */
 const maxRanges = 65_536;
 /** Maximum peers counted: hearing from this many is enough. */
 const maxPeers = 64;
 
-type Wanted = Map<ActorLedger, IntervalSet>;
+type Wanted = Map<ActorVersions, IntervalSet>;
 
 export class CatchUp {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   /** By the peer that has listed them. */
   readonly #wanted = new Map<Address | undefined, Wanted>();
   /** The union of those, so that `total` counts each once. */
@@ -29,8 +29,8 @@ export class CatchUp {
   /** How many versions were missing when peers first reported them. */
   total = 0;
 
-  constructor(ledger: Ledger) {
-    this.#ledger = ledger;
+  constructor(tracker: VersionTracker) {
+    this.#tracker = tracker;
   }
 
   /** The number of peers that have listed all their holdings, or hold nothing that this node lacks. */
@@ -43,10 +43,10 @@ export class CatchUp {
     if (this.#over) return;
     const wanted = getOrAdd(this.#wanted, peer, () => new Map());
     for (const { actor, held } of entries) {
-      const ledger = this.#ledger.open(actor);
-      if (ledger === null) continue;
+      const tracker = this.#tracker.open(actor);
+      if (tracker === null) continue;
       for (const [from, to] of held) {
-        for (const [low, high] of ledger.lacking(from, to)) this.#want(wanted, ledger, low, high);
+        for (const [low, high] of tracker.lacking(from, to)) this.#want(wanted, tracker, low, high);
       }
     }
   }
@@ -69,10 +69,10 @@ export class CatchUp {
     let count = 0;
     // In a fleet, dozens of peers have each listed hundreds of actors. Usually all count, and their union is at hand.
     for (const wanted of awaited.length === this.#wanted.size ? [this.#counted] : awaited) {
-      for (const [ledger, versions] of wanted) {
-        const left = versions.ranges().flatMap(([from, to]) => [...ledger.lacking(from, to)]);
-        if (left.length === 0) wanted.delete(ledger);
-        for (const [from, to] of left) count += add(missing, ledger, from, to);
+      for (const [tracker, versions] of wanted) {
+        const left = versions.ranges().flatMap(([from, to]) => [...tracker.lacking(from, to)]);
+        if (left.length === 0) wanted.delete(tracker);
+        for (const [from, to] of left) count += add(missing, tracker, from, to);
       }
     }
     return count;
@@ -86,16 +86,16 @@ export class CatchUp {
     this.#peers.clear();
   }
 
-  #want(wanted: Wanted, ledger: ActorLedger, from: number, to: number): void {
+  #want(wanted: Wanted, tracker: ActorVersions, from: number, to: number): void {
     if (this.#ranges >= maxRanges) return;
     this.#ranges++;
-    add(wanted, ledger, from, to);
-    this.total += add(this.#counted, ledger, from, to);
+    add(wanted, tracker, from, to);
+    this.total += add(this.#counted, tracker, from, to);
   }
 }
 
 /** @returns how many of the versions are new */
-function add(wanted: Wanted, ledger: ActorLedger, from: number, to: number): number {
-  const versions = getOrAdd(wanted, ledger, () => new IntervalSet());
+function add(wanted: Wanted, tracker: ActorVersions, from: number, to: number): number {
+  const versions = getOrAdd(wanted, tracker, () => new IntervalSet());
   return versions.add(from, to);
 }

@@ -13,7 +13,7 @@ import type { Rng } from "../base/rng.ts";
 import type { Address } from "../base/ids.ts";
 import type { MemberState, Now } from "../node/event.ts";
 import { areFew } from "../swim/scale.ts";
-import type { ActorLedger } from "./actor-ledger.ts";
+import type { ActorVersions } from "./actor-versions.ts";
 import type { SyncConfig } from "./config.ts";
 
 /** The members that a replica knows of. */
@@ -67,7 +67,7 @@ export class Contacts {
   #gapPeer: Address | null = null;
   #gapDueMs = Infinity;
   /** Per actor, the version up to which there are gaps. */
-  readonly #gaps = new Map<ActorLedger, number>();
+  readonly #gaps = new Map<ActorVersions, number>();
   #missed = false;
   #news = false;
   #hintFromMs = 0;
@@ -192,10 +192,10 @@ export class Contacts {
   }
 
   /** A push from `peer` left versions up to `to` missing. They are requested unless they arrive soon. */
-  gap(now: Now, peer: Address, ledger: ActorLedger, to: number): void {
-    const known = this.#gaps.get(ledger);
+  gap(now: Now, peer: Address, tracker: ActorVersions, to: number): void {
+    const known = this.#gaps.get(tracker);
     if (known === undefined && this.#gaps.size >= maxGaps) return;
-    this.#gaps.set(ledger, Math.max(known ?? 0, to));
+    this.#gaps.set(tracker, Math.max(known ?? 0, to));
     this.#noteGap(now, peer);
   }
 
@@ -211,7 +211,7 @@ export class Contacts {
     this.#gapDueMs = Infinity;
     let left = this.#missed;
     this.#missed = false;
-    for (const [ledger, to] of this.#gaps) left ||= ledger.wanting(1, to).length > 0;
+    for (const [tracker, to] of this.#gaps) left ||= tracker.wanting(1, to).length > 0;
     this.#gaps.clear();
     return left ? this.#gapPeer : null;
   }

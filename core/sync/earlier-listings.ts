@@ -20,9 +20,9 @@ export class EarlierListings {
     const isSame = !hasRestarted && !(isWhole && this.#hasLost(offered));
     this.#epoch = epoch;
     if (!isSame) this.#listed.clear();
-    for (const [ledger, versions] of offered) {
-      const known = this.#listed.get(ledger);
-      if (known === undefined) this.#listed.set(ledger, versions.clone());
+    for (const [tracker, versions] of offered) {
+      const known = this.#listed.get(tracker);
+      if (known === undefined) this.#listed.set(tracker, versions.clone());
       else known.addAll(versions);
     }
     return isSame;
@@ -30,9 +30,9 @@ export class EarlierListings {
 
   /** Whether the peer no longer offers a version that this node still lacks. A database never loses one. */
   #hasLost(offered: Ranges): boolean {
-    for (const [ledger, versions] of this.#listed) {
-      const lacking = versions.ranges().flatMap((range) => ledger.lacking(...range));
-      if (lacking.some((range) => offered.get(ledger)?.hasAll(...range) !== true)) return true;
+    for (const [tracker, versions] of this.#listed) {
+      const lacking = versions.ranges().flatMap((range) => tracker.lacking(...range));
+      if (lacking.some((range) => offered.get(tracker)?.hasAll(...range) !== true)) return true;
     }
     return false;
   }

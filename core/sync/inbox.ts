@@ -1,7 +1,7 @@
 /**
  * The queue in which chunks from broadcast and sync wait for the store. Only one `receive` runs at a time. Chunks that
  * arrive meanwhile go in the next, so a slow store gets larger batches instead of a longer queue. Overflow policy: a
- * chunk that does not fit is dropped before it is marked as pending, so the ledger still shows it as missing and sync
+ * chunk that does not fit is dropped before it is marked as pending, so the version tracker still shows it as missing and sync
  * fetches it later. After a store failure all pending marks are cleared, and nothing is accepted until the retry.
  */
 import { Backoff } from "../base/backoff.ts";
@@ -13,7 +13,7 @@ import type { IdSource } from "../node/ids.ts";
 import type { Chunk, StoreSummary, VersionOutcome, VersionRange } from "../node/store.ts";
 import type { ChunkPool } from "./chunk-pool.ts";
 import type { SyncConfig } from "./config.ts";
-import type { Ledger } from "./ledger.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import { VersionSet } from "./version-set.ts";
 
 /** Limits on the waiting chunks, from broadcast and sync together. */
@@ -27,7 +27,7 @@ type Via = "gossip" | "sync";
 
 const none: readonly VersionRange[] = [];
 
-/** The changes to the ledger caused by one answer of the store. */
+/** The changes to the version tracker caused by one answer of the store. */
 export interface Received {
   readonly via: Via;
   /** How many versions became complete. */
@@ -54,7 +54,7 @@ interface StageOrders {
 }
 
 export class Inbox {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #config: SyncConfig;
   readonly #ids: IdSource;
   readonly #pool: ChunkPool | null;
@@ -73,9 +73,14 @@ export class Inbox {
   #failing = false;
 
   /** @param pool shared by the replicas of the process; null if each keeps its own chunks. */
-  constructor(ledger: Ledger, config: SyncConfig, ids: IdSource, pool: ChunkPool | null = null) {
+  constructor(
+    tracker: VersionTracker,
+    config: SyncConfig,
+    ids: IdSource,
+    pool: ChunkPool | null = null,
+  ) {
     this.#pool = pool;
-    this.#ledger = ledger;
+    this.#tracker = tracker;
     this.#config = config;
     this.#ids = ids;
     this.#backoff = new Backoff(config.storeRetryMs, config.storeRetryMaxMs);
@@ -144,7 +149,7 @@ export class Inbox {
   }
 
   /**
-   * Takes a requested chunk that contradicts the ledger. The store then drops what it has of that version, so that it
+   * Takes a requested chunk that contradicts the version tracker. The store then drops what it has of that version, so that it
    * can be requested again.
    */
   takeContradicting(chunk: Chunk): void {
@@ -158,9 +163,9 @@ export class Inbox {
     assert(!this.isDropping, "nothing is released while staged versions are being dropped");
     for (const range of this.#valid(vouched)) this.#nextOrders.vouched.push(range);
     for (const range of this.#valid(overwritten)) {
-      const ledger = this.#ledger.get(range.actor);
-      assert(ledger !== undefined, "a marker's actor is in the ledger");
-      ledger.setPending(range.from, range.to, true);
+      const tracker = this.#tracker.get(range.actor);
+      assert(tracker !== undefined, "a marker's actor is in the tracker");
+      tracker.setPending(range.from, range.to, true);
       this.#release.push(range);
     }
   }
@@ -184,7 +189,7 @@ export class Inbox {
   }
 
   #valid(ranges: readonly VersionRange[]): readonly VersionRange[] {
-    const voided = this.#ledger.voided?.among(ranges);
+    const voided = this.#tracker.voided?.among(ranges);
     return voided ? VersionSet.of(ranges).without(voided).ranges() : ranges;
   }
 
@@ -233,14 +238,14 @@ export class Inbox {
     this.#backoff.reset();
     let held = 0;
     for (const range of batch.overwritten) {
-      this.#ledger.get(range.actor)?.setPending(range.from, range.to, false);
-      held += this.#ledger.hold(range.actor, range.from, range.to);
+      this.#tracker.get(range.actor)?.setPending(range.from, range.to, false);
+      held += this.#tracker.hold(range.actor, range.from, range.to);
     }
     held += this.#book(batch, response.versions);
     for (const { actor, held: ranges, hasMore } of response.unstaged ?? []) {
-      if (this.#ledger.open(actor) === null) continue;
-      for (const [from, to] of ranges) held += this.#ledger.hold(actor, from, to);
-      if (!hasMore) this.#ledger.unstage(actor);
+      if (this.#tracker.open(actor) === null) continue;
+      for (const [from, to] of ranges) held += this.#tracker.hold(actor, from, to);
+      if (!hasMore) this.#tracker.unstage(actor);
     }
     return {
       via: batch.via,
@@ -252,7 +257,7 @@ export class Inbox {
   }
 
   #mark(chunk: Chunk): boolean {
-    return this.#ledger.setPending(chunk.actor, chunk.version, chunk.index, chunk.count);
+    return this.#tracker.setPending(chunk.actor, chunk.version, chunk.index, chunk.count);
   }
 
   /** Broadcast and sync take turns, so that a large sync does not delay fresh writes, nor the reverse. */
@@ -281,9 +286,9 @@ export class Inbox {
     return queue.splice(0, n);
   }
 
-  /** Records the outcomes in the ledger; returns how many versions became held. */
+  /** Records the outcomes in the version tracker; returns how many versions became held. */
   #book(batch: Batch, outcomes: readonly VersionOutcome[]): number {
-    const ledger = this.#ledger;
+    const tracker = this.#tracker;
     let held = 0;
     let whole = 0;
     // The last outcome of each version that was rejected.
@@ -292,11 +297,11 @@ export class Inbox {
       const outcome = outcomes[i] as VersionOutcome;
       const { actor, version, type } = outcome;
       if (type === "applied" || type === "quarantined") {
-        held += ledger.hold(actor, version, version);
+        held += tracker.hold(actor, version, version);
         whole++;
       }
       if (type === "buffered" && outcome.have === outcome.of)
-        ledger.stage({ actor, from: version, to: version });
+        tracker.stage({ actor, from: version, to: version });
       if (type === "rejected") rejected ??= new Map();
       if (rejected === null) continue;
       const key = keyOf(outcome);
@@ -309,9 +314,9 @@ export class Inbox {
     for (const chunk of batch.chunks) {
       if (rejected?.has(keyOf(chunk)) === true) continue;
       const { actor, version, index, count } = chunk;
-      if (ledger.get(actor)?.staged?.has(version) === true) continue;
-      if (count > 1) ledger.holdChunk(actor, version, index, count);
-      else held += ledger.hold(actor, version, version);
+      if (tracker.get(actor)?.staged?.has(version) === true) continue;
+      if (count > 1) tracker.holdChunk(actor, version, index, count);
+      else held += tracker.hold(actor, version, version);
     }
     return held;
   }
@@ -323,14 +328,14 @@ export class Inbox {
   #refuse(batch: Batch, last: VersionOutcome): void {
     const { actor, version } = last;
     const own = batch.chunks.filter((c) => c.actor === actor && c.version === version);
-    for (const { index, count } of own) this.#ledger.clearPending(actor, version, index, count);
-    this.#ledger.refuse(actor, version);
+    for (const { index, count } of own) this.#tracker.clearPending(actor, version, index, count);
+    this.#tracker.refuse(actor, version);
     if (last.type !== "buffered") return;
     const kept = new Set<number>();
     for (let i = own.length - 1; i >= 0 && kept.size < last.have; i--) {
       const { index, count } = own[i] as Chunk;
       kept.add(index);
-      this.#ledger.holdChunk(actor, version, index, count);
+      this.#tracker.holdChunk(actor, version, index, count);
     }
   }
 
@@ -339,14 +344,14 @@ export class Inbox {
     this.#retryAtMs = now.monoMs + this.#backoff.next();
     for (const chunks of [batch.chunks, this.#gossip, this.#sync]) {
       for (const { actor, version, index, count } of chunks) {
-        this.#ledger.clearPending(actor, version, index, count);
+        this.#tracker.clearPending(actor, version, index, count);
       }
     }
     for (const { actor, from, to } of [...batch.overwritten, ...this.#release]) {
-      this.#ledger.get(actor)?.setPending(from, to, false);
+      this.#tracker.get(actor)?.setPending(from, to, false);
     }
     // The store may have dropped staged versions before it failed. Those that it still has are found when they come again.
-    for (const actor of droppedBy(batch.orders)) this.#ledger.unstage(actor);
+    for (const actor of droppedBy(batch.orders)) this.#tracker.unstage(actor);
     this.#orders = null;
     this.#gossip = [];
     this.#sync = [];

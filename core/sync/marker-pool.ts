@@ -19,11 +19,11 @@ import { getOrAdd } from "../base/get-or-add.ts";
 import type { Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
 import type { VersionRange } from "../node/store.ts";
-import type { ActorLedger } from "./actor-ledger.ts";
+import type { ActorVersions } from "./actor-versions.ts";
 import type { Actors } from "./stalls.ts";
 
 /** A set of version numbers for each actor. */
-export type Ranges = Map<ActorLedger, IntervalSet>;
+export type Ranges = Map<ActorVersions, IntervalSet>;
 
 export interface MarkerGroup {
   readonly peer: Address;
@@ -85,16 +85,16 @@ export class MarkerPool {
   }
 
   /** Adds markers that `peer` served; none may be held, pending or marked. Call `trim` afterwards. */
-  add(monoMs: number, peer: Address, ledger: ActorLedger, from: number, to: number): void {
+  add(monoMs: number, peer: Address, tracker: ActorVersions, from: number, to: number): void {
     const group = this.#openOf(peer) ?? this.#open(monoMs, peer);
     group.touchedMs = monoMs;
-    const set = getOrAdd(group.markers, ledger, () => new IntervalSet());
+    const set = getOrAdd(group.markers, tracker, () => new IntervalSet());
     set.add(from, to);
-    ledger.setMarked(from, to, true);
+    tracker.setMarked(from, to, true);
   }
 
   /** Brings the pool back within its bounds; returns how many groups were dropped. */
-  trim(staging: Iterable<ActorLedger> = []): number {
+  trim(staging: Iterable<ActorVersions> = []): number {
     const maxRanges = maxRangesBeside(staging);
     let dropped = 0;
     while (this.#groups.length > maxMarkerGroups || this.rangeCount > maxRanges) {
@@ -109,7 +109,7 @@ export class MarkerPool {
     const group = this.#openOf(peer) ?? this.#openBare(monoMs, peer, lacks);
     if (group === undefined) return;
     const copy: Ranges = new Map();
-    for (const [ledger, set] of lacks) copy.set(ledger, set.clone());
+    for (const [tracker, set] of lacks) copy.set(tracker, set.clone());
     group.lacks = copy;
     group.touchedMs = monoMs;
   }
@@ -138,23 +138,23 @@ export class MarkerPool {
     const whole = union([markers]);
     for (const group of groups) {
       const lacks = group.lacks as Ranges;
-      for (const [ledger, set] of lacks) {
-        if (this.#isDoubtful(monoMs, group, ledger, markers)) continue;
-        const versions = whole.get(ledger) ?? new IntervalSet();
+      for (const [tracker, set] of lacks) {
+        if (this.#isDoubtful(monoMs, group, tracker, markers)) continue;
+        const versions = whole.get(tracker) ?? new IntervalSet();
         versions.addAll(set);
         // Also those that fill the gaps in the peer's file, which releases up to 0.4.0 could leave.
-        for (const [from, to] of ledger.staged?.within(1, set.max ?? 1) ?? [])
+        for (const [from, to] of tracker.staged?.within(1, set.max ?? 1) ?? [])
           versions.add(from, to);
-        whole.set(ledger, versions);
-        lacks.delete(ledger);
+        whole.set(tracker, versions);
+        lacks.delete(tracker);
       }
       if (lacks.size === 0) this.#drop(group);
     }
-    for (const [ledger, versions] of whole) {
-      const { actor, staged } = ledger;
+    for (const [tracker, versions] of whole) {
+      const { actor, staged } = tracker;
       for (const [from, to] of versions.ranges()) {
         const range = { actor, from, to };
-        if (markers.get(ledger)?.hasAny(from, to) === true) released.overwritten.push(range);
+        if (markers.get(tracker)?.hasAny(from, to) === true) released.overwritten.push(range);
         if (staged?.hasAny(from, to) === true) released.vouched.push(range);
       }
     }
@@ -166,10 +166,10 @@ export class MarkerPool {
     for (;;) {
       const markers = union(candidates.map((group) => group.markers));
       const left = candidates.filter((group) => {
-        for (const [ledger, set] of group.lacks as Ranges) {
-          if (!set.ranges().every((range) => isCovered(ledger, range, markers))) return false;
+        for (const [tracker, set] of group.lacks as Ranges) {
+          if (!set.ranges().every((range) => isCovered(tracker, range, markers))) return false;
           // Markers may rest on any version of the group, so it cannot be released in part.
-          if (group.markers.size > 0 && this.#isDoubtful(monoMs, group, ledger, markers))
+          if (group.markers.size > 0 && this.#isDoubtful(monoMs, group, tracker, markers))
             return false;
         }
         return true;
@@ -180,10 +180,15 @@ export class MarkerPool {
   }
 
   /** Whether the peer may show this actor's versions out of order, and it is too early to follow it (OR07). */
-  #isDoubtful(monoMs: number, group: MarkerGroup, ledger: ActorLedger, markers: Ranges): boolean {
-    const hasGap = !isCovered(ledger, [1, group.lacks?.get(ledger)?.max ?? 1], markers);
+  #isDoubtful(
+    monoMs: number,
+    group: MarkerGroup,
+    tracker: ActorVersions,
+    markers: Ranges,
+  ): boolean {
+    const hasGap = !isCovered(tracker, [1, group.lacks?.get(tracker)?.max ?? 1], markers);
     if (!hasGap) return false;
-    const actor = this.#actors.memberOf(ledger.actor);
+    const actor = this.#actors.memberOf(tracker.actor);
     if (actor?.address === group.peer) return false;
     return monoMs - group.touchedMs < patienceMs[actor?.state ?? "left"];
   }
@@ -244,28 +249,28 @@ export class MarkerPool {
 }
 
 function unmark(group: MarkerGroup): void {
-  for (const [ledger, set] of group.markers) {
+  for (const [tracker, set] of group.markers) {
     // From the end, since each removal moves the ranges after it.
-    for (const [from, to] of set.ranges().toReversed()) ledger.setMarked(from, to, false);
+    for (const [from, to] of set.ranges().toReversed()) tracker.setMarked(from, to, false);
   }
 }
 
 /** Removes the versions that are held; returns whether there were any. */
 function shrink(ranges: Ranges): boolean {
   let less = false;
-  for (const [ledger, set] of ranges) {
-    if (ledger.held.meets(set)) {
+  for (const [tracker, set] of ranges) {
+    if (tracker.held.meets(set)) {
       for (const [from, to] of set.ranges()) {
-        for (const [low, high] of ledger.held.within(from, to)) set.remove(low, high);
+        for (const [low, high] of tracker.held.within(from, to)) set.remove(low, high);
       }
       less = true;
     }
-    if (set.isEmpty) ranges.delete(ledger);
+    if (set.isEmpty) ranges.delete(tracker);
   }
   return less;
 }
 
-export function maxRangesBeside(staging: Iterable<ActorLedger>): number {
+export function maxRangesBeside(staging: Iterable<ActorVersions>): number {
   let ranges = maxMarkerRanges;
   for (const { staged } of staging) ranges += staged?.size ?? 0;
   return ranges;
@@ -279,9 +284,9 @@ function hasStaged(ranges: Ranges): boolean {
 function union(parts: readonly Ranges[]): Ranges {
   const all: Ranges = new Map();
   for (const markers of parts) {
-    for (const [ledger, set] of markers) {
-      const known = all.get(ledger);
-      if (known === undefined) all.set(ledger, set.clone());
+    for (const [tracker, set] of markers) {
+      const known = all.get(tracker);
+      if (known === undefined) all.set(tracker, set.clone());
       else known.addAll(set);
     }
   }
@@ -289,10 +294,10 @@ function union(parts: readonly Ranges[]): Ranges {
 }
 
 /** Whether each of these versions is held, staged or a marker. */
-function isCovered(ledger: ActorLedger, [from, to]: Interval, markers: Ranges): boolean {
-  const marked = markers.get(ledger);
-  return ledger
+function isCovered(tracker: ActorVersions, [from, to]: Interval, markers: Ranges): boolean {
+  const marked = markers.get(tracker);
+  return tracker
     .lacking(from, to)
-    .flatMap((range) => ledger.staged?.gaps(...range) ?? [range])
+    .flatMap((range) => tracker.staged?.gaps(...range) ?? [range])
     .every((range) => marked?.hasAll(...range) === true);
 }

@@ -8,13 +8,13 @@ import type { Rng } from "../base/rng.ts";
 import type { Effect, MemberState } from "../node/event.ts";
 import { encodeAsk, type SyncMessage } from "../wire/sync-messages.ts";
 import { equalHashes } from "../wire/wire-hash.ts";
-import type { Ledger } from "./ledger.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import { VersionSet } from "./version-set.ts";
 import type { KnownMember } from "../wire/known-members.ts";
 
 /** Tokens of pulls are below both. */
 export const firstToken = { ofMove: 2 ** 40, ofReport: 2 ** 41 };
-/** The hash of an empty ledger. It differs from the peer's, so the peer lists all its holdings. */
+/** The hash of an empty version tracker. It differs from the peer's, so the peer lists all its holdings. */
 export const emptyBuckets = new Int32Array(2);
 
 /** The bits of a token, lowest first. `awaits`: it misses a bootstrap node or a member. `listsAsker`: as one of its bootstrap nodes. */
@@ -44,7 +44,7 @@ const maxCopies = 8;
 type Tell = Extract<SyncMessage, { type: "tell" }>;
 
 export class PeerHoldings {
-  readonly ledger: Ledger;
+  readonly tracker: VersionTracker;
   /** Set by the life cycle. Without it the node keeps no records, and counts as complete and staying. */
   condition: ((asker: Address) => Condition) | null = null;
   /** Set by the life cycle, for the shared tables. */
@@ -63,8 +63,8 @@ export class PeerHoldings {
   #token: number;
   #own: { readonly count: number; readonly versions: VersionSet } | null = null;
 
-  constructor(ledger: Ledger, rng: Rng) {
-    this.ledger = ledger;
+  constructor(tracker: VersionTracker, rng: Rng) {
+    this.tracker = tracker;
     // An answer to a question from before a restart must not count now.
     this.#token = firstToken.ofReport + rng.uint32() * tokenStep;
   }
@@ -78,7 +78,7 @@ export class PeerHoldings {
   /** The question also makes the peer fetch what it lacks. */
   ask(to: Address, out: Effect[]): void {
     const token = this.#token + (this.introductions?.isWanted() === true ? wantsMembers : 0);
-    const bytes = encodeAsk(token, this.ledger.hash, emptyBuckets);
+    const bytes = encodeAsk(token, this.tracker.hash, emptyBuckets);
     out.push({ type: "send", to, plane: "sync", reliable: true, kind: "syncSummary", bytes });
   }
 
@@ -99,7 +99,7 @@ export class PeerHoldings {
 
   /** Call with the hash of a peer's holdings. */
   heard(from: Address, holdings: Readonly<Lanes>): void {
-    if (this.condition === null || !equalHashes(holdings, this.ledger.hash)) return;
+    if (this.condition === null || !equalHashes(holdings, this.tracker.hash)) return;
     this.compared.add(from);
     this.#noteCopy(from, this.#held());
   }
@@ -111,7 +111,7 @@ export class PeerHoldings {
     const held = this.condition !== null && (isReport || isFirst) ? this.#gather(from, tell) : null;
     if (held === null) return isReport;
     this.compared.add(from);
-    const { heldVersions } = this.ledger;
+    const { heldVersions } = this.tracker;
     if (isFirst && this.lacking(held) > heldVersions)
       this.ahead = { peer: from, held, wasEmpty: heldVersions === 0 };
     const bits = tell.token - this.#token;
@@ -143,25 +143,25 @@ export class PeerHoldings {
   /** The held versions that are in none of these sets. Builds no set of all actors, so it may be called often. */
   heldWithout(sets: readonly VersionSet[]): VersionSet {
     const rest = new VersionSet();
-    for (const { actor, held } of this.ledger.actors())
+    for (const { actor, held } of this.tracker.actors())
       if (!sets.some((set) => set.lacking(actor, held).length === 0)) rest.addAll(actor, held);
     return sets.reduce((left, set) => left.without(set), rest);
   }
 
   /** Must not be changed: it is shared with the records of all peers that hold the same. */
   #held(): VersionSet {
-    const { heldVersions } = this.ledger;
+    const { heldVersions } = this.tracker;
     // A version that is held stays held, so an equal count means an equal set.
     if (this.#own?.count === heldVersions) return this.#own.versions;
     const versions = new VersionSet();
-    for (const { actor, held } of this.ledger.actors()) versions.addAll(actor, held);
+    for (const { actor, held } of this.tracker.actors()) versions.addAll(actor, held);
     this.#own = { count: heldVersions, versions };
     return versions;
   }
 
   /** How many of these versions this node lacks. */
   lacking(versions: VersionSet): number {
-    return versions.countWithout((actor) => this.ledger.get(actor)?.held);
+    return versions.countWithout((actor) => this.tracker.get(actor)?.held);
   }
 
   #noteCopy(peer: Address, held: VersionSet): void {
@@ -178,12 +178,13 @@ export class PeerHoldings {
     if (pages?.token !== token || pages.next !== page) return null;
     pages.next++;
     for (const { actor, held } of entries) {
-      if (this.ledger.open(actor) === null) continue;
+      if (this.tracker.open(actor) === null) continue;
       for (const [first, to] of held) pages.held.add({ actor, from: first, to });
     }
     if (!last) return null;
     this.#pages.delete(from);
-    const isEqual = pages.held.count === this.ledger.heldVersions && this.lacking(pages.held) === 0;
+    const isEqual =
+      pages.held.count === this.tracker.heldVersions && this.lacking(pages.held) === 0;
     return isEqual ? this.#held() : pages.held;
   }
 }

@@ -3,9 +3,9 @@ import type { Address } from "../base/ids.ts";
 import { IntervalSet } from "../base/interval-set.ts";
 import type { WireHash } from "../wire/wire-hash.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";
-import type { ActorLedger } from "./actor-ledger.ts";
+import type { ActorVersions } from "./actor-versions.ts";
 import { EarlierListings } from "./earlier-listings.ts";
-import type { Ledger } from "./ledger.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import type { Ranges } from "./marker-pool.ts";
 import type { AskedWant, PartOffer } from "./wants.ts";
 
@@ -99,31 +99,31 @@ export class Pull {
   }
 
   /** Puts `from`..`to` back on offer because it did not fit into an answer. */
-  offerRange(ledger: ActorLedger, from: number, to: number): void {
-    for (const [low, high] of ledger.lacking(from, to)) {
-      const set = this.offered.get(ledger);
-      if (set === undefined) this.offered.set(ledger, IntervalSet.of([[low, high]]));
+  offerRange(tracker: ActorVersions, from: number, to: number): void {
+    for (const [low, high] of tracker.lacking(from, to)) {
+      const set = this.offered.get(tracker);
+      if (set === undefined) this.offered.set(tracker, IntervalSet.of([[low, high]]));
       else set.add(low, high);
     }
   }
 
   /** Adds to the offer the versions of `entry` that this node lacks. */
-  offer(books: Ledger, entry: HoldingsEntry): void {
+  offer(books: VersionTracker, entry: HoldingsEntry): void {
     if (this.#offeredRanges >= maxOfferedRanges) {
       this.incomplete = true;
       return;
     }
-    const ledger = books.open(entry.actor);
-    if (ledger === null) {
+    const tracker = books.open(entry.actor);
+    if (tracker === null) {
       this.incomplete = true;
       return;
     }
-    let set = this.offered.get(ledger);
+    let set = this.offered.get(tracker);
     for (const [from, to] of entry.held) {
-      for (const [low, high] of ledger.lacking(from, to)) {
+      for (const [low, high] of tracker.lacking(from, to)) {
         if (set === undefined) {
           set = new IntervalSet();
-          this.offered.set(ledger, set);
+          this.offered.set(tracker, set);
         }
         set.add(low, high);
         this.#offeredRanges++;
@@ -131,13 +131,13 @@ export class Pull {
     }
     if (entry.stranded !== undefined) {
       const stranded = IntervalSet.of(entry.stranded);
-      if (ledger.abandoned !== null) stranded.removeAll(ledger.abandoned);
-      this.stranded.set(ledger, stranded);
+      if (tracker.abandoned !== null) stranded.removeAll(tracker.abandoned);
+      this.stranded.set(tracker, stranded);
       this.#offeredRanges += stranded.size;
     }
     for (const { version, count, have } of entry.partial) {
-      if (ledger.held.has(version)) continue;
-      this.parts.push({ ledger, version, count, have });
+      if (tracker.held.has(version)) continue;
+      this.parts.push({ tracker, version, count, have });
       this.#offeredRanges += have.length;
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Fetches missing versions from a few peers at once. No two peers are asked for the same version, because every request
- * is marked in the ledger. A peer is asked for its holdings, then for versions in windows of bounded size. If it served
+ * is marked in the version tracker. A peer is asked for its holdings, then for versions in windows of bounded size. If it served
  * markers, it is asked for its holdings again, since only then is it known what the markers must wait for
  * (`marker-pool.ts`).
  */
@@ -15,7 +15,7 @@ import { equalHashes, type WireHash } from "../wire/wire-hash.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { SyncConfig } from "./config.ts";
 import type { Inbox } from "./inbox.ts";
-import { bucketBits, type Ledger } from "./ledger.ts";
+import { bucketBits, type VersionTracker } from "./version-tracker.ts";
 import type { MarkerPool } from "./marker-pool.ts";
 import { type OpenRequest, Pull } from "./pull.ts";
 import { type AskedWant, choosePartWants, chooseWants, unask, wireWants } from "./wants.ts";
@@ -42,7 +42,7 @@ export interface PullEnd {
 type Of<T extends SyncMessage["type"]> = Extract<SyncMessage, { type: T }>;
 
 export class Pulls {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #inbox: Inbox;
   readonly #markers: MarkerPool;
   readonly #stalls: Stalls;
@@ -63,7 +63,7 @@ export class Pulls {
   duplicates = 0;
 
   constructor(
-    ledger: Ledger,
+    tracker: VersionTracker,
     inbox: Inbox,
     markers: MarkerPool,
     stalls: Stalls,
@@ -75,8 +75,8 @@ export class Pulls {
   ) {
     this.#stallOf = stallOf;
     this.#batching = batching;
-    this.#ledger = ledger;
-    this.catchUp = new CatchUp(ledger);
+    this.#tracker = tracker;
+    this.catchUp = new CatchUp(tracker);
     this.#inbox = inbox;
     this.#markers = markers;
     this.#stalls = stalls;
@@ -160,7 +160,7 @@ export class Pulls {
     pull.nextPage++;
     pull.repeatAtMs = Infinity;
     pull.touchedMs = now.monoMs;
-    for (const entry of message.entries) pull.offer(this.#ledger, entry);
+    for (const entry of message.entries) pull.offer(this.#tracker, entry);
     this.catchUp.page(message.entries, from);
     if (!message.last) return null;
     this.catchUp.told(from);
@@ -174,8 +174,8 @@ export class Pulls {
       this.#stalls.told(from, pull.offered);
     }
     // Only now, since the peer does not vouch for these.
-    for (const [ledger, versions] of pull.stranded)
-      for (const [low, high] of versions.ranges()) pull.offerRange(ledger, low, high);
+    for (const [tracker, versions] of pull.stranded)
+      for (const [low, high] of versions.ranges()) pull.offerRange(tracker, low, high);
     const { graceVersions, graceMs } = this.#config;
     const onTheirWay = graceVersions + this.#batching.delayedVersions(now);
     // Even an urgent pull leaves batches their time. What sync fetches is not forwarded, so the nodes further down the
@@ -206,10 +206,10 @@ export class Pulls {
     request.answered ||= message.chunks.length > 0;
     for (const chunk of message.chunks) {
       const { actor, version, index, count } = chunk;
-      const ledger = this.#ledger.get(actor);
-      const part = ledger?.partial(version);
-      const asked = part?.asked.has(index) === true || ledger?.isAsked(version) === true;
-      const verdict = this.#ledger.verdict(actor, version, index, count);
+      const tracker = this.#tracker.get(actor);
+      const part = tracker?.partial(version);
+      const asked = part?.asked.has(index) === true || tracker?.isAsked(version) === true;
+      const verdict = this.#tracker.verdict(actor, version, index, count);
       if (verdict === "known") this.duplicates++;
       else if (!asked) wrong = "received a chunk that was not requested";
       else if (verdict === "conflict") {
@@ -236,12 +236,12 @@ export class Pulls {
     // Count empty answers, to stop pulling from a peer that does not deliver what it offers.
     else pull.empty++;
     if (message.failed || pull.empty > maxEmptyAnswers) {
-      unask(this.#ledger, request.wants);
+      unask(this.#tracker, request.wants);
       this.#end(pull, true);
       return null;
     }
     this.#mark(now, pull, request, overwritten, out);
-    unask(this.#ledger, request.wants);
+    unask(this.#tracker, request.wants);
     this.#offerAgain(pull, request, rest);
     const { sliceVersions, sliceVersionsMax } = this.#config;
     if (rest.length > 0) pull.slice = Math.max(sliceVersions, Math.floor(pull.slice / 2));
@@ -346,7 +346,7 @@ export class Pulls {
   /** Whether the peer has reported holdings that differ from its last listing and are not held here. */
   #hasMore({ told, since }: Pull): boolean {
     if (since === null || (told !== null && equalHashes(told, since))) return false;
-    return !this.#ledger.hasHeld(since);
+    return !this.#tracker.hasHeld(since);
   }
 
   #find(peer: Address): Pull | undefined {
@@ -355,8 +355,8 @@ export class Pulls {
   }
 
   #sendAsk(pull: Pull, out: Effect[]): void {
-    const bits = bucketBitsFor(this.#ledger.actorCount);
-    const bytes = encodeAsk(pull.token, this.#ledger.hash, this.#ledger.bucketHashes(bits));
+    const bits = bucketBitsFor(this.#tracker.actorCount);
+    const bytes = encodeAsk(pull.token, this.#tracker.hash, this.#tracker.bucketHashes(bits));
     send(pull.peer, "syncSummary", bytes, out);
   }
 
@@ -366,11 +366,11 @@ export class Pulls {
     const { sliceVersions, requestsPerPeer } = this.#config;
     const share = Math.ceil(pull.offeredVersions / (this.#pulls.length * requestsPerPeer));
     const limit = Math.max(sliceVersions, Math.min(pull.slice, share));
-    const wants = chooseWants(this.#ledger, pull.offered, limit, now.monoMs);
-    if (wants.length === 0) wants.push(...choosePartWants(this.#ledger, pull.parts, now.monoMs));
+    const wants = chooseWants(this.#tracker, pull.offered, limit, now.monoMs);
+    if (wants.length === 0) wants.push(...choosePartWants(this.#tracker, pull.parts, now.monoMs));
     if (wants.length === 0) return false;
-    for (const { ledger, from, to } of wants) {
-      notify({ type: "need", actor: ledger.actor, from, to }, out);
+    for (const { tracker, from, to } of wants) {
+      notify({ type: "need", actor: tracker.actor, from, to }, out);
     }
     const id = this.#nextRequest++;
     if (pull.requests.length === 0) pull.touchedMs = now.monoMs;
@@ -390,39 +390,39 @@ export class Pulls {
     overwritten: readonly VersionRange[],
     out: Effect[],
   ): void {
-    const byActor = Map.groupBy(request.wants, ({ ledger }) => ledger.actor);
+    const byActor = Map.groupBy(request.wants, ({ tracker }) => tracker.actor);
     for (const { actor, from, to } of overwritten) {
       for (const want of byActor.get(actor) ?? none) {
         if (want.from > to || want.to < from) continue;
         const low = Math.max(from, want.from);
         const high = Math.min(to, want.to);
-        want.ledger.setAsked(low, high, false);
-        for (const [first, last] of want.ledger.wanting(low, high)) {
-          this.#markers.add(now.monoMs, pull.peer, want.ledger, first, last);
+        want.tracker.setAsked(low, high, false);
+        for (const [first, last] of want.tracker.wanting(low, high)) {
+          this.#markers.add(now.monoMs, pull.peer, want.tracker, first, last);
           pull.versions += last - first + 1;
         }
       }
     }
-    const dropped = this.#markers.trim(this.#ledger.staging);
+    const dropped = this.#markers.trim(this.#tracker.staging);
     if (dropped > 0) notify({ type: "overflow", queue: "markers", count: dropped }, out);
   }
 
   /** Puts requested versions that did not fit into the answer back on offer. */
   #offerAgain(pull: Pull, request: OpenRequest, rest: readonly Want[]): void {
-    const byActor = Map.groupBy(request.wants, ({ ledger }) => ledger.actor);
+    const byActor = Map.groupBy(request.wants, ({ tracker }) => tracker.actor);
     for (const { actor, from, to } of rest) {
       for (const want of byActor.get(actor) ?? none) {
         if (want.from > to || want.to < from) continue;
         const low = Math.max(from, want.from);
         const high = Math.min(to, want.to);
-        pull.offerRange(want.ledger, low, high);
+        pull.offerRange(want.tracker, low, high);
       }
     }
   }
 
   #end(pull: Pull, failed: boolean): void {
     this.#pulls = this.#pulls.filter((other) => other !== pull);
-    for (const request of pull.requests) unask(this.#ledger, request.wants);
+    for (const request of pull.requests) unask(this.#tracker, request.wants);
     pull.requests.length = 0;
     // The peer will never list what these markers must wait for.
     this.#markers.discardOpen(pull.peer);

@@ -7,7 +7,7 @@ import type { IdSource } from "../node/ids.ts";
 import type { RangeDigest, RowState } from "../node/store.ts";
 import type { RepairMessage } from "../wire/repair-messages.ts";
 import { equalHashes, type WireHash } from "../wire/wire-hash.ts";
-import type { Ledger } from "./ledger.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import { maxRowBytes, sendRepair } from "./repair-send.ts";
 import type { StateView } from "./state-view.ts";
 
@@ -32,15 +32,15 @@ interface Help {
 }
 
 export class RepairHelper {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #state: StateView;
   readonly #ids: IdSource;
   /** The repairs being answered. The array is replaced, never mutated, so that it can be iterated during changes. */
   #helps: readonly Help[] = [];
   readonly #store = new Map<number, Help>();
 
-  constructor(ledger: Ledger, state: StateView, ids: IdSource) {
-    this.#ledger = ledger;
+  constructor(tracker: VersionTracker, state: StateView, ids: IdSource) {
+    this.#tracker = tracker;
     this.#state = state;
     this.#ids = ids;
   }
@@ -70,8 +70,8 @@ export class RepairHelper {
         this.#askRange(help, message, out);
         break;
       case "rows":
-        // Rows from a peer with other holdings may be ahead of the ledger. In that case only send this node's rows.
-        if (this.#ledger.hasHeld(message.holdings)) {
+        // Rows from a peer with other holdings may be ahead of the version tracker. In that case only send this node's rows.
+        if (this.#tracker.hasHeld(message.holdings)) {
           this.#ask(help, { type: "mergeRows", rows: message.rows }, out);
         } else {
           this.#read(help, message, out);
@@ -104,7 +104,7 @@ export class RepairHelper {
         break;
       case "rangeDigests":
         assert(response.type === "rangeDigests", "the store's result matches the request");
-        help.comparable &&= equalHashes(this.#ledger.hash, step.holdings);
+        help.comparable &&= equalHashes(this.#tracker.hash, step.holdings);
         help.digests.push(response.ranges[0] ?? null);
         if (help.digests.length < step.ranges.length) this.#askRange(help, step, out);
         else this.#tellRanges(help, step, out);
@@ -201,7 +201,7 @@ export class RepairHelper {
   }
 
   #holdings(): WireHash {
-    const { hi, lo } = this.#ledger.hash;
+    const { hi, lo } = this.#tracker.hash;
     return { hi, lo };
   }
 

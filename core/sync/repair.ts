@@ -5,7 +5,7 @@
  *
  * Every step carries its sender's holdings as of its store's answer. Digests are compared only if the holdings were
  * equal, and rows are merged only if the receiver holds everything the sender held. So concurrent writes cause neither
- * a false alarm nor rows that are ahead of the ledger.
+ * a false alarm nor rows that are ahead of the version tracker.
  */
 import { Backoff } from "../base/backoff.ts";
 import { assert, unreachable } from "../base/assert.ts";
@@ -18,7 +18,7 @@ import type { IdSource } from "../node/ids.ts";
 import type { RangeDigest } from "../node/store.ts";
 import type { RepairMessage } from "../wire/repair-messages.ts";
 import type { SyncConfig } from "./config.ts";
-import type { Ledger } from "./ledger.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import { RepairHelper } from "./repair-helper.ts";
 import { maxRowBytes, sendRepair } from "./repair-send.ts";
 import type { StateView } from "./state-view.ts";
@@ -57,7 +57,7 @@ type Of<T extends RepairMessage["type"]> = Extract<RepairMessage, { type: T }>;
 const everything: KeyRange = { from: new Uint8Array(0), to: new Uint8Array(0) };
 
 export class Repair {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #state: StateView;
   readonly #config: SyncConfig;
   readonly #ids: IdSource;
@@ -67,12 +67,18 @@ export class Repair {
   #notBeforeMs = 0;
   readonly #interval: Backoff;
 
-  constructor(ledger: Ledger, state: StateView, config: SyncConfig, ids: IdSource, rng: Rng) {
-    this.#ledger = ledger;
+  constructor(
+    tracker: VersionTracker,
+    state: StateView,
+    config: SyncConfig,
+    ids: IdSource,
+    rng: Rng,
+  ) {
+    this.#tracker = tracker;
     this.#state = state;
     this.#config = config;
     this.#ids = ids;
-    this.#helper = new RepairHelper(ledger, state, ids);
+    this.#helper = new RepairHelper(tracker, state, ids);
     this.#interval = new Backoff(config.repairIntervalMs, config.repairIntervalMaxMs);
     this.#nextToken = 1 + rng.uint32();
   }
@@ -246,7 +252,7 @@ export class Repair {
       // The peer has more rows in the range than fit into one message.
       session.stack.push({ from: message.to, to: range.to });
     }
-    if (!this.#ledger.hasHeld(message.holdings)) {
+    if (!this.#tracker.hasHeld(message.holdings)) {
       if (++session.voids >= maxVoid) this.#end(now);
       else this.#next(now, session, out);
       return null;
@@ -315,7 +321,7 @@ export class Repair {
   }
 
   #step(session: Session): { token: number; holdings: { hi: number; lo: number } } {
-    const { hi, lo } = this.#ledger.hash;
+    const { hi, lo } = this.#tracker.hash;
     return { token: session.token, holdings: { hi, lo } };
   }
 

@@ -21,9 +21,9 @@ import {
   type SyncMessage,
   HoldingsPageWriter,
 } from "../wire/sync-messages.ts";
-import type { ActorLedger } from "./actor-ledger.ts";
+import type { ActorVersions } from "./actor-versions.ts";
 import type { SyncConfig } from "./config.ts";
-import type { Ledger } from "./ledger.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import type { KnownMember } from "../wire/known-members.ts";
 
 /** The most requests, of all peers together, that may wait for the store. */
@@ -43,14 +43,14 @@ interface ServedRequest {
 }
 
 export class Serving {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #config: SyncConfig;
   readonly #ids: IdSource;
   readonly #open = new Map<number, ServedRequest>();
   readonly #page = new HoldingsPageWriter();
 
-  constructor(ledger: Ledger, config: SyncConfig, ids: IdSource) {
-    this.#ledger = ledger;
+  constructor(tracker: VersionTracker, config: SyncConfig, ids: IdSource) {
+    this.#tracker = tracker;
     this.#config = config;
     this.#ids = ids;
   }
@@ -64,14 +64,14 @@ export class Serving {
     from: Address,
     message: Of<"ask">,
     out: Effect[],
-    stranded: readonly ActorLedger[] = [],
+    stranded: readonly ActorVersions[] = [],
     members: readonly KnownMember[] = [],
   ): void {
     const bits = 31 - Math.clz32(message.buckets.length / 2);
-    const own = this.#ledger.bucketHashes(bits);
+    const own = this.#tracker.bucketHashes(bits);
     let page = 0;
-    for (const actor of this.#ledger.actors()) {
-      const at = this.#ledger.bucketOf(actor, bits) * 2;
+    for (const actor of this.#tracker.actors()) {
+      const at = this.#tracker.bucketOf(actor, bits) * 2;
       const isEqual = own[at] === message.buckets[at] && own[at + 1] === message.buckets[at + 1];
       if (!isEqual) this.#tellActor(actor);
       if (actor.staged !== null && stranded.includes(actor)) {
@@ -79,9 +79,9 @@ export class Serving {
         this.#page.add({ actor: actor.actor, held: [], partial: [], stranded: ranges });
       }
       if (this.#page.bytes < pageBytes) continue;
-      sendTell(from, this.#page.finish(message.token, page++, false, this.#ledger.hash), out);
+      sendTell(from, this.#page.finish(message.token, page++, false, this.#tracker.hash), out);
     }
-    sendTell(from, this.#page.finish(message.token, page, true, this.#ledger.hash, members), out);
+    sendTell(from, this.#page.finish(message.token, page, true, this.#tracker.hash, members), out);
   }
 
   request(from: Address, message: Of<"request">, out: Effect[]): void {
@@ -128,15 +128,15 @@ export class Serving {
   #heldOf(wants: readonly Want[]): Want[] {
     const held: Want[] = [];
     for (const want of wants) {
-      const ledger = this.#ledger.get(want.actor);
-      const head = Math.max(ledger?.head ?? 0, ledger?.staged?.max ?? 0);
+      const tracker = this.#tracker.get(want.actor);
+      const head = Math.max(tracker?.head ?? 0, tracker?.staged?.max ?? 0);
       if (want.from > head) continue;
       held.push(want.to <= head ? want : { ...want, to: head });
     }
     return held;
   }
 
-  #tellActor(actor: ActorLedger): void {
+  #tellActor(actor: ActorVersions): void {
     const held = actor.held.ranges();
     if (actor.partialCount === 0 && held.length === 1)
       return this.#page.add({ actor: actor.actor, held, partial: noParts });

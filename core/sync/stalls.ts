@@ -5,10 +5,10 @@
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { MemberState, Now } from "../node/event.ts";
-import type { ActorLedger } from "./actor-ledger.ts";
+import type { ActorVersions } from "./actor-versions.ts";
 import type { SyncConfig } from "./config.ts";
 import type { Members } from "./contacts.ts";
-import type { Ledger } from "./ledger.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import type { Ranges } from "./marker-pool.ts";
 import { isBeingPushed } from "./wants.ts";
 
@@ -46,20 +46,26 @@ interface Stall {
 /** What the node should do now. */
 export interface Due {
   readonly peers: Address[];
-  readonly abandoned: ActorLedger[];
+  readonly abandoned: ActorVersions[];
 }
 
 export class Stalls {
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #members: Members;
   readonly #actors: Actors;
   readonly #config: SyncConfig;
-  readonly #stalls = new Map<ActorLedger, Stall>();
+  readonly #stalls = new Map<ActorVersions, Stall>();
   /** Peers are asked in turn, from a random one on. */
   #turn: number;
 
-  constructor(ledger: Ledger, members: Members, actors: Actors, config: SyncConfig, turn: number) {
-    this.#ledger = ledger;
+  constructor(
+    tracker: VersionTracker,
+    members: Members,
+    actors: Actors,
+    config: SyncConfig,
+    turn: number,
+  ) {
+    this.#tracker = tracker;
     this.#members = members;
     this.#actors = actors;
     this.#config = config;
@@ -67,7 +73,7 @@ export class Stalls {
   }
 
   /** The actors whose staged versions no peer is known to hold. */
-  stranded(): ActorLedger[] {
+  stranded(): ActorVersions[] {
     return [...this.#stalls].flatMap(([actor, { denials }]) =>
       denials.size > 0 && !this.#isAlive(actor) ? actor : [],
     );
@@ -75,7 +81,7 @@ export class Stalls {
 
   /** Call when the store has answered. @param delayMs how long broadcast holds versions back for a batch */
   update(now: Now, delayMs: number): void {
-    const { staging } = this.#ledger;
+    const { staging } = this.#tracker;
     for (const actor of this.#stalls.keys()) if (!staging.has(actor)) this.#stalls.delete(actor);
     for (const actor of staging) {
       const held = actor.held.count;
@@ -146,12 +152,12 @@ export class Stalls {
     return now.monoMs - hopelessMs >= offeredIntervals * this.#config.digestIntervalMs;
   }
 
-  #isAlive({ actor }: ActorLedger): boolean {
+  #isAlive({ actor }: ActorVersions): boolean {
     return this.#actors.memberOf(actor)?.state === "alive";
   }
 
   /** The actor certainly has all that its versions need, but may be out of this node's reach. */
-  #peerFor(now: Now, { actor }: ActorLedger, stall: Stall): Address {
+  #peerFor(now: Now, { actor }: ActorVersions, stall: Stall): Address {
     const member = this.#actors.memberOf(actor);
     const { aliveCount } = this.#members;
     const isChosen = this.#turn % Math.ceil(aliveCount / maxAskingActor) === 0;
@@ -166,6 +172,6 @@ export class Stalls {
 }
 
 /** Whether broadcast is bringing a large version of the actor. Questions would only add to the load of its links. */
-function isArriving(actor: ActorLedger, { monoMs }: Now): boolean {
+function isArriving(actor: ActorVersions, { monoMs }: Now): boolean {
   return actor.partials().some((part) => isBeingPushed(part, monoMs));
 }

@@ -24,12 +24,12 @@ import {
 import { equalHashes } from "../wire/wire-hash.ts";
 import type { ActorWatch } from "../node/actor-watch.ts";
 import type { SyncConfig } from "./config.ts";
-import type { ActorLedger } from "./actor-ledger.ts";
+import type { ActorVersions } from "./actor-versions.ts";
 import type { CatchUp } from "./catch-up.ts";
 import { Contacts, type Members } from "./contacts.ts";
 import { Healing, type Sides } from "./healing.ts";
 import type { Inbox, Received } from "./inbox.ts";
-import type { Ledger } from "./ledger.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import { MarkerPool, maxRangesBeside } from "./marker-pool.ts";
 import { OtherSchemas } from "./other-schemas.ts";
 import { Outlier } from "./outlier.ts";
@@ -50,7 +50,7 @@ type Serves = (now: Now, from: Address, wants: readonly Want[], out: Effect[]) =
 
 export interface SyncOptions {
   readonly self: Address;
-  readonly ledger: Ledger;
+  readonly tracker: VersionTracker;
   readonly inbox: Inbox;
   readonly state: StateView;
   readonly members: Members;
@@ -69,7 +69,7 @@ export interface SyncOptions {
 
 export class Sync {
   readonly peerHoldings: PeerHoldings;
-  readonly #ledger: Ledger;
+  readonly #tracker: VersionTracker;
   readonly #inbox: Inbox;
   readonly #state: StateView;
   readonly #config: SyncConfig;
@@ -91,9 +91,9 @@ export class Sync {
   #forgivenMs = 0;
 
   constructor(options: SyncOptions) {
-    const { self, ledger, inbox, state, members, actors, config, rng } = options;
+    const { self, tracker, inbox, state, members, actors, config, rng } = options;
     const ids = new IdSource(machines.sync);
-    this.#ledger = ledger;
+    this.#tracker = tracker;
     this.#actorWatch = options.actorWatch;
     this.#serves = options.serves ?? (() => true);
     this.#inbox = inbox;
@@ -109,9 +109,9 @@ export class Sync {
     this.#forward = options.forward;
     this.#batching = options.batching;
     this.#markers = new MarkerPool(actors);
-    this.#stalls = new Stalls(ledger, members, actors, config, rng.fork("stalls").uint32());
+    this.#stalls = new Stalls(tracker, members, actors, config, rng.fork("stalls").uint32());
     this.#pulls = new Pulls(
-      ledger,
+      tracker,
       inbox,
       this.#markers,
       this.#stalls,
@@ -121,9 +121,9 @@ export class Sync {
       options.batching,
       options.stallOf,
     );
-    this.peerHoldings = new PeerHoldings(ledger, rng.fork("reports"));
-    this.#serving = new Serving(ledger, config, ids);
-    this.#repair = new Repair(ledger, state, config, ids, rng.fork("repair"));
+    this.peerHoldings = new PeerHoldings(tracker, rng.fork("reports"));
+    this.#serving = new Serving(tracker, config, ids);
+    this.#repair = new Repair(tracker, state, config, ids, rng.fork("repair"));
     this.#digestTimer = new TimerSlot(ids);
     this.#workTimer = new TimerSlot(ids);
   }
@@ -135,7 +135,7 @@ export class Sync {
 
   start(now: Now, out: Effect[]): void {
     this.#digestTimer.arm(now.monoMs, this.#contacts.nextDelayMs(), out);
-    if (this.#ledger.staging.size === 0) return;
+    if (this.#tracker.staging.size === 0) return;
     // The process may have ended between a merge and that of the versions which had waited for it.
     this.#inbox.revisitStage();
     this.#work(now, out);
@@ -191,15 +191,15 @@ export class Sync {
     else this.#inbox.flush(out);
   }
 
-  /** Call when a local transaction was recorded in the ledger. */
+  /** Call when a local transaction was recorded in the version tracker. */
   committed(now: Now, out: Effect[]): void {
     this.#contacts.quicken();
     this.#digestTimer.armBy(now.monoMs, this.#config.digestIntervalMs, out);
   }
 
   /** Call when an applied push from `peer` left versions up to `to` missing. */
-  gap(now: Now, peer: Address, ledger: ActorLedger, to: number, out: Effect[]): void {
-    this.#contacts.gap(now, peer, ledger, to);
+  gap(now: Now, peer: Address, tracker: ActorVersions, to: number, out: Effect[]): void {
+    this.#contacts.gap(now, peer, tracker, to);
     this.#armWork(now, out);
   }
 
@@ -263,7 +263,7 @@ export class Sync {
       serving: this.#serving.size,
       markerGroups: this.#markers.groupCount,
       markerRanges: this.#markers.rangeCount,
-      markerRangesMax: maxRangesBeside(this.#ledger.staging),
+      markerRangesMax: maxRangesBeside(this.#tracker.staging),
       urgent: this.#contacts.urgentCount,
       down: this.#contacts.downCount,
     };
@@ -271,7 +271,7 @@ export class Sync {
 
   /** Whether there are pulls, markers or staged versions that a broadcast version could affect. */
   get #busy(): boolean {
-    return this.#pulls.size > 0 || this.#markers.groupCount > 0 || this.#ledger.staging.size > 0;
+    return this.#pulls.size > 0 || this.#markers.groupCount > 0 || this.#tracker.staging.size > 0;
   }
 
   #dispatch(now: Now, from: Address, message: SyncMessage, out: Effect[]): string | null {
@@ -288,7 +288,7 @@ export class Sync {
         if (token !== null)
           this.#serving.ask(from, { ...message, token }, out, this.#stalls.stranded(), members);
         // The requesting peer may hold versions that this node lacks.
-        if (!this.#ledger.hasHeld(message.holdings)) {
+        if (!this.#tracker.hasHeld(message.holdings)) {
           this.#pulls.begin(now, from, message.holdings, false, out);
         }
         return null;
@@ -323,7 +323,7 @@ export class Sync {
 
   #compare(now: Now, from: Address, digest: Digest, out: Effect[]): void {
     this.#otherSchemas.heard(from, digest.schema, this.#state.schema, out);
-    if (equalHashes(digest.holdings, this.#ledger.hash)) {
+    if (equalHashes(digest.holdings, this.#tracker.hash)) {
       this.catchUp.told(from);
       this.#actorWatch.agreed();
       this.#compareRows(now, from, digest, out);
@@ -331,7 +331,7 @@ export class Sync {
     }
     this.#contacts.quicken();
     this.#digestTimer.armBy(now.monoMs, this.#config.digestIntervalMs, out);
-    if (!this.#ledger.hasHeld(digest.holdings)) {
+    if (!this.#tracker.hasHeld(digest.holdings)) {
       this.#pulls.begin(now, from, digest.holdings, digest.news, out);
       return;
     }
@@ -349,7 +349,7 @@ export class Sync {
       this.#outlier.agrees();
       return;
     }
-    if (this.#outlier.differs(now, from, this.#ledger.hash, state)) {
+    if (this.#outlier.differs(now, from, this.#tracker.hash, state)) {
       out.push({ type: "outlier", peer: from });
     }
     this.#repair.begin(now, from, out);
@@ -409,7 +409,7 @@ export class Sync {
   }
 
   #endStalls(now: Now, out: Effect[]): void {
-    const { staging, voided } = this.#ledger;
+    const { staging, voided } = this.#tracker;
     this.#stalls.update(now, staging.size === 0 ? 0 : this.#batching.delayMs(now));
     if (staging.size === 0 || this.#inbox.failing) return;
     const isDropping = this.#inbox.isDropping;
@@ -446,12 +446,12 @@ export class Sync {
   #forgive(now: Now): void {
     if (now.monoMs - this.#forgivenMs < forgiveAfterMs) return;
     this.#forgivenMs = now.monoMs;
-    this.#ledger.forgiveAll();
+    this.#tracker.forgiveAll();
   }
 
   #sendDigest(to: Address, as: "reply" | "news" | null, out: Effect[]): void {
     const digest: Digest = {
-      holdings: this.#ledger.hash,
+      holdings: this.#tracker.hash,
       state: this.#state.hash,
       schema: this.#state.schema,
       quarantined: this.#state.quarantined,

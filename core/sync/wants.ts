@@ -5,13 +5,13 @@
 import type { Interval } from "../base/interval-set.ts";
 import type { Want } from "../node/store.ts";
 import { maxRangesPerEntry, maxWants } from "../wire/sync-messages.ts";
-import type { ActorLedger, PartialVersion } from "./actor-ledger.ts";
-import type { Ledger } from "./ledger.ts";
+import type { ActorVersions, PartialVersion } from "./actor-versions.ts";
+import type { VersionTracker } from "./version-tracker.ts";
 import type { Ranges } from "./marker-pool.ts";
 
-/** A range of wanted versions that is marked as requested in the ledger. */
+/** A range of wanted versions that is marked as requested in the version tracker. */
 export interface AskedWant {
-  readonly ledger: ActorLedger;
+  readonly tracker: ActorVersions;
   readonly from: number;
   readonly to: number;
   /** Chunk ranges of one version, or null for whole versions. */
@@ -20,7 +20,7 @@ export interface AskedWant {
 
 /** A version that the peer holds in part. */
 export interface PartOffer {
-  readonly ledger: ActorLedger;
+  readonly tracker: ActorVersions;
   readonly version: number;
   readonly count: number;
   readonly have: readonly Interval[];
@@ -40,7 +40,7 @@ const maxChunksPerWant = 16;
  * What turns out to be held is taken out too.
  */
 export function chooseWants(
-  books: Ledger,
+  books: VersionTracker,
   offered: Ranges,
   limit: number,
   monoMs: number,
@@ -48,37 +48,37 @@ export function chooseWants(
   const wants: AskedWant[] = [];
   const perActor = Math.max(minPerActor, Math.ceil(limit / Math.max(1, offered.size)));
   let left = limit;
-  for (const [ledger, set] of offered) {
+  for (const [tracker, set] of offered) {
     if (left <= 0 || wants.length >= maxWants - 1) break;
     let quota = Math.min(perActor, left);
     const done: Interval[] = [];
     for (let i = 0; i < set.size && quota > 0 && wants.length < maxWants - 1; i++) {
       const [low, high] = set.rangeAt(i);
-      for (const range of ledger.held.within(low, high)) done.push(range);
-      for (const [from, last] of ledger.wanting(low, high)) {
+      for (const range of tracker.held.within(low, high)) done.push(range);
+      for (const [from, last] of tracker.wanting(low, high)) {
         if (quota <= 0 || wants.length >= maxWants - 1) break;
         const to = Math.min(last, from + quota - 1);
-        done.push(...takeRange(books, ledger, from, to, wants, monoMs));
+        done.push(...takeRange(books, tracker, from, to, wants, monoMs));
         quota -= to - from + 1;
         left -= to - from + 1;
       }
     }
     for (const [from, to] of done) set.remove(from, to);
-    if (set.isEmpty) offered.delete(ledger);
+    if (set.isEmpty) offered.delete(tracker);
   }
   return wants;
 }
 
 /** Requests `from`..`to`; of versions held in part, only the missing chunks. Returns the ranges now on their way. */
 function takeRange(
-  books: Ledger,
-  ledger: ActorLedger,
+  books: VersionTracker,
+  tracker: ActorVersions,
   from: number,
   to: number,
   wants: AskedWant[],
   monoMs: number,
 ): Interval[] {
-  const parts = [...ledger.partialsWithin(from, to)].sort((a, b) => a.version - b.version);
+  const parts = [...tracker.partialsWithin(from, to)].sort((a, b) => a.version - b.version);
   const whole: Interval[] = [];
   const done: Interval[] = [];
   let next = from;
@@ -89,39 +89,43 @@ function takeRange(
       done.push([part.version, part.version]);
       continue;
     }
-    const chunks = firstChunks(ledger.wantingChunks(part));
+    const chunks = firstChunks(tracker.wantingChunks(part));
     if (chunks.length === 0) continue;
-    books.askChunks(ledger, part.version, chunks, true);
-    wants.push({ ledger, from: part.version, to: part.version, chunks });
-    if (ledger.wantingChunks(part).length === 0) done.push([part.version, part.version]);
+    books.askChunks(tracker, part.version, chunks, true);
+    wants.push({ tracker, from: part.version, to: part.version, chunks });
+    if (tracker.wantingChunks(part).length === 0) done.push([part.version, part.version]);
   }
   if (next <= to) whole.push([next, to]);
   for (const [low, high] of whole) {
-    ledger.setAsked(low, high, true);
-    wants.push({ ledger, from: low, to: high, chunks: null });
+    tracker.setAsked(low, high, true);
+    wants.push({ tracker, from: low, to: high, chunks: null });
   }
   return [...done, ...whole];
 }
 
 /** Chooses chunks to request of versions that the peer holds in part. Removes offers with nothing left to request. */
-export function choosePartWants(books: Ledger, offers: PartOffer[], monoMs: number): AskedWant[] {
+export function choosePartWants(
+  books: VersionTracker,
+  offers: PartOffer[],
+  monoMs: number,
+): AskedWant[] {
   const wants: AskedWant[] = [];
   const kept: PartOffer[] = [];
   for (const offer of offers) {
-    const { ledger, version, count } = offer;
-    const known = ledger.partial(version);
-    if (ledger.held.has(version) || (known !== undefined && known.count !== count)) continue;
+    const { tracker, version, count } = offer;
+    const known = tracker.partial(version);
+    if (tracker.held.has(version) || (known !== undefined && known.count !== count)) continue;
     if (known !== undefined && isBeingPushed(known, monoMs)) continue;
-    if (ledger.isAsked(version) || wants.length >= maxPartWants) {
+    if (tracker.isAsked(version) || wants.length >= maxPartWants) {
       kept.push(offer);
       continue;
     }
-    if (ledger.wanting(version, version).length === 0) continue;
-    const chunks = firstChunks(offeredChunks(ledger, known, offer));
+    if (tracker.wanting(version, version).length === 0) continue;
+    const chunks = firstChunks(offeredChunks(tracker, known, offer));
     if (chunks.length === 0) continue;
-    if (known === undefined) ledger.setAsked(version, version, true);
-    else books.askChunks(ledger, version, chunks, true);
-    wants.push({ ledger, from: version, to: version, chunks });
+    if (known === undefined) tracker.setAsked(version, version, true);
+    else books.askChunks(tracker, version, chunks, true);
+    wants.push({ tracker, from: version, to: version, chunks });
     kept.push(offer);
   }
   offers.length = 0;
@@ -137,13 +141,13 @@ export function isBeingPushed(
 }
 
 function offeredChunks(
-  ledger: ActorLedger,
+  tracker: ActorVersions,
   known: PartialVersion | undefined,
   offer: PartOffer,
 ): Interval[] {
   if (known === undefined) return [...offer.have];
   const chunks: Interval[] = [];
-  for (const [from, to] of ledger.wantingChunks(known)) {
+  for (const [from, to] of tracker.wantingChunks(known)) {
     for (const [low, high] of offer.have) {
       if (high >= from && low <= to) chunks.push([Math.max(low, from), Math.min(high, to)]);
     }
@@ -164,16 +168,18 @@ function firstChunks(ranges: readonly Interval[]): Interval[] {
 }
 
 /** Clears the marks of wants that were answered or never will be. */
-export function unask(books: Ledger, wants: readonly AskedWant[]): void {
-  for (const { ledger, from, to, chunks } of wants) {
+export function unask(books: VersionTracker, wants: readonly AskedWant[]): void {
+  for (const { tracker, from, to, chunks } of wants) {
     // A version requested before any of its chunks was known is marked whole, even if only some chunks were requested.
-    ledger.setAsked(from, to, false);
-    if (chunks !== null) books.askChunks(ledger, from, chunks, false);
+    tracker.setAsked(from, to, false);
+    if (chunks !== null) books.askChunks(tracker, from, chunks, false);
   }
 }
 
 export function wireWants(wants: readonly AskedWant[]): Want[] {
-  return wants.map(({ ledger, from, to, chunks }) =>
-    chunks === null ? { actor: ledger.actor, from, to } : { actor: ledger.actor, from, to, chunks },
+  return wants.map(({ tracker, from, to, chunks }) =>
+    chunks === null
+      ? { actor: tracker.actor, from, to }
+      : { actor: tracker.actor, from, to, chunks },
   );
 }

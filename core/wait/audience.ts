@@ -9,7 +9,7 @@ export type PeersWanted = number | "all" | "decided";
 /** Whether only the members of this node's region get the actor's versions. */
 export function isRegional({ regional }: Replica, actor: ActorId): boolean {
   return (
-    regional !== null && (actor === regional.actor || regional.ledger.get(actor) !== undefined)
+    regional !== null && (actor === regional.actor || regional.tracker.get(actor) !== undefined)
   );
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
-import type { Ledger } from "../sync/ledger.ts";
+import type { VersionTracker } from "../sync/version-tracker.ts";
 import type { Head } from "../wire/migration-messages.ts";
 
 /** A moment in a node's run, as the number of versions that it held then. */
@@ -25,26 +25,26 @@ const maxPeers = 4096;
 export class SeenVersions {
   readonly #replica: Replica;
   readonly #confirmed = new Map<Address, Confirmed>();
-  /** The ledger that the regional positions count in. A node that changes its region gets another. */
-  #regional: Ledger | undefined;
+  /** The version tracker that the regional positions count in. A node that changes its region gets another. */
+  #regional: VersionTracker | undefined;
 
   constructor(replica: Replica) {
     this.#replica = replica;
   }
 
   get position(): Position {
-    const { ledger, regional } = this.#replica;
-    return { shared: ledger.heldVersions, regional: regional?.ledger.heldVersions ?? 0 };
+    const { ledger: tracker, regional } = this.#replica;
+    return { shared: tracker.heldVersions, regional: regional?.tracker.heldVersions ?? 0 };
   }
 
   unconfirmedBy(peer: Address): Head[] {
-    const { ledger, regional, membership } = this.#replica;
-    if (regional?.ledger !== this.#regional) this.#confirmed.clear();
-    this.#regional = regional?.ledger;
+    const { ledger: tracker, regional, membership } = this.#replica;
+    if (regional?.tracker !== this.#regional) this.#confirmed.clear();
+    this.#regional = regional?.tracker;
     const confirmed = this.#positionOf(peer);
-    const heads = headsSince(ledger, confirmed.shared);
+    const heads = headsSince(tracker, confirmed.shared);
     if (regional === null || membership.regionOf(peer) !== membership.identity.region) return heads;
-    return [...heads, ...headsSince(regional.ledger, confirmed.regional)];
+    return [...heads, ...headsSince(regional.tracker, confirmed.regional)];
   }
 
   /** @param run what `runOf` gave when the peer was asked */
@@ -64,9 +64,9 @@ export class SeenVersions {
   }
 }
 
-function headsSince(ledger: Ledger, position: number): Head[] {
-  if (position === ledger.heldVersions) return [];
-  return ledger
+function headsSince(tracker: VersionTracker, position: number): Head[] {
+  if (position === tracker.heldVersions) return [];
+  return tracker
     .actors()
     .filter(({ lastHeldAt }) => lastHeldAt > position)
     .map(({ actor, held }) => ({ actor, version: held.max ?? 0 }));

@@ -94,7 +94,7 @@ export const maxDrops = 16_384;
 /** The most ranges in one holdings entry or want; further ranges go into another. */
 export const maxRangesPerEntry = 4096;
 const maxEntriesPerPage = 4096;
-/** The highest version number accepted; see `maxVersion` of the ledger. */
+/** The highest version number accepted; see `maxVersion` of the version tracker. */
 export const versionBound = 2 ** 48;
 /** 2^6 buckets at the most. */
 const maxBucketBits = 6;

@@ -1,6 +1,6 @@
 /** Builds the version bookkeeping of two nodes that differ in a known way. */
 import { type ActorId, actorId } from "../../core/base/ids.ts";
-import { Ledger } from "../../core/sync/ledger.ts";
+import { VersionTracker } from "../../core/sync/version-tracker.ts";
 import { createRng, randomHexId } from "../../sim/kernel/rng.ts";
 
 /**
@@ -10,8 +10,8 @@ import { createRng, randomHexId } from "../../sim/kernel/rng.ts";
 export type Pattern = "tail" | "holes";
 
 export interface Books {
-  readonly here: Ledger;
-  readonly there: Ledger;
+  readonly here: VersionTracker;
+  readonly there: VersionTracker;
   /** Where the two differ: places in the list of all versions, sorted by actor and version. */
   readonly differences: readonly number[];
 }
@@ -29,14 +29,14 @@ export function makeBooks(
   const ids = Array.from({ length: actors }, () => actorId(randomHexId(rng))).sort();
   const each = allVersions / actors;
   const missing = pattern === "tail" ? tails(actors, differences, each) : holes(differences, seed);
-  const here = new Ledger([]);
-  const there = new Ledger([]);
+  const here = new VersionTracker([]);
+  const there = new VersionTracker([]);
   // Every other difference, or actor, is missing here and not there.
-  const lacks = (place: number, order: number): Ledger =>
+  const lacks = (place: number, order: number): VersionTracker =>
     (pattern === "tail" ? Math.floor(place / each) : order) % 2 === 0 ? here : there;
-  for (const ledger of [here, there]) {
-    const own = missing.filter((place, order) => lacks(place, order) === ledger);
-    fill(ledger, ids, each, own);
+  for (const tracker of [here, there]) {
+    const own = missing.filter((place, order) => lacks(place, order) === tracker);
+    fill(tracker, ids, each, own);
   }
   return { here, there, differences: missing };
 }
@@ -63,7 +63,7 @@ function holes(differences: number, seed: string): number[] {
 
 /** Holds everything but `missing`, which ascends. */
 function fill(
-  ledger: Ledger,
+  tracker: VersionTracker,
   ids: readonly ActorId[],
   each: number,
   missing: readonly number[],
@@ -75,7 +75,7 @@ function fill(
     while (from < end) {
       const hole = missing[next] ?? Infinity;
       const to = Math.min(hole, end) - 1;
-      if (to >= from) ledger.hold(id, from - actor * each + 1, to - actor * each + 1);
+      if (to >= from) tracker.hold(id, from - actor * each + 1, to - actor * each + 1);
       if (hole >= end) break;
       from = hole + 1;
       next++;

@@ -6,7 +6,7 @@ import { address } from "../../core/base/ids.ts";
 import type { Effect } from "../../core/node/event.ts";
 import { IdSource, machines } from "../../core/node/ids.ts";
 import { lanSync } from "../../core/sync/config.ts";
-import { bucketBits, type Ledger } from "../../core/sync/ledger.ts";
+import { bucketBits, type VersionTracker } from "../../core/sync/version-tracker.ts";
 import { Serving } from "../../core/sync/serving.ts";
 import { encodeAsk, encodeDigest } from "../../core/wire/sync-messages.ts";
 import type { Books } from "./holdings.ts";
@@ -18,7 +18,7 @@ export interface Cost {
 
 const nothing = { hi: 0, lo: 0 };
 
-function tellBytes(from: Ledger, buckets: Int32Array): number {
+function tellBytes(from: VersionTracker, buckets: Int32Array): number {
   const out: Effect[] = [];
   const serving = new Serving(from, lanSync, new IdSource(machines.sync));
   serving.ask(address("peer"), { type: "ask", token: 1, holdings: nothing, buckets }, out);

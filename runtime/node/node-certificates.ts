@@ -8,7 +8,7 @@ import type { TlsFiles } from "../engine/config/node-config.ts";
 import { readTls } from "../engine/config/tls-files.ts";
 import { Contacts } from "../engine/joining/contacts.ts";
 import type { Issuer, Standing } from "../engine/joining/issuer.ts";
-import { Ledger } from "../engine/joining/ledger.ts";
+import { IssuerRecords } from "../engine/joining/issuer-records.ts";
 import {
   decode,
   type Directions,
@@ -67,7 +67,7 @@ export class NodeCertificates implements MainCalls {
   #node: LocalNode | null = null;
   #address = "";
   #exclusion: Exclusion | null = null;
-  #ledger: Ledger | null = null;
+  #records: IssuerRecords | null = null;
   #issuer: Issuer | null = null;
   #renewal: Renewal | null = null;
   #loggedMs = -Infinity;
@@ -122,7 +122,7 @@ export class NodeCertificates implements MainCalls {
     if (this.#renewal !== null) this.#currentContacts();
     this.#node = null;
     this.#renewal?.close();
-    this.#ledger?.close();
+    this.#records?.close();
   }
 
   get isLastIssuer(): boolean {
@@ -295,7 +295,7 @@ export class NodeCertificates implements MainCalls {
     const module = await import("../engine/joining/issuer.ts");
     return (this.#issuer ??= new module.Issuer({
       ...issuer,
-      ledger: (this.#ledger ??= new Ledger(db.path)),
+      records: (this.#records ??= new IssuerRecords(db.path)),
       cluster: readCertificate(readTls(this.#files).cert).cluster,
       authority: () => this.#authority(),
       former: () => this.#formerAuthority(),

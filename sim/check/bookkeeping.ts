@@ -1,4 +1,4 @@
-/** Checks, at every sample, that the replica's ledgers agree with what the store holds. */
+/** Checks, at every sample, that the replica's version trackers agree with what the store holds. */
 import type { ActorHoldings } from "../../core/node/store.ts";
 import type { SimNode } from "../host/node.ts";
 import { sortedHoldings } from "./sorted-holdings.ts";
@@ -8,8 +8,8 @@ export class Bookkeeping extends NodeByNode {
   protected override judge(node: SimNode): void {
     if (node.store === null || node.replica === null) return;
     const stored = describe(node.store.holdings());
-    const { ledger, regional } = node.replica;
-    const booked = describe([...ledger.holdings(), ...(regional?.ledger.holdings() ?? [])]);
+    const { ledger: tracker, regional } = node.replica;
+    const booked = describe([...tracker.holdings(), ...(regional?.tracker.holdings() ?? [])]);
     if (stored === booked) return;
     this.context.report(
       "bookkeeping",

@@ -28,7 +28,7 @@ export function regionalProblem(nodes: readonly SimNode[]): string | null {
 function stateOf({ store, replica }: SimNode): string | null {
   const summary = store?.summary().regional;
   if (summary === undefined) return null;
-  const books = replica?.regional?.ledger.hash;
+  const books = replica?.regional?.tracker.hash;
   return `${summary.rows} rows (${summary.hash}, ${books?.hi}/${books?.lo})`;
 }
 

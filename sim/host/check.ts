@@ -69,7 +69,7 @@ export interface CheckContext {
   /** Every node that has existed in the run, by number. */
   readonly nodes: readonly SimNode[];
   readonly history: History;
-  /** Whether stored data was corrupted without the ledger knowing, so that rows may differ from their versions. */
+  /** Whether stored data was corrupted without the version tracker knowing, so that rows may differ from their versions. */
   readonly rotted: boolean;
   /** Whether a hostile peer has been active, so that membership rumors may be forged. */
   readonly hostile: boolean;

@@ -6,7 +6,7 @@ import { formatHlc } from "../../core/clock/hlc.ts";
 import type { MemberState } from "../../core/node/event.ts";
 import { hashOfSummary } from "../../core/crdt/state-summary.ts";
 import type { Chunk, StoreSummary } from "../../core/node/store.ts";
-import type { Ledger } from "../../core/sync/ledger.ts";
+import type { VersionTracker } from "../../core/sync/version-tracker.ts";
 import { messageKinds } from "../../core/wire/kinds.ts";
 import { traceCensus, traceChanges } from "../../core/trace/changes.ts";
 import { RunningHash } from "../../core/trace/running-hash.ts";
@@ -56,8 +56,8 @@ const kindCodes = new Map<string, number>(Object.entries(messageKinds));
 
 /** A node's version bookkeeping. */
 interface Books {
-  /** The ledgers of the shared tables and of its region's tables. */
-  readonly ledgers: readonly Ledger[];
+  /** The version trackers of the shared tables and of its region's tables. */
+  readonly trackers: readonly VersionTracker[];
   /** Whether some held versions are not applied yet. */
   readonly waiting: boolean;
 }
@@ -231,7 +231,7 @@ export class SimTrace {
     this.#sink?.(traceLine({ t, k: "need", n, actor, from, to }));
   }
 
-  /** Hashes the ledger's own hash in place of heads and gaps: walking all actors is slow. */
+  /** Hashes the version tracker's own hash in place of heads and gaps: walking all actors is slow. */
   state(t: number, n: number, summary: StoreSummary, books: Books): void {
     const { hash } = this;
     const { rows } = summary;
@@ -242,15 +242,15 @@ export class SimTrace {
     hash.word(data.hi);
     hash.word(data.lo);
     hash.word(rows);
-    for (const ledger of books.ledgers) {
-      hash.word(ledger.hash.hi);
-      hash.word(ledger.hash.lo);
+    for (const tracker of books.trackers) {
+      hash.word(tracker.hash.hi);
+      hash.word(tracker.hash.lo);
     }
     if (books.waiting) hash.word(1);
     if (this.#sink === null) return;
     const heads: Record<string, number> = {};
     let gaps = 0;
-    for (const { actor, held } of books.ledgers.flatMap((ledger) => [...ledger.actors()])) {
+    for (const { actor, held } of books.trackers.flatMap((tracker) => [...tracker.actors()])) {
       if (held.max === undefined) continue;
       heads[actor] = held.max;
       gaps += held.max - held.count;

@@ -1,7 +1,7 @@
 /**
- * Whether the cluster has settled: equal data and ledgers on all nodes, and accurate member lists.
- * A ledger may list a partial version whose other chunks were lost with a disk, provided that all
- * ledgers do. Under permanent faults, data is compared within each side, and member lists are not
+ * Whether the cluster has settled: equal data and version trackers on all nodes, and accurate member lists.
+ * A tracker may list a partial version whose other chunks were lost with a disk, provided that all
+ * trackers do. Under permanent faults, data is compared within each side, and member lists are not
  * checked.
  */
 import { membershipProblems } from "../check/membership.ts";
@@ -33,9 +33,9 @@ function holdSameVersions(nodes: readonly SimNode[]): boolean {
   let books: Readonly<{ hi: number; lo: number }> | null = null;
   for (const node of nodes) {
     if (node.replica === null || !node.live) continue;
-    const { ledger } = node.replica;
-    if (books === null) books = { ...ledger.hash };
-    else if (books.hi !== ledger.hash.hi || books.lo !== ledger.hash.lo) return false;
+    const { ledger: tracker } = node.replica;
+    if (books === null) books = { ...tracker.hash };
+    else if (books.hi !== tracker.hash.hi || books.lo !== tracker.hash.lo) return false;
   }
   return regionalProblem(nodes) === null;
 }

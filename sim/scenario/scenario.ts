@@ -548,7 +548,7 @@ type FaultOfKind =
       readonly node: number;
       readonly seconds: number;
     }
-  /** One stored cell on the node changes its value, without the ledger knowing. */
+  /** One stored cell on the node changes its value, without the version tracker knowing. */
   | { readonly kind: "bitrot"; readonly atMs: number; readonly node: number }
   /** An operator tells another node that this one is gone for good. */
   | { readonly kind: "forget"; readonly atMs: number; readonly node: number }

@@ -23,10 +23,10 @@ export class Summaries {
     if (node.replica === null) return;
     const { nowUs } = this.#world.kernel;
     node.stateToldUs = nowUs;
-    const { ledger, regional } = node.replica;
-    const ledgers = regional === null ? [ledger] : [ledger, regional.ledger];
+    const { ledger: tracker, regional } = node.replica;
+    const trackers = regional === null ? [tracker] : [tracker, regional.tracker];
     const waiting = (node.store?.quarantined ?? 0) > 0;
-    this.#world.trace.state(nowUs, node.n, node.summary, { ledgers, waiting });
+    this.#world.trace.state(nowUs, node.n, node.summary, { trackers, waiting });
   }
 
   /** Rereads a store's summary, as a real host does periodically, and passes it to the replica. */
@@ -51,7 +51,7 @@ export class Summaries {
     this.tellSoon(node);
   }
 
-  /** Always deferred to a later event: by then the replica's ledger has caught up with the store. */
+  /** Always deferred to a later event: by then the replica's version tracker has caught up with the store. */
   tellSoon(node: SimNode): void {
     if (node.statePending) return;
     node.statePending = true;

@@ -29,4 +29,5 @@ export const removals: readonly RegExp[] = [
   /^Replica\.records\.absenceAt\(.*\.life is gone$/,
   /^Agent\.node\.turn is gone$/,
   /\.(recent\.forgetTold|peerHoldings\.forget(Reports)?) is gone$/,
+  /^Replica\.(peerHoldings|regional)\.ledger is gone$/,
 ];

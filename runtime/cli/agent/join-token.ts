@@ -4,7 +4,11 @@ import { plural } from "../../base/plural.ts";
 import { lifetimeForm, lifetimeMs, lifetimePattern } from "../../engine/config/lifetime.ts";
 import type { NodeConfig, TlsFiles } from "../../engine/config/node-config.ts";
 import { readAuthority, readTls } from "../../engine/config/tls-files.ts";
-import { Ledger, type TokenRecord, type TokenTerms } from "../../engine/joining/ledger.ts";
+import {
+  IssuerRecords,
+  type TokenRecord,
+  type TokenTerms,
+} from "../../engine/joining/issuer-records.ts";
 import { externalAddress } from "../../engine/joining/own-address.ts";
 import { isIssuing } from "../../engine/joining/own-authority.ts";
 import { formatToken, pinOf } from "../../engine/joining/token.ts";
@@ -52,8 +56,8 @@ export async function createCommand(flags: CreateFlags, terminal: Terminal): Pro
 }
 
 export async function listCommand(flags: Flags, terminal: Terminal): Promise<ExitCode> {
-  const tokens = withLedger(runningConfigOf(flags).config, (ledger) =>
-    ledger.tokens(Date.now()),
+  const tokens = withRecords(runningConfigOf(flags).config, (records) =>
+    records.tokens(Date.now()),
   ).map(describe);
   const rows = tokens.map(({ id, role, name, uses, max_uses: most, expires }) => [
     id,
@@ -69,9 +73,9 @@ export async function listCommand(flags: Flags, terminal: Terminal): Promise<Exi
 }
 
 export function withdrawCommand(word: string, flags: Flags, terminal: Terminal): ExitCode {
-  const withdrawn = withLedger(runningConfigOf(flags).config, (ledger) => {
-    const id = ledger.token(word.slice(word.lastIndexOf("_") + 1))?.id ?? word;
-    return ledger.withdraw(id) ? id : null;
+  const withdrawn = withRecords(runningConfigOf(flags).config, (records) => {
+    const id = records.token(word.slice(word.lastIndexOf("_") + 1))?.id ?? word;
+    return records.withdraw(id) ? id : null;
   });
   if (withdrawn === null)
     throw new CliError(
@@ -84,7 +88,7 @@ export function withdrawCommand(word: string, flags: Flags, terminal: Terminal):
 
 /** @throws CliError */
 export function makeJoinToken(config: NodeConfig, terms: TokenTerms) {
-  return withLedger(config, (ledger, keyFile) => {
+  return withRecords(config, (records, keyFile) => {
     if (terms.name !== null) checkNodeName(terms.name);
     const files = config.gossip.tls as TlsFiles;
     const { certificate } = readAuthority(files, keyFile);
@@ -92,13 +96,13 @@ export function makeJoinToken(config: NodeConfig, terms: TokenTerms) {
     const { name, cluster } = readCertificate(cert);
     // The root of its own certificate, which is the former one while the authority is being replaced.
     const path = pathToRoot(parseCertificates(cert), parseCertificates(ca));
-    const secret = ledger.addToken(terms);
+    const secret = records.addToken(terms);
     const token = formatToken({
       issuer: name,
       pin: pinOf(path?.at(-1) ?? certificate, cluster),
       secret,
     });
-    return { token, ...describe(ledger.token(secret) as TokenRecord) };
+    return { token, ...describe(records.token(secret) as TokenRecord) };
   });
 }
 
@@ -106,24 +110,27 @@ function describe({ id, role, name, uses, maxUses, expiresMs }: TokenRecord) {
   return { id, role, name, uses, max_uses: maxUses, expires: new Date(expiresMs).toISOString() };
 }
 
-function withLedger<T>(config: NodeConfig, work: (ledger: Ledger, keyFile: string) => T): T {
+function withRecords<T>(
+  config: NodeConfig,
+  work: (records: IssuerRecords, keyFile: string) => T,
+): T {
   const { issuer, db } = config;
   if (!issuer || !isIssuing(config))
     throw usageError(
       "this node is not an issuer: run the command on one, such as the first host, in its folder or with -c",
     );
-  let ledger: Ledger | undefined;
+  let records: IssuerRecords | undefined;
   try {
-    ledger = new Ledger(db.path);
-    return work(ledger, issuer.keyFile);
+    records = new IssuerRecords(db.path);
+    return work(records, issuer.keyFile);
   } catch (error) {
     const { message } = error as Error;
     throw usageError(
-      ledger
+      records
         ? message
         : `cannot open the issuer's tokens: ${message}; run the command as root or as the node's user`,
     );
   } finally {
-    ledger?.close();
+    records?.close();
   }
 }

@@ -10,7 +10,7 @@ import type { PatinaClient } from "../../client/client.ts";
 import type { NodeConfig, TlsFiles } from "../../engine/config/node-config.ts";
 import { readAuthority, readTls } from "../../engine/config/tls-files.ts";
 import { askNames } from "../../engine/joining/ask-issuer.ts";
-import { Ledger } from "../../engine/joining/ledger.ts";
+import { IssuerRecords } from "../../engine/joining/issuer-records.ts";
 import { formerKeyFileOf, isIssuing } from "../../engine/joining/own-authority.ts";
 import { newPrivateKey, nextKeyFileOf } from "../../engine/joining/renew.ts";
 import { pinOf } from "../../engine/joining/token.ts";
@@ -199,14 +199,14 @@ function writeKey(path: string, text: string, { tls }: OwnFiles): void {
 
 function certifiedUnder(root: string, { tls, dbPath }: OwnFiles): string[] {
   const authorities = parseCertificates(readTls(tls).ca);
-  const ledger = new Ledger(dbPath);
+  const records = new IssuerRecords(dbPath);
   try {
-    return ledger
+    return records
       .holders()
       .filter(({ cert }) => rootOf(parseCertificates(cert), authorities) === root)
       .map(({ name }) => name);
   } finally {
-    ledger.close();
+    records.close();
   }
 }
 

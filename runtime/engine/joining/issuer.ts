@@ -12,7 +12,7 @@ import {
 import { issueCertificate, type Subject, whyUnfit } from "../security/certificates.ts";
 import { HandshakeLimits } from "../transport/handshake-limits.ts";
 import type { Visit } from "../transport/transport.ts";
-import type { Ledger, TokenRecord } from "./ledger.ts";
+import type { IssuerRecords, TokenRecord } from "./issuer-records.ts";
 import { JoinError, joinAgainHint, replacedHint, type Request } from "./messages.ts";
 import { actorsRemedy, actorsText, maxActorsForJoins } from "../../../core/sync/actor-limit.ts";
 import type { Ruling } from "../../../core/wire/decree-messages.ts";
@@ -23,7 +23,7 @@ import { leftReason } from "../security/void-keys.ts";
 export type Standing = "revoked" | "living" | "issuer" | "used" | "unused";
 
 export interface IssuerOptions {
-  readonly ledger: Ledger;
+  readonly records: IssuerRecords;
   readonly cluster: string;
   readonly lifetimeMs: number;
   readonly renewExpiredMs: number;
@@ -99,7 +99,7 @@ export class Issuer {
     const token = this.#token(request.secret);
     const actors = await this.#options.actors();
     if (actors >= maxActorsForJoins) throw refused(`${actorsText(actors)}; ${actorsRemedy}`);
-    const earlier = this.#options.ledger.holder("key", keyHashOf(own));
+    const earlier = this.#options.records.holder("key", keyHashOf(own));
     // A host that missed the answer asks again, which is no further use.
     const isRepeated =
       earlier?.token === token.id && (!request.isChosen || request.name === earlier.name);
@@ -116,7 +116,7 @@ export class Issuer {
     checkNodeName(name);
     checkName(token, name);
     const standing = await this.#options.standing(name);
-    const holder = this.#options.ledger.holder("name", name);
+    const holder = this.#options.records.holder("name", name);
     if (standing === "unused" && (holder === undefined || holder.key === keyHashOf(own)))
       return name;
     if (token.name === null && !request.isChosen) {
@@ -182,9 +182,9 @@ export class Issuer {
 
   /** The former authority's key may have leaked, so only a known member moves, and each name once. @returns its new key */
   async #move(own: X509Certificate, nextKey: string | undefined): Promise<Keyed> {
-    const { ledger, standing, keyRuling } = this.#options;
+    const { records, standing, keyRuling } = this.#options;
     const { name } = describeCertificate(own);
-    const holder = ledger.holder("name", name);
+    const holder = records.holder("name", name);
     const isKnown =
       holder === undefined
         ? (await standing(name)) !== "unused"
@@ -228,7 +228,7 @@ export class Issuer {
   }
 
   #token(secret: string): TokenRecord {
-    const token = this.#options.ledger.token(secret);
+    const token = this.#options.records.token(secret);
     if (token === undefined) throw refused(`wrong token: its issuer does not know it; ${remedy}`);
     if (token.withdrawn === 1) throw refused(`the token was withdrawn; ${remedy}`);
     // It would last for as much longer as the clock was ahead.
@@ -247,9 +247,9 @@ export class Issuer {
     token: string | null,
     usesToken: boolean,
   ): Promise<Issued> {
-    const { ledger, authority, cluster, lifetimeMs, renewExpiredMs } = this.#options;
+    const { records, authority, cluster, lifetimeMs, renewExpiredMs } = this.#options;
     const [nowMs, key, { name }] = [this.#options.nowMs(), keyHashOf(own), subject];
-    const last = ledger.holder("name", name);
+    const last = records.holder("name", name);
     if (last?.key === key && !usesToken) {
       // Each certificate lets its holder fill some of every node's memory (`actor-keys.ts`), so none is made early.
       const info = readCertificate(last.cert);
@@ -263,7 +263,7 @@ export class Issuer {
       nowMs,
       lifetimeMs,
     });
-    ledger.record(
+    records.record(
       { name, key, cert, token, keptUntilMs: nowMs + lifetimeMs + renewExpiredMs },
       usesToken,
       nowMs,

@@ -63,8 +63,8 @@ export const durabilityRows: readonly Row[] = [
       {
         name: "status-claims-the-next-version",
         file: "runtime/engine/replication/thread/replica-host.ts",
-        find: "heads[ledger.actor] = head;",
-        replace: "heads[ledger.actor] = head + 1;",
+        find: "heads[tracker.actor] = head;",
+        replace: "heads[tracker.actor] = head + 1;",
         fault: "a node's status names a version that has not arrived",
       },
     ],

@@ -107,9 +107,9 @@ export const bookMutants: readonly Mutant[] = [
     name: "books-forget-the-gap-below",
     file: "core/sync/inbox.ts",
     find: `if (type === "applied" || type === "quarantined") {
-        held += ledger.hold(actor, version, version);`,
+        held += tracker.hold(actor, version, version);`,
     replace: `if (type === "applied" || type === "quarantined") {
-        held += ledger.hold(actor, 1, version);`,
+        held += tracker.hold(actor, 1, version);`,
     fault: "a version that overtook others takes them for held",
     sim: cuts,
     tests: ["test/unit/core/sync/inbox"],
@@ -117,7 +117,7 @@ export const bookMutants: readonly Mutant[] = [
   {
     name: "books-miss-own-commits",
     file: "core/node/replication-group.ts",
-    find: "    this.ledger.hold(actor, version, version);\n",
+    find: "    this.tracker.hold(actor, version, version);\n",
     replace: "",
     fault: "a node does not know its own versions as held",
     sim: cuts,
@@ -125,7 +125,7 @@ export const bookMutants: readonly Mutant[] = [
   },
   {
     name: "books-hash-stands-still",
-    file: "core/sync/ledger.ts",
+    file: "core/sync/version-tracker.ts",
     find: "    this.#total.hi ^= hi;\n    this.#total.lo ^= lo;\n",
     replace: "",
     fault: "all holdings look alike to a digest",
@@ -134,7 +134,7 @@ export const bookMutants: readonly Mutant[] = [
   },
   {
     name: "books-take-any-hash-for-their-past",
-    file: "core/sync/ledger.ts",
+    file: "core/sync/version-tracker.ts",
     find: "if (history[i] === hash.hi && history[i + 1] === hash.lo) return true;",
     replace: "if (history[i] !== hash.hi || history[i + 1] === hash.lo) return true;",
     fault: "a node believes to hold whatever a peer holds, and never pulls",
@@ -165,8 +165,8 @@ export const syncMutants: readonly Mutant[] = [
   {
     name: "sync-waits-for-nothing",
     file: "core/sync/marker-pool.ts",
-    find: "for (const [ledger, set] of lacks) copy.set(ledger, set.clone());",
-    replace: "for (const [ledger, set] of lacks) if (set.isEmpty) copy.set(ledger, set.clone());",
+    find: "for (const [tracker, set] of lacks) copy.set(tracker, set.clone());",
+    replace: "for (const [tracker, set] of lacks) if (set.isEmpty) copy.set(tracker, set.clone());",
     fault: "markers are released without what their peer held beside them",
     sim: [{ scenario: "lost-disks", seeds: 40 }, ...cuts],
     tests: syncTests,
@@ -174,7 +174,7 @@ export const syncMutants: readonly Mutant[] = [
   {
     name: "sync-never-asks-a-failed-peer-s-share-again",
     file: "core/sync/pulls.ts",
-    find: "    for (const request of pull.requests) unask(this.#ledger, request.wants);\n",
+    find: "    for (const request of pull.requests) unask(this.#tracker, request.wants);\n",
     replace: "",
     fault: "what was asked of a peer that fell silent is never asked of another",
     sim: [

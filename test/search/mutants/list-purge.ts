@@ -30,7 +30,7 @@ export const purgeMutants: readonly Mutant[] = [
   {
     name: "collect-agrees-to-what-it-lacks",
     file: "core/purge/follower.ts",
-    find: "agree === null || !holds(this.#options.ledger, agree.all)",
+    find: "agree === null || !holds(this.#options.tracker, agree.all)",
     replace: "agree === null",
     fault: "a member agrees before it holds what the others held",
     sim: [],

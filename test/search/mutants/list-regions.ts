@@ -76,7 +76,7 @@ export const regionMutants: readonly Mutant[] = [
   {
     name: "region-agrees-too-soon",
     file: "core/purge/follower.ts",
-    find: "    if (own !== null && !holds(own.ledger, agree.region?.all ?? [])) return;\n",
+    find: "    if (own !== null && !holds(own.tracker, agree.region?.all ?? [])) return;\n",
     replace: "",
     fault: "a region purges tombstones while older changes of their rows are on their way",
     sim: [],

@@ -22,7 +22,7 @@ export const revokeMutants: readonly Mutant[] = [
   },
   {
     name: "revoke-void-version-taken",
-    file: "core/sync/ledger.ts",
+    file: "core/sync/version-tracker.ts",
     find: "this.voided?.has(actor, version) === true",
     replace: "false",
     fault: "a member can pass void versions on",

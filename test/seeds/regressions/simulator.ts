@@ -97,8 +97,9 @@ export const simulator: readonly Regression[] = [
     mutant: {
       name: "check-awaits-partial-versions",
       file: "sim/run/calm.ts",
-      find: "const { ledger } = node.replica;",
-      replace: "const { ledger } = node.replica;\nif (ledger.partialCount > 0) return false;",
+      find: "const { ledger: tracker } = node.replica;",
+      replace:
+        "const { ledger: tracker } = node.replica;\nif (tracker.partialCount > 0) return false;",
     },
     symptom: /does not settle/,
   },

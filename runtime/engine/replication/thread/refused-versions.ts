@@ -1,5 +1,5 @@
 /**
- * Versions that the store failed to write. The protocol discards them until it next asks a peer, so its ledger alone
+ * Versions that the store failed to write. The protocol discards them until it next asks a peer, so its version tracker alone
  * would not count them as missing.
  */
 import type { ActorId } from "../../../../core/base/ids.ts";

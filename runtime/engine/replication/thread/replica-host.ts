@@ -156,7 +156,7 @@ export class ReplicaHost {
   /** Like `ownHead`, for this node's writes to regional tables. */
   get regionalHead(): number {
     const { regional } = this.replica;
-    return regional?.ledger.get(regional.actor)?.head ?? 0;
+    return regional?.tracker.get(regional.actor)?.head ?? 0;
   }
 
   message(from: Address, plane: Plane, bytes: Uint8Array): void {
@@ -439,15 +439,15 @@ export class ReplicaHost {
     const heads: Record<string, number> = {};
     let gaps = 0;
     const { ledger: all, regional } = this.replica;
-    for (const ledger of [...all.actors(), ...(regional?.ledger.actors() ?? [])]) {
-      const { head } = ledger;
-      if (head > 0 && isListed(ledger.actor)) heads[ledger.actor] = head;
-      if (ledger.behind > 0) gaps += this.behind(ledger.actor);
+    for (const tracker of [...all.actors(), ...(regional?.tracker.actors() ?? [])]) {
+      const { head } = tracker;
+      if (head > 0 && isListed(tracker.actor)) heads[tracker.actor] = head;
+      if (tracker.behind > 0) gaps += this.behind(tracker.actor);
     }
     return { heads, gaps };
   }
 
-  /** Versions that the store has failed to write, in addition to the gaps in the ledger. */
+  /** Versions that the store has failed to write, in addition to the gaps in the version tracker. */
   refusedVersions(): number {
     const headOf = (actor: ActorId): number => this.replica.booksOf(actor)?.head ?? 0;
     return this.#refused.above(performance.now(), headOf);

@@ -33,8 +33,8 @@ function watched(nodes: number, gossip = {}, ofFirst = {}) {
     }
   };
   const write = (n: number, value = "x"): void => {
-    const { actor, ledger } = cluster.node(n).replica;
-    committedMs.set(`${actor}/${(ledger.get(actor)?.head ?? 0) + 1}`, cluster.nowMs);
+    const { actor, ledger: tracker } = cluster.node(n).replica;
+    committedMs.set(`${actor}/${(tracker.get(actor)?.head ?? 0) + 1}`, cluster.nowMs);
     cluster.put(n, `k${committedMs.size}`, value);
   };
   /** Each of the first `writers` nodes in turn. */

@@ -8,7 +8,7 @@ import {
   encodePrune,
   encodePush,
 } from "../../../../core/wire/gossip-messages.ts";
-import { maxVersion } from "../../../../core/sync/actor-ledger.ts";
+import { maxVersion } from "../../../../core/sync/actor-versions.ts";
 import { actorOf, Cluster, identityOf, type Sent } from "../node/cluster.ts";
 import { messages } from "./messages.ts";
 

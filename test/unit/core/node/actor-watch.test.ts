@@ -10,7 +10,7 @@ import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Effect, Now } from "../../../../core/node/event.ts";
 import type { Identity } from "../../../../core/swim/identity.ts";
 import type { Member } from "../../../../core/swim/roster.ts";
-import { Ledger } from "../../../../core/sync/ledger.ts";
+import { VersionTracker } from "../../../../core/sync/version-tracker.ts";
 import { identity } from "../swim/solo.ts";
 
 const self: Identity = { ...identity("self"), epoch: 100 };
@@ -26,7 +26,7 @@ function watching(doubt: ActorDoubt, alone = false) {
     members: () => members,
     rename: (_: Now, actor: ActorId) => void renamed.push(actor),
   };
-  const books = new Ledger([{ actor: self.actor, head: 4, gaps: [], partial: [] }]);
+  const books = new VersionTracker([{ actor: self.actor, head: 4, gaps: [], partial: [] }]);
   const watch = new ActorWatch(doubt, self.actor, others satisfies Others, books);
   const out: Effect[] = [];
   let nowMs = 0;

@@ -173,8 +173,8 @@ test.each(Array.from({ length: deep(20) }, (_, i) => String(i)))(
       if (fault === 2)
         cluster.loses = ({ effect }) => effect.plane !== "swim" && rng.below(8) === 0;
       cluster.pass(rng.below(10_000));
-      const { ledger } = cluster.node(asker).replica;
-      const held = writes.filter(({ actor, from }) => ledger.get(actor)?.held.has(from));
+      const { ledger: tracker } = cluster.node(asker).replica;
+      const held = writes.filter(({ actor, from }) => tracker.get(actor)?.held.has(from));
       const report = cluster.purge(asker, 1000 + rng.below(15_000));
       const era = Math.max(0, ...held.map((write) => eras.get(write) ?? Infinity));
       for (const { n } of cluster.nodes)

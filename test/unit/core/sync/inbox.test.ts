@@ -5,7 +5,7 @@ import { IdSource, machines } from "../../../../core/node/ids.ts";
 import type { Chunk, VersionOutcome } from "../../../../core/node/store.ts";
 import { lanSync } from "../../../../core/sync/config.ts";
 import { Inbox, maxInboxBytes } from "../../../../core/sync/inbox.ts";
-import { Ledger } from "../../../../core/sync/ledger.ts";
+import { VersionTracker } from "../../../../core/sync/version-tracker.ts";
 
 const alice = actorId("a1".repeat(16));
 const hlc = { ms: 1, counter: 0 };
@@ -18,13 +18,13 @@ function chunk(version: number, index = 0, count = 1, bytes = 4): Chunk {
 type Receive = Extract<StoreRequest, { type: "receive" }>;
 
 describe("the inbox", () => {
-  let ledger: Ledger;
+  let tracker: VersionTracker;
   let inbox: Inbox;
   let nowMs: number;
 
   beforeEach(() => {
-    ledger = new Ledger([]);
-    inbox = new Inbox(ledger, lanSync, new IdSource(machines.replica));
+    tracker = new VersionTracker([]);
+    inbox = new Inbox(tracker, lanSync, new IdSource(machines.replica));
     nowMs = 0;
   });
 
@@ -87,21 +87,21 @@ describe("the inbox", () => {
       call = flush()[0];
     }
     expect(vias.slice(0, 4)).toEqual(["sync", "gossip", "sync", "gossip"]);
-    expect(ledger.heldVersions).toBe(3002);
+    expect(tracker.heldVersions).toBe(3002);
   });
 
   test("BK06: a failed call clears all marks, and nothing is accepted until the retry", () => {
     inbox.take(chunk(1), "gossip");
     const [call] = flush();
     inbox.take(chunk(2), "sync");
-    ledger.open(alice)?.setMarked(3, 3, true);
+    tracker.open(alice)?.setMarked(3, 3, true);
     inbox.release([{ actor: alice, from: 3, to: 3 }]);
     expect(fail(call?.id ?? 0)).toBeNull();
     expect(inbox.failing).toBe(true);
     expect(inbox.size).toBe(0);
     expect(inbox.take(chunk(4), "gossip")).toBe(false);
-    ledger.get(alice)?.setMarked(3, 3, false);
-    expect(ledger.get(alice)?.wanting(1, 4)).toEqual([[1, 4]]);
+    tracker.get(alice)?.setMarked(3, 3, false);
+    expect(tracker.get(alice)?.wanting(1, 4)).toEqual([[1, 4]]);
     expect(inbox.retryAtMs).toBe(lanSync.storeRetryMs);
     inbox.resume();
     expect(inbox.take(chunk(1), "gossip")).toBe(true);
@@ -129,7 +129,7 @@ describe("the inbox", () => {
     const big = maxInboxBytes / 4;
     for (let v = 1; v <= 4; v++) expect(inbox.take(chunk(v, 0, 1, big), "sync")).toBe(true);
     expect(inbox.take(chunk(5, 0, 1, big), "sync")).toBe(false);
-    expect(ledger.verdict(alice, 5, 0, 1)).toBe("new");
+    expect(tracker.verdict(alice, 5, 0, 1)).toBe("new");
     expect(overflows()).toBe(1);
     expect(overflows()).toBe(0);
   });
@@ -138,13 +138,13 @@ describe("the inbox", () => {
     expect(inbox.take(chunk(1, 0, 1, maxInboxBytes + 1), "gossip")).toBe(true);
   });
 
-  test("BK08: buffered chunks are in the ledger, and the last one makes the version held", () => {
+  test("BK08: buffered chunks are in the version tracker, and the last one makes the version held", () => {
     inbox.take(chunk(1, 1, 2), "gossip");
     answer(flush()[0]?.id ?? 0, [{ type: "buffered", actor: alice, version: 1, have: 1, of: 2 }]);
-    expect(ledger.holdings()[0]?.partial).toEqual([{ version: 1, count: 2, have: [[1, 1]] }]);
+    expect(tracker.holdings()[0]?.partial).toEqual([{ version: 1, count: 2, have: [[1, 1]] }]);
     inbox.take(chunk(1, 0, 2), "sync");
     expect(answer(flush()[0]?.id ?? 0, [applied(1)])?.held).toBe(1);
-    expect(ledger.holdings()[0]?.partial).toEqual([]);
+    expect(tracker.holdings()[0]?.partial).toEqual([]);
   });
 
   test("BK09: a rejected version leaves nothing behind and is not wanted for a while", () => {
@@ -154,7 +154,7 @@ describe("the inbox", () => {
       { type: "rejected", actor: alice, version: 1, why: "not a version" },
       { type: "buffered", actor: alice, version: 2, have: 1, of: 2 },
     ]);
-    expect(ledger.holdings()).toEqual([
+    expect(tracker.holdings()).toEqual([
       {
         actor: alice,
         head: 2,
@@ -162,19 +162,19 @@ describe("the inbox", () => {
         partial: [{ version: 2, count: 2, have: [[0, 0]] }],
       },
     ]);
-    expect(ledger.get(alice)?.wanting(1, 1)).toEqual([]);
-    ledger.forgiveAll();
-    expect(ledger.get(alice)?.wanting(1, 1)).toEqual([[1, 1]]);
+    expect(tracker.get(alice)?.wanting(1, 1)).toEqual([]);
+    tracker.forgiveAll();
+    expect(tracker.get(alice)?.wanting(1, 1)).toEqual([[1, 1]]);
   });
 
-  test("BK09: chunks kept after a contradiction in the same call are in the ledger", () => {
+  test("BK09: chunks kept after a contradiction in the same call are in the version tracker", () => {
     for (const index of [0, 1, 2]) inbox.take(chunk(1, index, 5), "sync");
     // The store dropped what it had at chunk 1, and kept what came after.
     answer(flush()[0]?.id ?? 0, [
       { type: "rejected", actor: alice, version: 1, why: "they contradict each other" },
       { type: "buffered", actor: alice, version: 1, have: 1, of: 5 },
     ]);
-    expect(ledger.holdings()[0]?.partial).toEqual([{ version: 1, count: 5, have: [[2, 2]] }]);
+    expect(tracker.holdings()[0]?.partial).toEqual([{ version: 1, count: 5, have: [[2, 2]] }]);
   });
 
   test("BK01: quarantined versions are held, known ones too", () => {
@@ -185,16 +185,16 @@ describe("the inbox", () => {
       { type: "known", actor: alice, version: 2 },
     ]);
     expect(received?.held).toBe(2);
-    expect(ledger.get(alice)?.held.ranges()).toEqual([[1, 2]]);
+    expect(tracker.get(alice)?.held.ranges()).toEqual([[1, 2]]);
   });
 
   test("SY08: released markers are held when the store has answered, not before", () => {
-    ledger.open(alice)?.setMarked(1, 10, true);
+    tracker.open(alice)?.setMarked(1, 10, true);
     inbox.release([{ actor: alice, from: 1, to: 10 }]);
     const [call] = flush();
     expect(call?.request.overwritten).toEqual([{ actor: alice, from: 1, to: 10 }]);
-    expect(ledger.heldVersions).toBe(0);
+    expect(tracker.heldVersions).toBe(0);
     expect(answer(call?.id ?? 0, [])?.held).toBe(10);
-    expect(ledger.heldVersions).toBe(10);
+    expect(tracker.heldVersions).toBe(10);
   });
 });

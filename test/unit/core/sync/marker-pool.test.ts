@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { type ActorId, actorId, address } from "../../../../core/base/ids.ts";
 import { IntervalSet } from "../../../../core/base/interval-set.ts";
-import type { ActorLedger } from "../../../../core/sync/actor-ledger.ts";
-import { Ledger } from "../../../../core/sync/ledger.ts";
+import type { ActorVersions } from "../../../../core/sync/actor-versions.ts";
+import { VersionTracker } from "../../../../core/sync/version-tracker.ts";
 import { MarkerPool, maxMarkerGroups, type Ranges } from "../../../../core/sync/marker-pool.ts";
 
 const alice = actorId("a1".repeat(16));
@@ -10,16 +10,16 @@ const bob = actorId("b2".repeat(16));
 const [p, q, r] = [address("p"), address("q"), address("r")];
 
 describe("markers that wait", () => {
-  let ledger: Ledger;
+  let tracker: VersionTracker;
   let pool: MarkerPool;
 
   beforeEach(() => {
-    ledger = new Ledger([]);
+    tracker = new VersionTracker([]);
     pool = new MarkerPool({ memberOf: () => undefined });
   });
 
-  function books(actor: ActorId): ActorLedger {
-    const opened = ledger.open(actor);
+  function books(actor: ActorId): ActorVersions {
+    const opened = tracker.open(actor);
     if (opened === null) throw new Error("no room");
     return opened;
   }
@@ -36,7 +36,7 @@ describe("markers that wait", () => {
   }
 
   function hold(actor: ActorId, from: number, to: number): void {
-    ledger.hold(actor, from, to);
+    tracker.hold(actor, from, to);
     pool.settle(0);
   }
 
@@ -125,7 +125,7 @@ describe("markers that wait", () => {
     pool.add(0, p, books(alice), 1, 3);
     pool.close(0, p, lacks([alice, 1, 9]));
     expect(pool.discardOpen(p)).toBe(false);
-    ledger.hold(alice, 8, 8);
+    tracker.hold(alice, 8, 8);
     pool.settle(5000);
     expect(pool.expire(5000)).toBe(0);
     pool.hasten(p, 1000);

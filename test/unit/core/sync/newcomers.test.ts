@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { actorId, address } from "../../../../core/base/ids.ts";
 import type { Effect, Notice } from "../../../../core/node/event.ts";
 import { CatchUp } from "../../../../core/sync/catch-up.ts";
-import { Ledger } from "../../../../core/sync/ledger.ts";
+import { VersionTracker } from "../../../../core/sync/version-tracker.ts";
 import { OtherSchemas } from "../../../../core/sync/other-schemas.ts";
 
 const [a, b] = [address("a:1"), address("b:1")];
@@ -11,8 +11,8 @@ const actor = actorId("00000000000000000000000000000001");
 const other = actorId("00000000000000000000000000000002");
 
 test("SY24: versions that peers held count as missing until they are held here", () => {
-  const ledger = new Ledger([{ actor: actor, head: 10, gaps: [], partial: [] }]);
-  const catchUp = new CatchUp(ledger);
+  const tracker = new VersionTracker([{ actor: actor, head: 10, gaps: [], partial: [] }]);
+  const catchUp = new CatchUp(tracker);
   catchUp.page([{ actor: actor, held: [[1, 30]], partial: [] }]);
   expect([catchUp.peers, catchUp.missing(), catchUp.total]).toEqual([0, 20, 20]);
   catchUp.page([
@@ -31,9 +31,9 @@ test("SY24: versions that peers held count as missing until they are held here",
   catchUp.told(b);
   catchUp.told(b);
   expect([catchUp.peers, catchUp.missing(), catchUp.total]).toEqual([2, 26, 26]);
-  ledger.hold(actor, 11, 31);
+  tracker.hold(actor, 11, 31);
   expect(catchUp.missing()).toBe(5);
-  ledger.hold(other, 1, 20);
+  tracker.hold(other, 1, 20);
   expect([catchUp.missing(), catchUp.total]).toEqual([0, 26]);
   catchUp.end();
   catchUp.page([{ actor: actor, held: [[1, 99]], partial: [] }]);
@@ -42,7 +42,7 @@ test("SY24: versions that peers held count as missing until they are held here",
 });
 
 test("RD01: what only a stalled or revoked peer holds is not awaited, once another has told", () => {
-  const catchUp = new CatchUp(new Ledger([]));
+  const catchUp = new CatchUp(new VersionTracker([]));
   const isB = (peer: string) => peer === b;
   catchUp.page([{ actor: actor, held: [[1, 30]], partial: [] }], a);
   catchUp.told(a);

@@ -188,7 +188,7 @@ describe("repair", () => {
     expect(cluster.sentOf("rangeDigest")).toEqual([]);
   });
 
-  test("SY16: comparisons invalidated by a write are repeated, and rows are not merged ahead of the ledger", () => {
+  test("SY16: comparisons invalidated by a write are repeated, and rows are not merged ahead of the version tracker", () => {
     const cluster = filled(2, 500);
     corrupt(cluster, 0, "k00123");
     cluster.put(0, "z");

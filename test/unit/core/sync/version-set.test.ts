@@ -2,9 +2,9 @@ import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { type ActorId, actorId, address } from "../../../../core/base/ids.ts";
 import type { VersionRange } from "../../../../core/node/store.ts";
-import { ActorLedger } from "../../../../core/sync/actor-ledger.ts";
+import { ActorVersions } from "../../../../core/sync/actor-versions.ts";
 import { CatchUp } from "../../../../core/sync/catch-up.ts";
-import { Ledger } from "../../../../core/sync/ledger.ts";
+import { VersionTracker } from "../../../../core/sync/version-tracker.ts";
 import { PeerHoldings } from "../../../../core/sync/peer-holdings.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
@@ -21,12 +21,12 @@ test("RD11: a difference has the versions that remain when the other set's are r
   fc.assert(
     fc.property(ranges, ranges, (listed, held) => {
       const expected = VersionSet.of(listed);
-      const ledger = new Ledger([]);
+      const tracker = new VersionTracker([]);
       for (const range of held) {
         expected.remove(range);
-        ledger.hold(range.actor, range.from, range.to);
+        tracker.hold(range.actor, range.from, range.to);
       }
-      const holdings = new PeerHoldings(ledger, createRng("1"));
+      const holdings = new PeerHoldings(tracker, createRng("1"));
       expect(VersionSet.of(listed).without(holdings.held()).ranges()).toEqual(expected.ranges());
       expect(holdings.lacking(VersionSet.of(listed))).toBe(expected.count);
     }),
@@ -35,16 +35,16 @@ test("RD11: a difference has the versions that remain when the other set's are r
 });
 
 test("SY24: counting what is missing looks at each actor once, however many peers have listed it", () => {
-  const ledger = new Ledger([]);
-  const catchUp = new CatchUp(ledger);
+  const tracker = new VersionTracker([]);
+  const catchUp = new CatchUp(tracker);
   const actors = Array.from({ length: 50 }, (_, i) => actorAt(i));
   for (let head = 1; head <= 20; head++) {
     const entries = actors.map((actor) => ({ actor, held: [[1, head]] as const, partial: [] }));
     catchUp.page(entries, address(`n${head}`));
     catchUp.told(address(`n${head}`));
   }
-  ledger.hold(actorAt(0), 1, 5);
-  using lacking = vi.spyOn(ActorLedger.prototype, "lacking");
+  tracker.hold(actorAt(0), 1, 5);
+  using lacking = vi.spyOn(ActorVersions.prototype, "lacking");
   expect(catchUp.missing()).toBe(50 * 20 - 5);
   expect(lacking).toHaveBeenCalledTimes(50);
   expect(catchUp.missing((peer) => peer !== "n20")).toBe(50 * 19 - 5);
@@ -78,9 +78,9 @@ test("RD11: a set behaves as a plain set of numbers, whether or not its actors' 
         expect(set.hasAll(range)).toBe(plain([range]).isSubsetOf(expected));
         expect(set.has(range.actor, range.to)).toBe(expected.has(`${range.actor} ${range.to}`));
       }
-      const ledger = new Ledger([]);
-      for (const { actor, from, to } of added) ledger.hold(actor, from, to);
-      const rest = new PeerHoldings(ledger, createRng("1")).heldWithout([set, other]);
+      const tracker = new VersionTracker([]);
+      for (const { actor, from, to } of added) tracker.hold(actor, from, to);
+      const rest = new PeerHoldings(tracker, createRng("1")).heldWithout([set, other]);
       expect(plain(rest.ranges())).toEqual(plain(added).difference(expected.union(plain(others))));
     }),
     { seed: 1, numRuns: 500 },

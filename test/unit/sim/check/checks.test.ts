@@ -9,7 +9,7 @@ import { VersionReuse } from "../../../../sim/check/version-reuse.ts";
 import { WholeVersions } from "../../../../sim/check/whole-versions.ts";
 import type { StoreRequest, StoreResponse } from "../../../../core/node/event.ts";
 import type { Chunk, Store } from "../../../../core/node/store.ts";
-import { Ledger } from "../../../../core/sync/ledger.ts";
+import { VersionTracker } from "../../../../core/sync/version-tracker.ts";
 import type { SimNode } from "../../../../sim/host/node.ts";
 import {
   actorA,
@@ -213,9 +213,9 @@ function commitAfter(earlier: Chunk[], later: Chunk[], store: object | null = nu
   const context = new FakeContext();
   const check = new CausalOrder(context);
   const first = earlier[0] as Chunk;
-  const ledger = new Ledger([holds(first.actor, first.version)]);
-  const booksOf = ledger.get.bind(ledger);
-  const node = fakeNode(1, { replica: { ledger, booksOf }, store });
+  const tracker = new VersionTracker([holds(first.actor, first.version)]);
+  const booksOf = tracker.get.bind(tracker);
+  const node = fakeNode(1, { replica: { tracker, booksOf }, store });
   context.nodes.push(node);
   for (const chunks of [earlier, later]) {
     context.history.record(1, 0, chunks);
@@ -276,7 +276,7 @@ test("SI21: version bookkeeping that differs from the store is a violation", () 
   const books = (booked: ReturnType<typeof holds>): string[] => {
     const context = new FakeContext();
     const store = fakeStore({ holdings: [holds(actorA, 5, [2, 3])] });
-    context.nodes.push(fakeNode(0, { store, replica: { ledger: new Ledger([booked]) } }));
+    context.nodes.push(fakeNode(0, { store, replica: { tracker: new VersionTracker([booked]) } }));
     new Bookkeeping(context).sample();
     return context.reports;
   };

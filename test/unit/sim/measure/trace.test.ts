@@ -5,7 +5,7 @@ import { traceChanges } from "../../../../core/trace/changes.ts";
 import { RunningHash } from "../../../../core/trace/running-hash.ts";
 import { tagValue, untagValue } from "../../../../core/trace/tagged-value.ts";
 import { parseTraceLine, traceLine } from "../../../../core/trace/trace-event.ts";
-import { Ledger } from "../../../../core/sync/ledger.ts";
+import { VersionTracker } from "../../../../core/sync/version-tracker.ts";
 import { SimTrace } from "../../../../sim/measure/trace.ts";
 import { actorA, version } from "../fake-cluster.ts";
 
@@ -86,11 +86,11 @@ test("SI15: a commit lists rows with key, causal length and cells; an increment 
 test("SI15: heads are the highest versions held whole; lower ones that are not are gaps", () => {
   const state = (head: number, gaps: [number, number][], parts: number[]): unknown => {
     const partial = parts.map((v) => ({ version: v, count: 2, have: [[0, 0]] as const }));
-    const ledger = new Ledger([{ actor: actorA, head, gaps, partial }]);
+    const tracker = new VersionTracker([{ actor: actorA, head, gaps, partial }]);
     const lines: string[] = [];
     const summary = { hash: "0123456789abcdef", rows: 3 };
     new SimTrace((line) => lines.push(line)).state(1, 0, summary, {
-      ledgers: [ledger],
+      trackers: [tracker],
       waiting: false,
     });
     return JSON.parse(lines[0] as string);

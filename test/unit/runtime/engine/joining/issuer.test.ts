@@ -1,7 +1,10 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Issuer, type Standing } from "../../../../../runtime/engine/joining/issuer.ts";
-import { Ledger, type TokenTerms } from "../../../../../runtime/engine/joining/ledger.ts";
+import {
+  IssuerRecords,
+  type TokenTerms,
+} from "../../../../../runtime/engine/joining/issuer-records.ts";
 import { openAuthority } from "../../../../../runtime/engine/security/authority.ts";
 import { ActorKeys } from "../../../../../runtime/engine/security/actor-keys.ts";
 import {
@@ -25,11 +28,11 @@ const authority = await makeAuthority({ cluster: "c", nowMs });
 
 function setUp(standings: Record<string, Standing> = {}, former?: string) {
   const rulings = new Map<string, Ruling>();
-  const ledger = new Ledger(join(testFolder(), "state.db"));
-  onTestFinished(() => ledger.close());
+  const records = new IssuerRecords(join(testFolder(), "state.db"));
+  onTestFinished(() => records.close());
   const clock = { days: 0 };
   const issuer = new Issuer({
-    ledger,
+    records,
     cluster: "c",
     lifetimeMs: 30 * dayMs,
     renewExpiredMs: 90 * dayMs,
@@ -48,11 +51,11 @@ function setUp(standings: Record<string, Standing> = {}, former?: string) {
     isVerified: true,
   });
   return {
-    ledger,
+    records,
     rulings,
     clock,
     token: (terms: Partial<TokenTerms> = {}) =>
-      ledger.addToken(
+      records.addToken(
         {
           role: "member",
           name: null,
@@ -77,9 +80,9 @@ function setUp(standings: Record<string, Standing> = {}, former?: string) {
 }
 
 test("wrong, withdrawn and expired tokens each get their own message", async () => {
-  const { token, enter, ledger, clock } = setUp();
+  const { token, enter, records, clock } = setUp();
   const [withdrawn, expired] = [token(), token()];
-  ledger.withdraw(ledger.token(withdrawn)?.id ?? "");
+  records.withdraw(records.token(withdrawn)?.id ?? "");
   await expect(enter("0", "a")).rejects.toThrow("wrong token");
   await expect(enter(withdrawn, "a")).rejects.toThrow("withdrawn");
   clock.days = 2;

@@ -1,6 +1,6 @@
 /**
  * A replica's record of which versions it holds, lacks or is receiving, per actor. It keeps a 64-bit hash of the
- * holdings, per bucket of actors and in total, so one comparison shows whether two nodes hold the same. The ledger
+ * holdings, per bucket of actors and in total, so one comparison shows whether two nodes hold the same. The version tracker
  * mirrors the store: it changes when the store has answered, in the order of the store's operations. A version that is
  * held in full stays held.
  */
@@ -10,7 +10,7 @@ import { type ActorId, compareIds } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
 import { isOfRegion, type RegionMark } from "../node/region.ts";
 import type { ActorHoldings, VersionRange } from "../node/store.ts";
-import { ActorLedger, maxVersion, type PartialVersion, type Verdict } from "./actor-ledger.ts";
+import { ActorVersions, maxVersion, type PartialVersion, type Verdict } from "./actor-versions.ts";
 import { maxActors } from "./actor-limit.ts";
 import { addRange } from "./set-hash.ts";
 import type { VoidVersions } from "../revoke/void-versions.ts";
@@ -27,12 +27,12 @@ export const maxPartials = 4096;
  */
 const historyLength = 256;
 
-export class Ledger {
+export class VersionTracker {
   /** Versions that are never taken. Absent unless a member is revoked. */
   voided?: Pick<VoidVersions, "has" | "among"> | undefined;
-  readonly #actors = new Map<ActorId, ActorLedger>();
-  readonly #staging = new Set<ActorLedger>();
-  #sorted: ActorLedger[] | null = [];
+  readonly #actors = new Map<ActorId, ActorVersions>();
+  readonly #staging = new Set<ActorVersions>();
+  #sorted: ActorVersions[] | null = [];
   readonly #total: Lanes = { hi: 0, lo: 0 };
   readonly #buckets = new Int32Array(bucketCount * 2);
   #history: Int32Array | null = null;
@@ -40,26 +40,26 @@ export class Ledger {
   #partials = 0;
   #heldVersions = 0;
   #refused = false;
-  /** If set, this ledger covers only the actors of that region. Otherwise it covers all except `without`. */
+  /** If set, this version tracker covers only the actors of that region. Otherwise it covers all except `without`. */
   readonly #only: RegionMark | null;
-  /** The region whose actors have a separate ledger, or null. */
+  /** The region whose actors have a separate version tracker, or null. */
   without: RegionMark | null = null;
 
-  /** @param only the region whose actors this ledger covers, or null */
+  /** @param only the region whose actors this version tracker covers, or null */
   constructor(holdings: readonly ActorHoldings[], only: RegionMark | null = null) {
     this.#only = only;
     for (const { actor, head, gaps, partial } of holdings) {
-      const ledger = this.#openHeld(actor);
+      const tracker = this.#openHeld(actor);
       const missing = [...gaps, ...partial.map((p): Interval => [p.version, p.version])];
       missing.sort((a, b) => a[0] - b[0]);
       let from = 1;
       for (const [low, high] of missing) {
-        if (low > from) this.#hold(ledger, from, low - 1);
+        if (low > from) this.#hold(tracker, from, low - 1);
         from = high + 1;
       }
-      if (from <= head) this.#hold(ledger, from, head);
+      if (from <= head) this.#hold(tracker, from, head);
       for (const { version, count, have } of partial) {
-        for (const [low, high] of have) this.#haveChunks(ledger, version, count, low, high);
+        for (const [low, high] of have) this.#haveChunks(tracker, version, count, low, high);
       }
     }
     this.#remember();
@@ -84,7 +84,7 @@ export class Ledger {
   }
 
   /** The actors that have staged versions. */
-  get staging(): ReadonlySet<ActorLedger> {
+  get staging(): ReadonlySet<ActorVersions> {
     return this.#staging;
   }
 
@@ -94,23 +94,23 @@ export class Ledger {
     return count;
   }
 
-  get(actor: ActorId): ActorLedger | undefined {
+  get(actor: ActorId): ActorVersions | undefined {
     return this.#actors.get(actor);
   }
 
-  /** The ledger of `actor`, created if needed. Null if there are too many actors or this ledger does not cover it. */
-  open(actor: ActorId): ActorLedger | null {
+  /** The version tracker of `actor`, created if needed. Null if there are too many actors or this tracker does not cover it. */
+  open(actor: ActorId): ActorVersions | null {
     const known = this.#actors.get(actor);
     if (known !== undefined) return known;
     return this.#actors.size >= maxActors || !this.#isOurs(actor) ? null : this.#openHeld(actor);
   }
 
   /** What the store holds is recorded even beyond `maxActors`, such as this node's first write after a peer has made actors up. */
-  #openHeld(actor: ActorId): ActorLedger {
+  #openHeld(actor: ActorId): ActorVersions {
     const known = this.#actors.get(actor);
     if (known !== undefined) return known;
-    assert(this.#isOurs(actor), "a held version's actor belongs to this ledger");
-    const opened = new ActorLedger(actor);
+    assert(this.#isOurs(actor), "a held version's actor belongs to this version tracker");
+    const opened = new ActorVersions(actor);
     this.#actors.set(actor, opened);
     this.#sorted = null;
     return opened;
@@ -122,7 +122,7 @@ export class Ledger {
   }
 
   /** All actors, sorted by id. */
-  actors(): readonly ActorLedger[] {
+  actors(): readonly ActorVersions[] {
     this.#sorted ??= [...this.#actors.values()].sort((a, b) => compareIds(a.actor, b.actor));
     return this.#sorted;
   }
@@ -139,65 +139,70 @@ export class Ledger {
 
   verdict(actor: ActorId, version: number, index: number, count: number): Verdict {
     if (this.voided?.has(actor, version) === true) return "known";
-    const ledger = this.#actors.get(actor);
-    return ledger === undefined ? "new" : ledger.verdict(version, index, count);
+    const tracker = this.#actors.get(actor);
+    return tracker === undefined ? "new" : tracker.verdict(version, index, count);
   }
 
   /**
-   * Marks a chunk as handed to the store. Returns false if the ledger cannot take its actor or another partial version.
+   * Marks a chunk as handed to the store. Returns false if the version tracker cannot take its actor or another partial version.
    */
   setPending(actor: ActorId, version: number, index: number, count: number): boolean {
     assert(version >= 1 && version <= maxVersion, "the version was checked");
-    const ledger = this.open(actor);
-    if (ledger === null) return false;
+    const tracker = this.open(actor);
+    if (tracker === null) return false;
     if (count === 1) {
-      ledger.setPending(version, version, true);
+      tracker.setPending(version, version, true);
       return true;
     }
-    if (ledger.partial(version) === undefined) {
+    if (tracker.partial(version) === undefined) {
       if (this.#partials >= maxPartials) return false;
       this.#partials++;
     }
-    ledger.openPartial(version, count).pending.add(index);
+    tracker.openPartial(version, count).pending.add(index);
     return true;
   }
 
   /** Clears the pending mark: the store did not keep the chunk. */
   clearPending(actor: ActorId, version: number, index: number, count: number): void {
-    const ledger = this.#actors.get(actor);
-    if (ledger === undefined) return;
-    const part = ledger.partial(version);
+    const tracker = this.#actors.get(actor);
+    if (tracker === undefined) return;
+    const part = tracker.partial(version);
     if (part === undefined || count === 1) {
-      ledger.setPending(version, version, false);
+      tracker.setPending(version, version, false);
       return;
     }
     part.pending.remove(index);
-    this.#closeIfEmpty(ledger, version);
+    this.#closeIfEmpty(tracker, version);
   }
 
   /** Marks or unmarks chunk ranges of a known partial version as requested. */
-  askChunks(ledger: ActorLedger, version: number, ranges: readonly Interval[], on: boolean): void {
-    const part = ledger.partial(version);
+  askChunks(
+    tracker: ActorVersions,
+    version: number,
+    ranges: readonly Interval[],
+    on: boolean,
+  ): void {
+    const part = tracker.partial(version);
     if (part === undefined) return;
     for (const [from, to] of ranges) {
       if (on) part.asked.add(from, to);
       else part.asked.remove(from, to);
     }
-    if (!on) this.#closeIfEmpty(ledger, version);
+    if (!on) this.#closeIfEmpty(tracker, version);
   }
 
   /** Records that the store holds `from`..`to` in full. Returns how many are new. */
   hold(actor: ActorId, from: number, to: number): number {
-    const ledger = this.#openHeld(actor);
+    const tracker = this.#openHeld(actor);
     if (from === to) {
-      if (ledger.held.has(from)) return 0;
-      this.#hold(ledger, from, from);
+      if (tracker.held.has(from)) return 0;
+      this.#hold(tracker, from, from);
       this.#remember();
       return 1;
     }
     let added = 0;
-    for (const [low, high] of ledger.lacking(from, to)) {
-      this.#hold(ledger, low, high);
+    for (const [low, high] of tracker.lacking(from, to)) {
+      this.#hold(tracker, low, high);
       added += high - low + 1;
     }
     if (added > 0) this.#remember();
@@ -206,42 +211,42 @@ export class Ledger {
 
   /** Records that the store holds this chunk of an incomplete version. */
   holdChunk(actor: ActorId, version: number, index: number, count: number): void {
-    const ledger = this.#openHeld(actor);
-    if (ledger.held.has(version) || ledger.staged?.has(version) === true) return;
-    if (this.#haveChunks(ledger, version, count, index, index)) this.#remember();
+    const tracker = this.#openHeld(actor);
+    if (tracker.held.has(version) || tracker.staged?.has(version) === true) return;
+    if (this.#haveChunks(tracker, version, count, index, index)) this.#remember();
   }
 
   /** Records that the store rejected the version. It is not requested again until `forgiveAll`. */
   refuse(actor: ActorId, version: number): void {
-    const ledger = this.#actors.get(actor);
-    if (ledger === undefined || ledger.held.has(version)) return;
-    ledger.setRefused(version);
+    const tracker = this.#actors.get(actor);
+    if (tracker === undefined || tracker.held.has(version)) return;
+    tracker.setRefused(version);
     this.#refused = true;
-    const part = ledger.partial(version);
-    if (part !== undefined) this.#dropPartial(ledger, part);
+    const part = tracker.partial(version);
+    if (part !== undefined) this.#dropPartial(tracker, part);
   }
 
   /** Records that the store has staged these versions, in place of any parts that it had of them. */
   stage({ actor, from, to }: VersionRange): void {
-    const ledger = this.open(actor);
-    if (ledger === null) return;
-    ledger.setPending(from, to, false);
-    for (const part of ledger.partialsWithin(from, to)) this.#dropPartial(ledger, part);
-    for (const [low, high] of ledger.lacking(from, to)) ledger.setStaged(low, high, true);
-    if (ledger.staged !== null) this.#staging.add(ledger);
+    const tracker = this.open(actor);
+    if (tracker === null) return;
+    tracker.setPending(from, to, false);
+    for (const part of tracker.partialsWithin(from, to)) this.#dropPartial(tracker, part);
+    for (const [low, high] of tracker.lacking(from, to)) tracker.setStaged(low, high, true);
+    if (tracker.staged !== null) this.#staging.add(tracker);
   }
 
   /** Records that none of the actor's versions is staged any more. */
   unstage(actor: ActorId): void {
-    const ledger = this.#actors.get(actor);
-    if (ledger === undefined) return;
-    ledger.setStaged(1, maxVersion, false);
-    this.#staging.delete(ledger);
+    const tracker = this.#actors.get(actor);
+    if (tracker === undefined) return;
+    tracker.setStaged(1, maxVersion, false);
+    this.#staging.delete(tracker);
   }
 
-  #dropPartial(ledger: ActorLedger, part: PartialVersion): void {
-    this.#toggle(ledger, part.hash.hi, part.hash.lo);
-    ledger.dropPartial(part);
+  #dropPartial(tracker: ActorVersions, part: PartialVersion): void {
+    this.#toggle(tracker, part.hash.hi, part.hash.lo);
+    tracker.dropPartial(part);
     this.#partials--;
     this.#remember();
   }
@@ -249,7 +254,7 @@ export class Ledger {
   /** Lets refused versions be asked for again. False when there are none. */
   forgiveAll(): boolean {
     if (!this.#refused) return false;
-    for (const ledger of this.#actors.values()) ledger.forgive();
+    for (const tracker of this.#actors.values()) tracker.forgive();
     this.#refused = false;
     return true;
   }
@@ -265,10 +270,10 @@ export class Ledger {
     return false;
   }
 
-  /** Hashes of 2^`bits` buckets, hi and lo in turn: the ledger's own buckets folded together. */
+  /** Hashes of 2^`bits` buckets, hi and lo in turn: the version tracker's own buckets folded together. */
   bucketHashes(bits: number): Int32Array {
     const count = 1 << bits;
-    assert(count <= bucketCount, "requested buckets are no finer than the ledger's");
+    assert(count <= bucketCount, "requested buckets are no finer than the tracker's");
     const folded = new Int32Array(count * 2);
     for (let i = 0; i < bucketCount; i++) {
       const at = (i & (count - 1)) * 2;
@@ -278,59 +283,59 @@ export class Ledger {
     return folded;
   }
 
-  /** The bucket of `ledger` among 2^`bits`. */
-  bucketOf(ledger: ActorLedger, bits: number): number {
-    return ledger.seed.lo & ((1 << bits) - 1);
+  /** The bucket of `tracker` among 2^`bits`. */
+  bucketOf(tracker: ActorVersions, bits: number): number {
+    return tracker.seed.lo & ((1 << bits) - 1);
   }
 
-  #hold(ledger: ActorLedger, from: number, to: number): void {
-    const before = ledger.partialCount;
-    for (const part of ledger.partialsWithin(from, to)) {
-      this.#toggle(ledger, part.hash.hi, part.hash.lo);
+  #hold(tracker: ActorVersions, from: number, to: number): void {
+    const before = tracker.partialCount;
+    for (const part of tracker.partialsWithin(from, to)) {
+      this.#toggle(tracker, part.hash.hi, part.hash.lo);
     }
-    const { hi, lo } = ledger.hash;
-    ledger.hold(from, to);
-    if (this.#staging.size > 0 && ledger.staged === null) this.#staging.delete(ledger);
-    this.#toggle(ledger, hi ^ ledger.hash.hi, lo ^ ledger.hash.lo);
-    this.#partials += ledger.partialCount - before;
+    const { hi, lo } = tracker.hash;
+    tracker.hold(from, to);
+    if (this.#staging.size > 0 && tracker.staged === null) this.#staging.delete(tracker);
+    this.#toggle(tracker, hi ^ tracker.hash.hi, lo ^ tracker.hash.lo);
+    this.#partials += tracker.partialCount - before;
     this.#heldVersions += to - from + 1;
-    ledger.lastHeldAt = this.#heldVersions;
+    tracker.lastHeldAt = this.#heldVersions;
   }
 
   /** Records chunks of a partial version as held. Returns whether the holdings changed. */
   #haveChunks(
-    ledger: ActorLedger,
+    tracker: ActorVersions,
     version: number,
     count: number,
     from: number,
     to: number,
   ): boolean {
-    if (ledger.partial(version) === undefined) this.#partials++;
-    const part = ledger.openPartial(version, count);
+    if (tracker.partial(version) === undefined) this.#partials++;
+    const part = tracker.openPartial(version, count);
     part.pending.remove(from, to);
     const fresh = part.have.gaps(from, to);
     for (const [low, high] of fresh) {
       const { hi, lo } = part.hash;
       part.have.add(low, high);
       addRange(part.hash, part.seed, low, high);
-      this.#toggle(ledger, hi ^ part.hash.hi, lo ^ part.hash.lo);
+      this.#toggle(tracker, hi ^ part.hash.hi, lo ^ part.hash.lo);
     }
-    if (part.have.count === count) this.#hold(ledger, version, version);
+    if (part.have.count === count) this.#hold(tracker, version, version);
     return fresh.length > 0;
   }
 
-  #closeIfEmpty(ledger: ActorLedger, version: number): void {
-    const part = ledger.partial(version);
+  #closeIfEmpty(tracker: ActorVersions, version: number): void {
+    const part = tracker.partial(version);
     if (part === undefined) return;
-    const before = ledger.partialCount;
-    ledger.closePartialIfEmpty(part);
-    this.#partials += ledger.partialCount - before;
+    const before = tracker.partialCount;
+    tracker.closePartialIfEmpty(part);
+    this.#partials += tracker.partialCount - before;
   }
 
-  #toggle(ledger: ActorLedger, hi: number, lo: number): void {
+  #toggle(tracker: ActorVersions, hi: number, lo: number): void {
     this.#total.hi ^= hi;
     this.#total.lo ^= lo;
-    const at = this.bucketOf(ledger, bucketBits) * 2;
+    const at = this.bucketOf(tracker, bucketBits) * 2;
     this.#buckets[at] = (this.#buckets[at] as number) ^ hi;
     this.#buckets[at + 1] = (this.#buckets[at + 1] as number) ^ lo;
   }

@@ -51,7 +51,7 @@ CREATE INDEX IF NOT EXISTS holder_age ON holder (keptUntilMs);`;
 /** For this long, a token that has expired is not mistaken for a wrong one. */
 const expiredKeptMs = 365 * 86_400_000;
 
-export class Ledger {
+export class IssuerRecords {
   readonly #db: Database.Database;
 
   constructor(dbPath: string) {

@@ -2,19 +2,19 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { actorId } from "../../../../core/base/ids.ts";
 import type { ActorHoldings } from "../../../../core/node/store.ts";
-import { maxVersion } from "../../../../core/sync/actor-ledger.ts";
+import { maxVersion } from "../../../../core/sync/actor-versions.ts";
 import { maxActors } from "../../../../core/sync/actor-limit.ts";
-import { Ledger, maxPartials } from "../../../../core/sync/ledger.ts";
+import { VersionTracker, maxPartials } from "../../../../core/sync/version-tracker.ts";
 
 const alice = actorId("a1".repeat(16));
 const bob = actorId("b2".repeat(16));
 
-function hashOf(ledger: Ledger): string {
-  return `${ledger.hash.hi}/${ledger.hash.lo}`;
+function hashOf(tracker: VersionTracker): string {
+  return `${tracker.hash.hi}/${tracker.hash.lo}`;
 }
 
 describe("the books", () => {
-  test("BK01: a ledger opened from holdings reports the same holdings", () => {
+  test("BK01: a version tracker opened from holdings reports the same holdings", () => {
     const holdings: ActorHoldings[] = [
       {
         actor: alice,
@@ -30,41 +30,41 @@ describe("the books", () => {
       },
       { actor: bob, head: 2, gaps: [], partial: [] },
     ];
-    const ledger = new Ledger(holdings);
-    expect(ledger.holdings()).toEqual(holdings);
-    expect(ledger.partialCount).toBe(2);
-    expect(ledger.heldVersions).toBe(15 + 2);
+    const tracker = new VersionTracker(holdings);
+    expect(tracker.holdings()).toEqual(holdings);
+    expect(tracker.partialCount).toBe(2);
+    expect(tracker.heldVersions).toBe(15 + 2);
   });
 
   test("BK01: the held set never shrinks, and adding a version again changes nothing", () => {
-    const ledger = new Ledger([]);
-    expect(ledger.hold(alice, 1, 5)).toBe(5);
-    const hash = hashOf(ledger);
-    expect(ledger.hold(alice, 2, 4)).toBe(0);
-    expect(hashOf(ledger)).toBe(hash);
-    expect(ledger.hold(alice, 4, 8)).toBe(3);
-    expect(ledger.get(alice)?.head).toBe(8);
+    const tracker = new VersionTracker([]);
+    expect(tracker.hold(alice, 1, 5)).toBe(5);
+    const hash = hashOf(tracker);
+    expect(tracker.hold(alice, 2, 4)).toBe(0);
+    expect(hashOf(tracker)).toBe(hash);
+    expect(tracker.hold(alice, 4, 8)).toBe(3);
+    expect(tracker.get(alice)?.head).toBe(8);
   });
 
-  test("BK02: an empty ledger has the empty hash, and each version changes it", () => {
-    const ledger = new Ledger([]);
-    expect(ledger.hash).toEqual({ hi: 0, lo: 0 });
-    const seen = new Set([hashOf(ledger)]);
+  test("BK02: an empty version tracker has the empty hash, and each version changes it", () => {
+    const tracker = new VersionTracker([]);
+    expect(tracker.hash).toEqual({ hi: 0, lo: 0 });
+    const seen = new Set([hashOf(tracker)]);
     for (let v = 1; v <= 50; v++) {
-      ledger.hold(v % 2 === 0 ? alice : bob, v, v);
-      expect(seen.has(hashOf(ledger))).toBe(false);
-      seen.add(hashOf(ledger));
+      tracker.hold(v % 2 === 0 ? alice : bob, v, v);
+      expect(seen.has(hashOf(tracker))).toBe(false);
+      seen.add(hashOf(tracker));
     }
   });
 
   test("BK03: bucket hashes fold into fewer, and in the end into the hash of all", () => {
-    const ledger = new Ledger([]);
+    const tracker = new VersionTracker([]);
     for (let i = 0; i < 100; i++) {
-      ledger.hold(actorId(i.toString(16).padStart(32, "0")), 1, 1 + i);
+      tracker.hold(actorId(i.toString(16).padStart(32, "0")), 1, 1 + i);
     }
-    expect([...ledger.bucketHashes(0)]).toEqual([ledger.hash.hi, ledger.hash.lo]);
-    const fine = ledger.bucketHashes(6);
-    const coarse = ledger.bucketHashes(2);
+    expect([...tracker.bucketHashes(0)]).toEqual([tracker.hash.hi, tracker.hash.lo]);
+    const fine = tracker.bucketHashes(6);
+    const coarse = tracker.bucketHashes(2);
     for (let b = 0; b < 4; b++) {
       let hi = 0;
       for (let i = b; i < 64; i += 4) hi ^= fine[2 * i] as number;
@@ -73,12 +73,15 @@ describe("the books", () => {
   });
 
   test("BK03: only the bucket of an actor changes with it", () => {
-    const ledger = new Ledger([]);
-    ledger.hold(alice, 1, 3);
-    const before = ledger.bucketHashes(6);
-    ledger.hold(bob, 1, 1);
-    const after = ledger.bucketHashes(6);
-    const at = ledger.bucketOf(ledger.open(bob) as NonNullable<ReturnType<Ledger["open"]>>, 6);
+    const tracker = new VersionTracker([]);
+    tracker.hold(alice, 1, 3);
+    const before = tracker.bucketHashes(6);
+    tracker.hold(bob, 1, 1);
+    const after = tracker.bucketHashes(6);
+    const at = tracker.bucketOf(
+      tracker.open(bob) as NonNullable<ReturnType<VersionTracker["open"]>>,
+      6,
+    );
     for (let i = 0; i < 64; i++) {
       expect(after[2 * i] === before[2 * i] && after[2 * i + 1] === before[2 * i + 1]).toBe(
         i !== at,
@@ -87,76 +90,76 @@ describe("the books", () => {
   });
 
   test("BK04: a recent hash is recognised, and an unknown one is not", () => {
-    const ledger = new Ledger([]);
-    const past: { hi: number; lo: number }[] = [{ ...ledger.hash }];
+    const tracker = new VersionTracker([]);
+    const past: { hi: number; lo: number }[] = [{ ...tracker.hash }];
     for (let v = 1; v <= 100; v++) {
-      ledger.hold(alice, v, v);
-      past.push({ ...ledger.hash });
+      tracker.hold(alice, v, v);
+      past.push({ ...tracker.hash });
     }
-    for (const hash of past) expect(ledger.hasHeld(hash)).toBe(true);
-    expect(ledger.hasHeld({ hi: 1, lo: 2 })).toBe(false);
-    const other = new Ledger([]);
+    for (const hash of past) expect(tracker.hasHeld(hash)).toBe(true);
+    expect(tracker.hasHeld({ hi: 1, lo: 2 })).toBe(false);
+    const other = new VersionTracker([]);
     other.hold(alice, 1, 200);
-    expect(ledger.hasHeld(other.hash)).toBe(false);
-    expect(other.hasHeld(ledger.hash)).toBe(false);
+    expect(tracker.hasHeld(other.hash)).toBe(false);
+    expect(other.hasHeld(tracker.hash)).toBe(false);
   });
 
   test("BK05: a chunk is new, known, or contradicts what is known of its version", () => {
-    const ledger = new Ledger([]);
-    expect(ledger.verdict(alice, 1, 0, 1)).toBe("new");
-    ledger.setPending(alice, 1, 0, 1);
-    expect(ledger.verdict(alice, 1, 0, 1)).toBe("known");
-    ledger.hold(alice, 1, 1);
-    expect(ledger.verdict(alice, 1, 0, 1)).toBe("known");
-    ledger.setPending(alice, 2, 1, 3);
-    expect(ledger.verdict(alice, 2, 1, 3)).toBe("known");
-    expect(ledger.verdict(alice, 2, 0, 3)).toBe("new");
-    expect(ledger.verdict(alice, 2, 0, 4)).toBe("conflict");
-    ledger.holdChunk(alice, 2, 1, 3);
-    expect(ledger.verdict(alice, 2, 1, 3)).toBe("known");
+    const tracker = new VersionTracker([]);
+    expect(tracker.verdict(alice, 1, 0, 1)).toBe("new");
+    tracker.setPending(alice, 1, 0, 1);
+    expect(tracker.verdict(alice, 1, 0, 1)).toBe("known");
+    tracker.hold(alice, 1, 1);
+    expect(tracker.verdict(alice, 1, 0, 1)).toBe("known");
+    tracker.setPending(alice, 2, 1, 3);
+    expect(tracker.verdict(alice, 2, 1, 3)).toBe("known");
+    expect(tracker.verdict(alice, 2, 0, 3)).toBe("new");
+    expect(tracker.verdict(alice, 2, 0, 4)).toBe("conflict");
+    tracker.holdChunk(alice, 2, 1, 3);
+    expect(tracker.verdict(alice, 2, 1, 3)).toBe("known");
   });
 
   test("BK06: a mark that is taken back leaves the chunk missing", () => {
-    const ledger = new Ledger([]);
-    ledger.setPending(alice, 3, 0, 1);
-    ledger.setPending(alice, 4, 2, 9);
-    expect(ledger.get(alice)?.wanting(1, 4)).toEqual([
+    const tracker = new VersionTracker([]);
+    tracker.setPending(alice, 3, 0, 1);
+    tracker.setPending(alice, 4, 2, 9);
+    expect(tracker.get(alice)?.wanting(1, 4)).toEqual([
       [1, 2],
       [4, 4],
     ]);
-    ledger.clearPending(alice, 3, 0, 1);
-    ledger.clearPending(alice, 4, 2, 9);
-    expect(ledger.get(alice)?.wanting(1, 4)).toEqual([[1, 4]]);
-    expect(ledger.partialCount).toBe(0);
-    expect(ledger.hash).toEqual({ hi: 0, lo: 0 });
+    tracker.clearPending(alice, 3, 0, 1);
+    tracker.clearPending(alice, 4, 2, 9);
+    expect(tracker.get(alice)?.wanting(1, 4)).toEqual([[1, 4]]);
+    expect(tracker.partialCount).toBe(0);
+    expect(tracker.hash).toEqual({ hi: 0, lo: 0 });
   });
 
   test("BK07: a version absurdly far ahead is one more range", () => {
-    const ledger = new Ledger([]);
-    ledger.hold(alice, maxVersion, maxVersion);
-    ledger.hold(alice, 1, 1);
-    expect(ledger.get(alice)?.wanting(1, maxVersion)).toEqual([[2, maxVersion - 1]]);
-    expect(ledger.holdings()).toEqual([
+    const tracker = new VersionTracker([]);
+    tracker.hold(alice, maxVersion, maxVersion);
+    tracker.hold(alice, 1, 1);
+    expect(tracker.get(alice)?.wanting(1, maxVersion)).toEqual([[2, maxVersion - 1]]);
+    expect(tracker.holdings()).toEqual([
       { actor: alice, head: maxVersion, gaps: [[2, maxVersion - 1]], partial: [] },
     ]);
   });
 
   test("BK08: a version in parts is whole with its last chunk, and its parts leave the hash", () => {
-    const ledger = new Ledger([]);
-    for (const index of [2, 0, 1]) ledger.holdChunk(alice, 1, index, 4);
-    expect(ledger.holdings()).toEqual([
+    const tracker = new VersionTracker([]);
+    for (const index of [2, 0, 1]) tracker.holdChunk(alice, 1, index, 4);
+    expect(tracker.holdings()).toEqual([
       { actor: alice, head: 1, gaps: [], partial: [{ version: 1, count: 4, have: [[0, 2]] }] },
     ]);
-    ledger.holdChunk(alice, 1, 3, 4);
-    const whole = new Ledger([]);
+    tracker.holdChunk(alice, 1, 3, 4);
+    const whole = new VersionTracker([]);
     whole.hold(alice, 1, 1);
-    expect(hashOf(ledger)).toBe(hashOf(whole));
-    expect(ledger.holdings()).toEqual(whole.holdings());
-    expect(ledger.partialCount).toBe(0);
+    expect(hashOf(tracker)).toBe(hashOf(whole));
+    expect(tracker.holdings()).toEqual(whole.holdings());
+    expect(tracker.partialCount).toBe(0);
   });
 
   test("BK08: parts count in the hash, so that two halves of a version are found to differ", () => {
-    const [one, two] = [new Ledger([]), new Ledger([])];
+    const [one, two] = [new VersionTracker([]), new VersionTracker([])];
     one.holdChunk(alice, 1, 0, 2);
     two.holdChunk(alice, 1, 1, 2);
     expect(hashOf(one)).not.toBe(hashOf(two));
@@ -164,32 +167,32 @@ describe("the books", () => {
   });
 
   test("BK09: a version that could not be read is not wanted until it is forgiven", () => {
-    const ledger = new Ledger([]);
-    ledger.hold(alice, 3, 3);
-    ledger.holdChunk(alice, 2, 0, 2);
-    ledger.refuse(alice, 2);
-    expect(ledger.partialCount).toBe(0);
-    expect(ledger.get(alice)?.wanting(1, 3)).toEqual([[1, 1]]);
-    expect(ledger.get(alice)?.lacking(1, 3)).toEqual([[1, 2]]);
-    expect(ledger.forgiveAll()).toBe(true);
-    expect(ledger.get(alice)?.wanting(1, 3)).toEqual([[1, 2]]);
-    expect(ledger.forgiveAll()).toBe(false);
+    const tracker = new VersionTracker([]);
+    tracker.hold(alice, 3, 3);
+    tracker.holdChunk(alice, 2, 0, 2);
+    tracker.refuse(alice, 2);
+    expect(tracker.partialCount).toBe(0);
+    expect(tracker.get(alice)?.wanting(1, 3)).toEqual([[1, 1]]);
+    expect(tracker.get(alice)?.lacking(1, 3)).toEqual([[1, 2]]);
+    expect(tracker.forgiveAll()).toBe(true);
+    expect(tracker.get(alice)?.wanting(1, 3)).toEqual([[1, 2]]);
+    expect(tracker.forgiveAll()).toBe(false);
   });
 
   test("BK12: no more actors and partial versions than their bounds", () => {
-    const ledger = new Ledger([]);
+    const tracker = new VersionTracker([]);
     for (let v = 1; v <= maxPartials; v++) {
-      expect(ledger.setPending(alice, v, 0, 2)).toBe(true);
+      expect(tracker.setPending(alice, v, 0, 2)).toBe(true);
     }
-    expect(ledger.setPending(alice, maxPartials + 1, 0, 2)).toBe(false);
-    expect(ledger.setPending(alice, 1, 1, 2)).toBe(true);
-    expect(ledger.setPending(alice, maxPartials + 2, 0, 1)).toBe(true);
-    for (let i = 1; i < maxActors; i++) ledger.open(actorId(i.toString(16).padStart(32, "0")));
-    expect(ledger.actorCount).toBe(maxActors);
-    expect(ledger.setPending(bob, 1, 0, 1)).toBe(false);
-    expect(ledger.setPending(alice, 1, 1, 2)).toBe(true);
+    expect(tracker.setPending(alice, maxPartials + 1, 0, 2)).toBe(false);
+    expect(tracker.setPending(alice, 1, 1, 2)).toBe(true);
+    expect(tracker.setPending(alice, maxPartials + 2, 0, 1)).toBe(true);
+    for (let i = 1; i < maxActors; i++) tracker.open(actorId(i.toString(16).padStart(32, "0")));
+    expect(tracker.actorCount).toBe(maxActors);
+    expect(tracker.setPending(bob, 1, 0, 1)).toBe(false);
+    expect(tracker.setPending(alice, 1, 1, 2)).toBe(true);
     // What the store already holds is recorded all the same.
-    expect(ledger.hold(bob, 1, 1)).toBe(1);
+    expect(tracker.hold(bob, 1, 1)).toBe(1);
   });
 });
 
@@ -246,7 +249,7 @@ describe("the books against plain sets", () => {
     const hashes = new Map<string, string>();
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-        const ledger = new Ledger([]);
+        const tracker = new VersionTracker([]);
         const counts = new Map<string, number>();
         for (const actor of actors) {
           for (let v = 1; v <= versions; v++) counts.set(`${actor}/${v}`, countOf(v));
@@ -255,24 +258,24 @@ describe("the books against plain sets", () => {
         for (const s of steps) {
           const actor = actors[s.actor] as (typeof actors)[number];
           if (s.type === "hold") {
-            ledger.hold(actor, s.from, s.from + s.length);
+            tracker.hold(actor, s.from, s.from + s.length);
             for (let v = s.from; v <= s.from + s.length; v++) model.hold(actor, v);
           } else {
             const index = s.index % countOf(s.version);
-            ledger.holdChunk(actor, s.version, index, countOf(s.version));
+            tracker.holdChunk(actor, s.version, index, countOf(s.version));
             model.chunk(actor, s.version, index);
           }
         }
-        expect(describeLedger(ledger)).toEqual(describeModel(model));
+        expect(describeTracker(tracker)).toEqual(describeModel(model));
         const text = JSON.stringify(describeModel(model));
-        const hash = hashOf(ledger);
+        const hash = hashOf(tracker);
         expect(hashes.get(text) ?? hash).toBe(hash);
         hashes.set(text, hash);
         // Made anew from what it tells, it is the same.
-        const again = new Ledger(ledger.holdings());
-        expect(again.holdings()).toEqual(ledger.holdings());
+        const again = new VersionTracker(tracker.holdings());
+        expect(again.holdings()).toEqual(tracker.holdings());
         expect(hashOf(again)).toBe(hash);
-        expect([...again.bucketHashes(6)]).toEqual([...ledger.bucketHashes(6)]);
+        expect([...again.bucketHashes(6)]).toEqual([...tracker.bucketHashes(6)]);
       }),
       { numRuns: 400 },
     );
@@ -280,9 +283,9 @@ describe("the books against plain sets", () => {
   });
 });
 
-function describeLedger(ledger: Ledger): string[] {
+function describeTracker(tracker: VersionTracker): string[] {
   const told: string[] = [];
-  for (const { actor, head, gaps, partial } of ledger.holdings()) {
+  for (const { actor, head, gaps, partial } of tracker.holdings()) {
     for (let v = 1; v <= head; v++) {
       const part = partial.find(({ version }) => version === v);
       if (part !== undefined) told.push(`${actor}/${v} ${JSON.stringify(expand(part.have))}`);

@@ -36,14 +36,14 @@ export type Verdict = "new" | "known" | "conflict";
 const empty: readonly Interval[] = [];
 const noPartials: readonly PartialVersion[] = [];
 
-export class ActorLedger {
+export class ActorVersions {
   readonly actor: ActorId;
   /** A hash of the actor's id. It seeds the hash of its versions and selects its bucket. */
   readonly seed: Readonly<Lanes>;
   /** The hash of the versions held whole. */
   readonly hash: Lanes = { hi: 0, lo: 0 };
   readonly held = new IntervalSet();
-  /** The ledger's `heldVersions` when `held` last grew. */
+  /** The version tracker's `heldVersions` when `held` last grew. */
   lastHeldAt = 0;
   #partials: Map<number, PartialVersion> | null = null;
   // Most actors have nothing in flight most of the time, and there may be a thousand actors on each of a thousand nodes
