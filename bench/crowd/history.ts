@@ -26,7 +26,7 @@ export class History {
   readonly writes: Write[] = [];
   readonly #byActor = new Map<ActorId, Chunk[]>();
   readonly #beganMs = Date.now();
-  #stamps = 0;
+  #timestamps = 0;
 
   constructor(hosts: readonly Host[], writes: number) {
     this.registrations = hosts.map((host, i) => this.#sign(host, registrationOf(host, i)));
@@ -54,8 +54,8 @@ export class History {
     assert(payload !== undefined && rest.length === 0, "a version fits one chunk");
     const versions = this.#byActor.get(actor) ?? [];
     this.#byActor.set(actor, versions);
-    const stamp = this.#stamps++;
-    const hlc = { ms: this.#beganMs + Math.floor(stamp / 1000), counter: stamp % 1000 };
+    const timestamp = this.#timestamps++;
+    const hlc = { ms: this.#beganMs + Math.floor(timestamp / 1000), counter: timestamp % 1000 };
     const unsigned = { actor, version: versions.length + 1, index: 0, count: 1, hlc, payload };
     const chunk = { ...unsigned, seal: signer.seal(unsigned) };
     versions.push(chunk);

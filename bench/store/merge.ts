@@ -101,11 +101,11 @@ type ChangeRow = unknown[];
 
 export function measureExtensionMerge(directory: string, rows: number, library: string): Measures {
   const source = openExtension(`${directory}/source.db`, integerTable, library);
-  const stamp = stamper(source);
+  const timestamp = stamper(source);
   const insert = source.prepare("INSERT INTO t VALUES (?, ?, ?, ?, ?)");
   for (let from = 1; from <= rows; from += rowsPerVersion) {
     source.transaction(() => {
-      stamp();
+      timestamp();
       for (let i = from; i < from + rowsPerVersion; i++) insert.run(rowOf(i));
     })();
   }
@@ -130,7 +130,7 @@ export function measureExtensionMerge(directory: string, rows: number, library: 
   const order = shuffled(rows);
   for (let from = 0; from < rows; from += rowsPerVersion * columns) {
     source.transaction(() => {
-      stamp();
+      timestamp();
       for (const i of order.slice(from, from + rowsPerVersion * columns))
         update.run(i + 1_000_000, i);
     })();

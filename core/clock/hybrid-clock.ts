@@ -2,22 +2,22 @@
  * The hybrid logical clock of one actor (Kulkarni et al., OPODIS 2014, algorithm 1), with a guard against wall clocks
  * that are far off. It lives in the store, is saved in the transaction that used it, and never reads a clock by itself.
  *
- * Stamps fall into two disjoint classes. Normal ones have counters below `farCounter` and follow the wall clock. A
- * transaction that overwrites a cell from the far future needs a stamp above that cell's, but must not drag the clock
- * along. It gets a far stamp, with a counter from `farCounter` up; these have their own high-water mark. So when real
- * time reaches a far stamp's millisecond, no normal stamp collides with it.
+ * Timestamps fall into two disjoint classes. Normal ones have counters below `farCounter` and follow the wall clock. A
+ * transaction that overwrites a cell from the far future needs a timestamp above that cell's, but must not drag the clock
+ * along. It gets a far timestamp, with a counter from `farCounter` up; these have their own high-water mark. So when real
+ * time reaches a far timestamp's millisecond, no normal timestamp collides with it.
  *
- * When the wall clock is set back by much, this clock follows it, and the stamps that it has made are then far ones like
- * any other. Time will pass their milliseconds again, and an actor and a stamp must still identify one transaction. So the
+ * When the wall clock is set back by much, this clock follows it, and the timestamps that it has made are then far ones like
+ * any other. Time will pass their milliseconds again, and an actor and a timestamp must still identify one transaction. So the
  * normal counters are divided into ranges, and the clock moves to the next range whenever it is set back.
  */
 import { assert } from "../base/assert.ts";
 import { compareHlc, earliestMs, type Hlc } from "./hlc.ts";
 
-/** A remote stamp further ahead of the local wall clock than this is from the far future. */
+/** A remote timestamp further ahead of the local wall clock than this is from the far future. */
 export const defaultDriftMs = 10_000;
 
-/** The lowest counter of stamps that overwrite far-future cells. */
+/** The lowest counter of timestamps that overwrite far-future cells. */
 export const farCounter = 0x8000;
 /** The first range of normal counters ends here. The others follow it, up to `farCounter`. */
 const firstRangeSize = 0x4000;
@@ -33,7 +33,7 @@ export interface ClockState {
   /** See `HybridClock.last`. The counter also tells which range is in use. */
   readonly ms: number;
   readonly counter: number;
-  /** The latest stamp made above a far-future cell; 0 and 0 before the first. */
+  /** The latest timestamp made above a far-future cell; 0 and 0 before the first. */
   readonly farMs: number;
   readonly farCounter: number;
 }
@@ -50,10 +50,10 @@ export class HybridClock {
     this.#driftMs = driftMs;
     this.#last = { ms: state.ms, counter: state.counter };
     this.#far = { ms: state.farMs, counter: state.farCounter };
-    assert(isStamp(this.#last) && isStamp(this.#far), "a saved clock holds stamps");
+    assert(isTimestamp(this.#last) && isTimestamp(this.#far), "a saved clock holds timestamps");
   }
 
-  /** No normal stamp made, and no near stamp seen, since the clock was last set back is later than this. */
+  /** No normal timestamp made, and no near timestamp seen, since the clock was last set back is later than this. */
   get last(): Hlc {
     return this.#last;
   }
@@ -71,7 +71,7 @@ export class HybridClock {
    * Sets the clock back if it is far ahead of the wall clock, which must have been corrected. A wall clock that shows a
    * time before any write has lost its setting instead.
    *
-   * @returns whether it did. Stored stamps may be later than the clock from then on.
+   * @returns whether it did. Stored timestamps may be later than the clock from then on.
    */
   followWallClock(wallMs: number): boolean {
     const wall = wholeMs(wallMs);
@@ -81,11 +81,11 @@ export class HybridClock {
   }
 
   /**
-   * The stamp for a local transaction: later than `last`, and later than `overwrittenMax`, the latest stamp of the cells
+   * The timestamp for a local transaction: later than `last`, and later than `overwrittenMax`, the latest timestamp of the cells
    * and rows that it overwrites. It calls `followWallClock` first.
    *
    * @param wallMs the wall clock, milliseconds since 1970.
-   * @returns null if no stamp is left above `overwrittenMax`, which only a forged stamp can cause. The clock is then
+   * @returns null if no timestamp is left above `overwrittenMax`, which only a forged timestamp can cause. The clock is then
    * unchanged and the transaction cannot commit.
    */
   tick(wallMs: number, overwrittenMax: Hlc | null): Hlc | null {
@@ -97,48 +97,50 @@ export class HybridClock {
       if (overwrittenMax.ms > wall + this.#driftMs) return this.#tickAboveFar(overwrittenMax);
       floor = overwrittenMax;
     }
-    const stamp =
+    const timestamp =
       wall > floor.ms
         ? { ms: wall, counter: range.start }
         : firstIn(range, floor.ms, floor.counter + 1);
-    if (stamp.ms > maxMs) return null;
-    assert(compareHlc(stamp, this.#last) > 0, "a stamp is later than the clock");
-    assert(stamp.counter < farCounter, "a normal stamp has a normal counter");
-    this.#last = stamp;
-    return stamp;
+    if (timestamp.ms > maxMs) return null;
+    assert(compareHlc(timestamp, this.#last) > 0, "a timestamp is later than the clock");
+    assert(timestamp.counter < farCounter, "a normal timestamp has a normal counter");
+    this.#last = timestamp;
+    return timestamp;
   }
 
   /**
-   * Records a merged stamp of another actor. Near stamps advance the clock, far ones never do.
-   * @param isOwn the stamp comes from this node's former actor, and must not be issued again
+   * Records a merged timestamp of another actor. Near timestamps advance the clock, far ones never do.
+   * @param isOwn the timestamp comes from this node's former actor, and must not be issued again
    */
-  observe(wallMs: number, stamp: Hlc, isOwn = false): "near" | "far" {
-    assert(isStamp(stamp), "an observed stamp fits 48 and 16 bits");
-    if (stamp.ms > wholeMs(wallMs) + this.#driftMs) {
-      if (isOwn && compareHlc(stamp, this.#far) > 0) this.#far = stamp;
+  observe(wallMs: number, timestamp: Hlc, isOwn = false): "near" | "far" {
+    assert(isTimestamp(timestamp), "an observed timestamp fits 48 and 16 bits");
+    if (timestamp.ms > wholeMs(wallMs) + this.#driftMs) {
+      if (isOwn && compareHlc(timestamp, this.#far) > 0) this.#far = timestamp;
       return "far";
     }
-    if (compareHlc(stamp, this.#last) > 0) this.#advanceTo(stamp);
+    if (compareHlc(timestamp, this.#last) > 0) this.#advanceTo(timestamp);
     return "near";
   }
 
-  #advanceTo(stamp: Hlc): void {
+  #advanceTo(timestamp: Hlc): void {
     const range = rangeOf(this.#last);
-    const isInRange = stamp.counter >= range.start && stamp.counter < range.end;
-    this.#last = isInRange ? stamp : firstIn(range, Math.min(stamp.ms, maxMs - 1), stamp.counter);
+    const isInRange = timestamp.counter >= range.start && timestamp.counter < range.end;
+    this.#last = isInRange
+      ? timestamp
+      : firstIn(range, Math.min(timestamp.ms, maxMs - 1), timestamp.counter);
   }
 
   #tickAboveFar(overwritten: Hlc): Hlc | null {
     const floor = compareHlc(overwritten, this.#far) > 0 ? overwritten : this.#far;
-    const stamp = nextFar(floor);
-    if (stamp.ms > maxMs) return null;
+    const timestamp = nextFar(floor);
+    if (timestamp.ms > maxMs) return null;
     assert(
-      compareHlc(stamp, overwritten) > 0,
-      "a new stamp is later than the stamp that it overwrites",
+      compareHlc(timestamp, overwritten) > 0,
+      "a new timestamp is later than the timestamp that it overwrites",
     );
-    assert(stamp.counter >= farCounter, "a stamp above a far cell has a far counter");
-    this.#far = stamp;
-    return stamp;
+    assert(timestamp.counter >= farCounter, "a timestamp above a far cell has a far counter");
+    this.#far = timestamp;
+    return timestamp;
   }
 }
 
@@ -157,27 +159,27 @@ function rangeOf({ counter }: Hlc): CounterRange {
   return { start, end: start + rangeSize };
 }
 
-/** The first stamp with a counter in the range that is not before `ms` and `counter`. */
+/** The first timestamp with a counter in the range that is not before `ms` and `counter`. */
 function firstIn({ start, end }: CounterRange, ms: number, counter: number): Hlc {
   return counter < end ? { ms, counter: Math.max(counter, start) } : { ms: ms + 1, counter: start };
 }
 
-/** The first far stamp above `stamp`, which may itself be of either class. */
-function nextFar(stamp: Hlc): Hlc {
-  const counter = Math.max(stamp.counter + 1, farCounter);
+/** The first far timestamp above `timestamp`, which may itself be of either class. */
+function nextFar(timestamp: Hlc): Hlc {
+  const counter = Math.max(timestamp.counter + 1, farCounter);
   return counter <= maxCounter
-    ? { ms: stamp.ms, counter }
-    : { ms: stamp.ms + 1, counter: farCounter };
+    ? { ms: timestamp.ms, counter }
+    : { ms: timestamp.ms + 1, counter: farCounter };
 }
 
-/** Whole milliseconds, clamped to a stamp's 48 bits: a time before 1970 counts as 1970. */
+/** Whole milliseconds, clamped to a timestamp's 48 bits: a time before 1970 counts as 1970. */
 function wholeMs(wallMs: number): number {
   assert(!Number.isNaN(wallMs), "the wall clock is a number");
   return Math.min(Math.max(0, Math.floor(wallMs)), maxMs);
 }
 
-function isStamp(stamp: Hlc): boolean {
-  return isWhole(stamp.ms, maxMs) && isWhole(stamp.counter, maxCounter);
+function isTimestamp(timestamp: Hlc): boolean {
+  return isWhole(timestamp.ms, maxMs) && isWhole(timestamp.counter, maxCounter);
 }
 
 function isWhole(n: number, max: number): boolean {

@@ -1,6 +1,6 @@
 /**
  * How a column's affinity converts a value (sqlite.org/datatype3.html, sections 3 and 4.2), exactly as SQLite does. A
- * value is normalised before it is stamped, compared or sent, so that it has the same form on every node.
+ * value is normalised before it is timestamped, compared or sent, so that it has the same form on every node.
  */
 import { upperCase } from "../sql/sql-tokens.ts";
 import { unreachable } from "../base/assert.ts";

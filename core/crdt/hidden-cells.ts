@@ -3,7 +3,7 @@
  * these hidden cells with the value that the row shows (CR41).
  */
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
-import { overwriteCounter } from "./copy-stamp.ts";
+import { overwriteCounter } from "./copy-timestamp.ts";
 import { sameState } from "./custom-policy.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
 import { type Row, siblingsOf } from "./row.ts";
@@ -17,8 +17,8 @@ export interface Overwrite {
   readonly row: Row;
   readonly column: number;
   readonly generations: readonly Row[];
-  /** Null if any stamp might beat a client's write. */
-  readonly stamp: Hlc | null;
+  /** Null if any timestamp might beat a client's write. */
+  readonly timestamp: Hlc | null;
 }
 
 /** A counter is left alone: the bases and totals of all generations may count. */
@@ -42,22 +42,26 @@ export function overwritesOf(
     const earlier = generations
       .flatMap(hiddenIn)
       .filter((origin) => compareOrigins(origin, shown) < 0);
-    const stamps = earlier.map(({ hlc }) => hlc);
+    const timestamps = earlier.map(({ hlc }) => hlc);
     // Where values decide, the new one shows wherever it is applied. So a canary table must hold it back with the shown write.
     if (schema.policy !== "lww" || schema.customPolicy !== undefined)
-      stamps.push({ ms: shown.hlc.ms - 1, counter: 0 });
-    const stamp = stampBetween(stamps.sort(compareHlc).at(-1) ?? shown.hlc, shown.hlc, wallMs);
-    return { rules, row, column, generations, stamp };
+      timestamps.push({ ms: shown.hlc.ms - 1, counter: 0 });
+    const timestamp = timestampBetween(
+      timestamps.sort(compareHlc).at(-1) ?? shown.hlc,
+      shown.hlc,
+      wallMs,
+    );
+    return { rules, row, column, generations, timestamp };
   });
 }
 
-/** A stamp that is not above the shown one beats only writes that are hidden anyway. */
-function stampBetween(hidden: Hlc, shown: Hlc, wallMs: number): Hlc | null {
+/** A timestamp that is not above the shown one beats only writes that are hidden anyway. */
+function timestampBetween(hidden: Hlc, shown: Hlc, wallMs: number): Hlc | null {
   const next =
     hidden.counter < overwriteCounter
       ? { ms: hidden.ms, counter: hidden.counter + 1 }
       : { ms: hidden.ms + 1, counter: 0 };
   if (next.ms < shown.ms) return { ms: next.ms, counter: overwriteCounter };
-  // Nothing lies between equal stamps. Clients can still get the next one until its time has passed.
+  // Nothing lies between equal timestamps. Clients can still get the next one until its time has passed.
   return compareHlc(next, shown) <= 0 || next.ms < wallMs ? next : null;
 }

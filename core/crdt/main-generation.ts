@@ -18,7 +18,7 @@ export function mainGenerationOf(generations: readonly Row[]): Row | undefined {
 }
 
 /**
- * Stands for the generation's insert, whose stamp is not stored once all its cells are overwritten. Null for a generation without a
+ * Stands for the generation's insert, whose timestamp is not stored once all its cells are overwritten. Null for a generation without a
  * name, which is older than any other.
  */
 export function oldestWriteOf(generation: Row): Origin | null {

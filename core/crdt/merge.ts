@@ -125,7 +125,7 @@ export function discardSentinel(row: Row): void {
   row.sentinel = null;
 }
 
-/** Merges a change without cells. At equal causal length, the larger (stamp, actor) wins. */
+/** Merges a change without cells. At equal causal length, the larger (timestamp, actor) wins. */
 export function mergeSentinel(row: Row, origin: Origin, sum: StateSum): boolean {
   if (row.sentinel !== null && compareOrigins(origin, row.sentinel) <= 0) return false;
   setSentinel(row, origin, sum);

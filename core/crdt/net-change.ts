@@ -46,7 +46,7 @@ export interface NetChange {
   readonly changes: readonly PreparedChange[];
   /** The same in wire form, where a change has two parts if it both sets a counter and adds to it. */
   readonly sent: readonly RowChange[];
-  /** The latest stamp that the change overwrites; the transaction's stamp must be later. */
+  /** The latest timestamp that the change overwrites; the transaction's timestamp must be later. */
   readonly overwrites: Hlc | null;
 }
 
@@ -72,7 +72,7 @@ export function netChange(
       ...resetsOf(rules, others, main, after),
       { generation: nameOfGeneration(main), cells },
     ];
-    return change(rules, after, writes, latestStamp(before, cells.columns));
+    return change(rules, after, writes, latestTimestamp(before, cells.columns));
   }
   if (!after.alive && main === undefined) return null;
   const born = after.alive ? newGeneration(before, named) : null;
@@ -85,9 +85,9 @@ export function netChange(
     const cells = rules.hasCounters ? countedCells(rules, after) : allCells(rules, after);
     writes.push({ generation: born, cells });
   }
-  // A tombstone must not raise the stamp of a named generation, or a purge would change which write is later.
+  // A tombstone must not raise the timestamp of a named generation, or a purge would change which write is later.
   const overwrites = before !== undefined && (before.alive || named === null);
-  return change(rules, after, writes, overwrites ? latestStamp(before, null) : null);
+  return change(rules, after, writes, overwrites ? latestTimestamp(before, null) : null);
 }
 
 function newGeneration(before: Row | undefined, named: VersionName | null): Generation {
@@ -300,10 +300,10 @@ function addIncrement(
 }
 
 /**
- * The latest stamp of the given columns, or of the whole row if `columns` is null: an insert or a delete overwrites
+ * The latest timestamp of the given columns, or of the whole row if `columns` is null: an insert or a delete overwrites
  * everything.
  */
-function latestStamp(row: Row, columns: readonly number[] | null): Hlc | null {
+function latestTimestamp(row: Row, columns: readonly number[] | null): Hlc | null {
   if (columns === null) {
     let latest = later(null, row.sentinel);
     for (let i = 0; i < row.origins.length; i++) latest = laterOfCell(latest, row, i);

@@ -33,7 +33,7 @@ export class Origin {
   readonly hlc: Hlc;
   /** The version number; 0 if the state came by repair and its version is not stored here. */
   readonly version: number;
-  /** The hash of (stamp, actor), for the state hash. */
+  /** The hash of (timestamp, actor), for the state hash. */
   readonly seedA: number;
   readonly seedB: number;
   /** Reference count: the cells, tombstones and key-only rows whose current state this version wrote. */
@@ -71,7 +71,7 @@ export class Origin {
   }
 }
 
-/** The order that decides last-writer-wins: stamp, then actor. Total, since no actor uses a stamp twice. */
+/** The order that decides last-writer-wins: timestamp, then actor. Total, since no actor uses a timestamp twice. */
 export function compareOrigins(a: Origin, b: Origin): number {
   if (a === b) return 0;
   if (a.hlc.ms !== b.hlc.ms) return a.hlc.ms - b.hlc.ms;

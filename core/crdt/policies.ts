@@ -7,9 +7,9 @@ import { compareValues } from "./value-order.ts";
 
 /**
  * True when the incoming write replaces the held one. Equal writes do not win, so that a duplicate changes nothing.
- * - `lww`: the larger (stamp, actor).
+ * - `lww`: the larger (timestamp, actor).
  * - `max`, `min`: the larger or smaller value; NULL, which is no value yet, loses to any; among equal values the larger
- *   (stamp, actor), so that metadata agree as well.
+ *   (timestamp, actor), so that metadata agree as well.
  * - `counter`: the base value merges like `lww`; increments are kept separately, see `Counter`.
  */
 export function wins(

@@ -8,7 +8,7 @@ import {
   decodeSlots,
   encodeSlots,
   type SlotState,
-  type Stamp,
+  type Timestamp,
 } from "../wire/row-state.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { normalise } from "./affinity.ts";
@@ -44,8 +44,8 @@ import { compareValues } from "./value-order.ts";
 import { compareIds } from "../base/ids.ts";
 import { PolicyError, joinValues } from "./custom-policy.ts";
 
-/** Returns this store's origin for a stamp. */
-export type OriginOf = (stamp: Stamp) => Origin;
+/** Returns this store's origin for a timestamp. */
+export type OriginOf = (timestamp: Timestamp) => Origin;
 
 /** @param slots the slots to export, at least one */
 export function exportRow(rules: TableRules, row: Row, slots = slotsOf(row)): RowState {
@@ -59,7 +59,7 @@ export function exportRow(rules: TableRules, row: Row, slots = slotsOf(row)): Ro
 }
 
 /**
- * The row's slots with only the pieces of some versions, and without the tombstones that no longer count. Each stamp is the
+ * The row's slots with only the pieces of some versions, and without the tombstones that no longer count. Each timestamp is the
  * piece's origin.
  */
 export function slotsWrittenBy(
@@ -91,8 +91,8 @@ function exportSlot(
     if (origin === null && tallies.length === 0) continue;
     cells.push({
       column: idOf(rules.dataColumns[i] as TableRules["dataColumns"][number]),
-      base: origin === null ? null : { value: counterBase(row, i), stamp: origin },
-      totals: tallies.map((tally) => ({ stamp: tally.origin, total: tally.total })),
+      base: origin === null ? null : { value: counterBase(row, i), timestamp: origin },
+      totals: tallies.map((tally) => ({ timestamp: tally.origin, total: tally.total })),
     });
   }
   const sentinel = taken(row.sentinel);
@@ -192,8 +192,8 @@ function mergeCellState(
   let changed = false;
   if (rules.joined.includes(i)) {
     try {
-      for (const { stamp, total } of totals)
-        if (mergeCell(rules, row, i, normalise(total, affinity), originOf(stamp), sum))
+      for (const { timestamp, total } of totals)
+        if (mergeCell(rules, row, i, normalise(total, affinity), originOf(timestamp), sum))
           changed = true;
     } catch (error) {
       // The cell still differs afterwards, which the next comparison of digests reports.
@@ -204,13 +204,13 @@ function mergeCellState(
   if (base !== null) {
     const stored = normalise(base.value, affinity);
     const value = policy === "counter" ? countOf(stored) : stored;
-    const origin = originOf(base.stamp);
+    const origin = originOf(base.timestamp);
     changed =
       mergeCell(rules, row, i, value, origin, sum) ||
       settleContradiction(rules, row, i, value, origin, sum);
   }
-  for (const { stamp, total } of totals) {
-    const origin = originOf(stamp);
+  for (const { timestamp, total } of totals) {
+    const origin = originOf(timestamp);
     if (mergeTotal(rules, row, i, total, origin, sum)) changed = true;
     else if (settleTotals(rules, row, i, total, origin, sum)) changed = true;
   }

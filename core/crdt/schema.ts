@@ -3,7 +3,7 @@ import type { Value } from "./value.ts";
 /** SQLite's column affinities (sqlite.org/datatype3.html, section 3.1). */
 export type Affinity = "text" | "numeric" | "integer" | "real" | "blob";
 
-/** How concurrent writes of one cell are resolved; `lww`: the larger (stamp, actor). */
+/** How concurrent writes of one cell are resolved; `lww`: the larger (timestamp, actor). */
 export type MergePolicy = "lww" | "max" | "min" | "counter";
 
 export interface ColumnSchema {

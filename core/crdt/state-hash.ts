@@ -1,7 +1,7 @@
 /**
  * The 64-bit digest of replicated state: the sum (two lanes, each modulo 2^32) of one hash for each live row and one
- * for each of its stamped cells. A sum can be updated incrementally and does not depend on order. It covers table, key
- * and causal length, and each cell's column name, value, stamp and actor: stores with equal digests hold equal data and
+ * for each of its timestamped cells. A sum can be updated incrementally and does not depend on order. It covers table, key
+ * and causal length, and each cell's column name, value, timestamp and actor: stores with equal digests hold equal data and
  * would merge alike. It does not resist deliberate collisions.
  */
 import { assert } from "../base/assert.ts";

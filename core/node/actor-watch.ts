@@ -52,7 +52,7 @@ export class ActorWatch {
   #actor: ActorId;
   /** Addresses at which nodes with this actor and a lower epoch were seen: earlier starts of this node, or of a copy. */
   readonly #sharers = new Set<Address>();
-  /** No version since the start has an earlier stamp. */
+  /** No version since the start has an earlier timestamp. */
   #beganWallMs = 0;
   #askedMs = 0;
   #asking = false;
@@ -156,7 +156,7 @@ export class ActorWatch {
 
   /** To be called after each event. */
   settle(now: Now, out: Effect[]): void {
-    // Stamps follow a clock that is set back, and the store may have read it a little earlier.
+    // Timestamps follow a clock that is set back, and the store may have read it a little earlier.
     if (now.wallMs < this.#beganWallMs) this.#beganWallMs = now.wallMs - defaultDriftMs;
     if (this.#fresh !== null && !this.#replacing) this.#answer(this.#fresh, out);
   }

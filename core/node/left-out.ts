@@ -4,7 +4,7 @@ import { counterValue } from "../crdt/policies.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import { integerValue, type Value } from "../crdt/value.ts";
 import type { CellWrite, Generation, RowChange } from "../wire/changes.ts";
-import type { CellState, SlotState, Stamp } from "../wire/row-state.ts";
+import type { CellState, SlotState, Timestamp } from "../wire/row-state.ts";
 import type { UnseenVersion } from "../rejoin/unseen-versions.ts";
 
 export type LeftOutReason =
@@ -35,22 +35,22 @@ export interface LeftOut {
   /** The row as the node had it, without the key. Null if the node did not have the row. */
   readonly row: NamedValues | null;
   readonly reason: LeftOutReason;
-  /** The stamp of the latest write. */
+  /** The timestamp of the latest write. */
   writtenMs: number;
   /** Absent if the entry cannot be applied to the table that it was written to. */
   readonly source?: LeftOutSource;
 }
 
-/** Identifies the writes of an entry, on whichever node it is listed. Stamps are in the form of `formatHlc`. */
+/** Identifies the writes of an entry, on whichever node it is listed. Timestamps are in the form of `formatHlc`. */
 export interface LeftOutSource {
   /** The table's id. */
   readonly table: string;
   /** The id of each column that the entry names. */
   readonly columns: (readonly [name: string, id: string])[];
-  /** The stamp of the latest write. */
+  /** The timestamp of the latest write. */
   stamp: string;
-  /** By column id, the stamp of its latest write, if that may be earlier than `stamp`. */
-  readonly cells: (readonly [id: string, stamp: string])[];
+  /** By column id, the timestamp of its latest write, if that may be earlier than `stamp`. */
+  readonly cells: (readonly [id: string, timestamp: string])[];
   readonly increments: Increments[];
   /** Only for writes to a dropped table or column, which an undo may restore: the last of each actor to each column. */
   versions?: WrittenBy[];
@@ -70,7 +70,7 @@ export interface Increments {
   readonly actor: string;
   /** The row's generation, to which the actor's running total belongs. */
   readonly life: string;
-  /** The stamp of the last increment that the cluster had: "" if it had none, null if this is one increment by itself. */
+  /** The timestamp of the last increment that the cluster had: "" if it had none, null if this is one increment by itself. */
   readonly after: string | null;
   readonly upTo: string;
   readonly amount: string;
@@ -97,7 +97,7 @@ export interface RowSides {
 }
 
 /** The version of a write. Its number is 0 or absent if it is unknown. */
-type Writer = Stamp & { readonly version?: number };
+type Writer = Timestamp & { readonly version?: number };
 
 /** Increments of a dropped counter have an entry of their own, so that those of the row's other counters can be applied. */
 function entryName(action: LeftOut["action"], reason: LeftOutReason, rowName: string): string {
@@ -114,7 +114,7 @@ export class LeftOutList {
   }
 
   /**
-   * Records a write that was left out. Call in stamp order.
+   * Records a write that was left out. Call in timestamp order.
    * @param change only the part of the write that is left out
    */
   add(
@@ -161,7 +161,7 @@ export class LeftOutList {
       const isSum = totals.length > 0 && columnOf(column)?.customPolicy === undefined;
       return isSum ? counterValue({ base: value, tallies: totals }) : value;
     };
-    const stamp = formatHlc(hlc);
+    const timestamp = formatHlc(hlc);
     let entry = this.#entries.get(name);
     if (entry === undefined) {
       const [table] = tables;
@@ -182,7 +182,7 @@ export class LeftOutList {
             ...(table?.keyColumns ?? []).flatMap((at) => table?.columns[at] ?? []).map(idOf),
             ...(ours?.cells ?? []).map(({ column }) => column),
           ].map((id) => [nameOf(id), id]),
-          stamp,
+          stamp: timestamp,
           cells: [],
           increments: [],
         },
@@ -191,7 +191,7 @@ export class LeftOutList {
     }
     entry.writtenMs = hlc.ms;
     const source = entry.source as LeftOutSource;
-    source.stamp = stamp;
+    source.stamp = timestamp;
     if (reason === schemaChanged) {
       const versions = (source.versions ??= []);
       for (const id of ["", ...change.cells.map(({ column }) => column)]) {
@@ -209,7 +209,7 @@ export class LeftOutList {
         const tally = `${name} ${cell.column} ${actor}`;
         const held =
           theirs?.causalLength === change.causalLength ? cellOf(theirs, cell) : undefined;
-        const counted = held?.totals.find((one) => one.stamp.actor === actor);
+        const counted = held?.totals.find((one) => one.timestamp.actor === actor);
         const known = BigInt((counted?.total ?? 0) as number | bigint);
         const total = BigInt(cell.total as number | bigint);
         const added = total - (this.#totals.get(tally) ?? known);
@@ -217,8 +217,8 @@ export class LeftOutList {
           column: cell.column,
           actor,
           life: generationOf(change),
-          after: counted === undefined ? "" : formatHlc(counted.stamp.hlc),
-          upTo: stamp,
+          after: counted === undefined ? "" : formatHlc(counted.timestamp.hlc),
+          upTo: timestamp,
           amount: String(total - known),
           total: String(total),
         };
@@ -231,7 +231,7 @@ export class LeftOutList {
         entry.values.set(column, integerValue(sum + added));
         continue;
       }
-      put(source.cells, [cell.column, stamp], ([id]) => id === cell.column);
+      put(source.cells, [cell.column, timestamp], ([id]) => id === cell.column);
       // Report the cell's last value on the node, which may come from another write.
       const last = ours?.causalLength === change.causalLength ? cellOf(ours, cell) : undefined;
       const sent = "add" in cell ? cell.total : cell.value;

@@ -12,7 +12,7 @@ import type { Store } from "./store.ts";
 
 /**
  * Runs the request of a `store` effect. Hand the answer back in a `stored` event.
- * @param wallMs the local wall clock, for the drift bound of remote stamps.
+ * @param wallMs the local wall clock, for the drift bound of remote timestamps.
  */
 export function runStore(store: Store, wallMs: number, request: StoreRequest): StoreResponse {
   const { region } = request;

@@ -150,7 +150,7 @@ export interface ReceiveOutcome {
   /** The actors whose versions have left the stage. */
   readonly unstaged?: readonly Unstaged[];
   /**
-   * How many stamps were ahead of the wall clock by more than the drift bound. They were merged, but did not advance
+   * How many timestamps were ahead of the wall clock by more than the drift bound. They were merged, but did not advance
    * the clock.
    */
   readonly farFuture: number;
@@ -223,7 +223,7 @@ export interface RowState {
   readonly key: Uint8Array;
   /** Odd if the row is alive. Of a row with several generations, that of the main one. */
   readonly causalLength: number;
-  /** Encoded cells with values and stamps (`core/wire/row-state.ts`). */
+  /** Encoded cells with values and timestamps (`core/wire/row-state.ts`). */
   readonly cells: Uint8Array;
 }
 
@@ -327,7 +327,7 @@ export interface Store {
   asCopyOf(source: Store, work: () => void): void;
   /**
    * Copies from the rows of `source` what it cannot serve as versions: the writes of stripped versions, and those that came
-   * by repair. Each keeps its actor, stamp and number.
+   * by repair. Each keeps its actor, timestamp and number.
    * @returns what this store's schema lacks for some of them, which were skipped
    */
   copyStripped(source: Store, wallMs: number, group: "regional"): readonly string[];

@@ -1,7 +1,7 @@
 /**
  * When two nodes have written as one actor, the other members may hold either node's transaction under a given version
  * number, and never ask for the other one. So a node that has taken a fresh actor writes its versions again under the
- * new one. They keep their stamps, so they overwrite nothing that was written since.
+ * new one. They keep their timestamps, so they overwrite nothing that was written since.
  *
  * Increments of counters are left out: they are in the totals of the shared actor, and would count twice.
  */
@@ -16,7 +16,7 @@ const windowVersions = 256;
 const maxBytes = 32 * 1024 * 1024;
 
 /**
- * @param sinceMs only versions stamped at or after this time
+ * @param sinceMs only versions timestamped at or after this time
  * @param seal signs a chunk, where versions are signed
  * @returns the new versions, as if they had been committed now
  */

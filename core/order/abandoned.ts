@@ -1,7 +1,7 @@
 /** Describes the writes of a version that can never be applied, for the list of writes that were left out (OR06). */
 import { formatHlc } from "../clock/hlc.ts";
 import { idOf } from "../crdt/schema.ts";
-import { isCopyStamp } from "../crdt/copy-stamp.ts";
+import { isCopyTimestamp } from "../crdt/copy-timestamp.ts";
 import { countOf } from "../crdt/policies.ts";
 import { encodeKeyText } from "../crdt/key.ts";
 import type { TableRules } from "../crdt/table-rules.ts";
@@ -24,7 +24,7 @@ export const abandonedReason = "earlier write lost";
 /** The entries follow from the chunk and the schema alone, so all nodes list the same. */
 export function abandonedWrites(tables: TableView, chunk: Chunk, wallMs: number): LeftOut[] {
   // No client wrote a copy.
-  if (isCopyStamp(chunk.hlc, wallMs)) return [];
+  if (isCopyTimestamp(chunk.hlc, wallMs)) return [];
   const schemaRows = new LeftOutList();
   const writes = withoutReplaced(changesOf(chunk)).flatMap((change) => {
     if (change.table !== schemaTable) {
@@ -80,7 +80,7 @@ function sourceOf(
   change: RowChange,
   { actor, hlc }: Chunk,
 ): LeftOutSource {
-  const stamp = formatHlc(hlc);
+  const timestamp = formatHlc(hlc);
   const columns = rules === undefined ? [] : [...rules.keyColumns, ...rules.dataColumns];
   const increments = change.cells.flatMap((cell) => {
     if (!("add" in cell)) return [];
@@ -90,7 +90,7 @@ function sourceOf(
       actor,
       life: generationOf(change),
       after: null,
-      upTo: stamp,
+      upTo: timestamp,
       amount,
       total,
     };
@@ -98,7 +98,7 @@ function sourceOf(
   return {
     table: change.table,
     columns: columns.map((column) => [column.name, idOf(column)]),
-    stamp,
+    stamp: timestamp,
     cells: [],
     increments,
   };

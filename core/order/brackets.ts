@@ -5,11 +5,11 @@
 import type { Chunk } from "../node/store.ts";
 import { emptyPayload } from "../wire/changes.ts";
 import type { ActorId } from "../base/ids.ts";
-import { copyStamp } from "../crdt/copy-stamp.ts";
+import { copyTimestamp } from "../crdt/copy-timestamp.ts";
 
-/** Its stamp is that of a copy, so it moves no clock. The counter comes from the far end, which a clock does not reach. */
+/** Its timestamp is that of a copy, so it moves no clock. The counter comes from the far end, which a clock does not reach. */
 export function bracket(actor: ActorId, version: number, wallMs: number): Chunk {
-  const hlc = copyStamp({ ms: Math.floor(wallMs), counter: 0xffff - (version % 0x8000) });
+  const hlc = copyTimestamp({ ms: Math.floor(wallMs), counter: 0xffff - (version % 0x8000) });
   return { actor, version, index: 0, count: 1, hlc, payload: emptyPayload };
 }
 

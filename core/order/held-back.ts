@@ -78,12 +78,12 @@ export class HeldBack {
 }
 
 /** The version that an update must stay behind if its row is missing, since it may be the row's insert. */
-function obstacleTo(table: HeldTable, update: RowChange, stamp: Hlc): Obstacle | undefined {
+function obstacleTo(table: HeldTable, update: RowChange, timestamp: Hlc): Obstacle | undefined {
   const insert = birthOf(update);
   const first = insert === null ? undefined : table.firstOf.get(insert.actor);
   if (insert !== null && first !== undefined && first.head.version <= insert.version) return first;
-  // Unless a clock is wrong, an insert has an earlier stamp than the updates of its row.
-  return compareHlc(table.oldest.head.hlc, stamp) < 0 ? table.oldest : undefined;
+  // Unless a clock is wrong, an insert has an earlier timestamp than the updates of its row.
+  return compareHlc(table.oldest.head.hlc, timestamp) < 0 ? table.oldest : undefined;
 }
 
 /** What the order needs to know of a version. */

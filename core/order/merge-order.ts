@@ -18,8 +18,8 @@ interface Actor<Item> {
 }
 
 /**
- * Interleaves the actors' versions, or their chunks. They go by stamp, which is all that is known of a generation without a name.
- * A wrong clock makes stamps mislead, so the inserts that an item names are brought forward, with their actors' earlier items.
+ * Interleaves the actors' versions, or their chunks. They go by timestamp, which is all that is known of a generation without a name.
+ * A wrong clock makes timestamps mislead, so the inserts that an item names are brought forward, with their actors' earlier items.
  * @param streams one for each actor, in the order of its versions
  * @param insertsOf the versions that began the named generations which an item updates
  */

@@ -1,6 +1,6 @@
 /**
  * Since when a node has held the versions of one version tracker that are not erased yet. It times them in batches, on its own
- * monotonic clock: a version's stamp is only as good as its actor's clock.
+ * monotonic clock: a version's timestamp is only as good as its actor's clock.
  */
 import type { VersionRange } from "../node/store.ts";
 import type { VersionTracker } from "../sync/version-tracker.ts";

@@ -13,15 +13,15 @@ import { schemaTable } from "../schema/schema-rows.ts";
 /** The `kind` of these rows. Their `name` is NULL, so that no release takes them for a part of the schema. */
 export const appliedKind = "applied";
 
-/** A write, or an actor's increments up to a stamp and a running total. */
+/** A write, or an actor's increments up to a timestamp and a running total. */
 type Mark = readonly [name: string, upTo: string, total: string];
 
 /** The record of one entry. It holds no key and no value, since it is kept for ever. */
 export interface Applied {
   readonly marks: readonly Mark[];
-  /** The stamp of the entry's latest write. */
+  /** The timestamp of the entry's latest write. */
   readonly written: string;
-  /** The stamp of the version that applied it, if there was one and it is known. */
+  /** The timestamp of the version that applied it, if there was one and it is known. */
   readonly as?: string | undefined;
 }
 
@@ -63,9 +63,9 @@ export class AppliedWrites {
     if (as !== undefined) this.#writtenOf.set(as, written);
   }
 
-  /** When a value with this stamp was first written. An applied write must not count as later than those that followed it. */
-  firstWritten(stamp: string): string {
-    return this.#writtenOf.get(stamp) ?? stamp;
+  /** When a value with this timestamp was first written. An applied write must not count as later than those that followed it. */
+  firstWritten(timestamp: string): string {
+    return this.#writtenOf.get(timestamp) ?? timestamp;
   }
 
   /** @returns null if the cluster has all of the entry */
@@ -75,10 +75,10 @@ export class AppliedWrites {
     const columns: string[] = [];
     const amounts = new Map<string, bigint>();
     const isNew = (column: string): boolean => {
-      const stamp = stampOf(source, column);
-      const name = nameOf(entry, column, stamp);
+      const timestamp = timestampOf(source, column);
+      const name = nameOf(entry, column, timestamp);
       if (this.#marks.has(name)) return false;
-      marks.push([name, stamp, "0"]);
+      marks.push([name, timestamp, "0"]);
       return true;
     };
     if (action === "add") {
@@ -98,8 +98,8 @@ export class AppliedWrites {
   }
 }
 
-export function stampOf({ cells, stamp }: LeftOutSource, column: string): string {
-  return cells.find(([id]) => id === column)?.[1] ?? stamp;
+export function timestampOf({ cells, stamp: timestamp }: LeftOutSource, column: string): string {
+  return cells.find(([id]) => id === column)?.[1] ?? timestamp;
 }
 
 /** The part of the increments that follows all these points in the actor's running total. Null if none does. */

@@ -39,7 +39,7 @@ export class FreshVersions {
     this.#store([this.#seal(bracket(this.#actor, this.written.length + 1, this.#wallMs))]);
   }
 
-  /** @param hlc its stamp, or the one after the last if that is later */
+  /** @param hlc its timestamp, or the one after the last if that is later */
   write(hlc: Hlc, changes: readonly RowChange[]): void {
     this.writePayloads(hlc, encodeChunks(changes, targetChunkBytes));
   }

@@ -3,7 +3,7 @@
  * (CT24). That is safe because they name their generations: each member drops by itself the updates of generations that it has purged.
  * If the node has purged as well, it writes the deletes that it no longer has tombstones for.
  */
-import { isCopyStamp } from "../crdt/copy-stamp.ts";
+import { isCopyTimestamp } from "../crdt/copy-timestamp.ts";
 import { birthOf } from "../crdt/generation.ts";
 import { idOf } from "../crdt/schema.ts";
 import { recreatesTables } from "../schema/schema-history.ts";
@@ -114,7 +114,7 @@ function listDropped({ into, wallMs, versions, rows }: Unseen, list: LeftOutList
   const columns = new Map(
     into.tables.map((table) => [idOf(table), new Set(table.columns.map(idOf))]),
   );
-  for (const version of versions.filter(({ hlc }) => !isCopyStamp(hlc, wallMs))) {
+  for (const version of versions.filter(({ hlc }) => !isCopyTimestamp(hlc, wallMs))) {
     for (const change of version.rows.filter(({ table }) => table !== schemaTable)) {
       const known = columns.get(change.table);
       // An insert has a cell even for a column that it has left empty.

@@ -8,9 +8,9 @@ import { idOf } from "../crdt/schema.ts";
 import type { Store } from "../node/store.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange } from "../wire/changes.ts";
-import { type SlotState, stampsOf } from "../wire/row-state.ts";
+import { type SlotState, timestampsOf } from "../wire/row-state.ts";
 import { generationsIn } from "./purged-generations.ts";
-import { allRows, readSlot, servedBy, stampName } from "./unseen-versions.ts";
+import { allRows, readSlot, servedBy, timestampName } from "./unseen-versions.ts";
 
 /** Only writes of an earlier release that have not reached the other side leave a doubt. */
 export type Answer = "yes" | "no" | "in doubt";
@@ -25,7 +25,7 @@ export class UnnamedGenerations {
   readonly #hasHadAny: boolean;
   /** The answer if it is the same for all generations. */
   readonly #answer: Answer | null;
-  #unseenStamps: ReadonlySet<string> | null = null;
+  #unseenTimestamps: ReadonlySet<string> | null = null;
   #sharesNamedGeneration: boolean | null = null;
 
   /**
@@ -47,21 +47,22 @@ export class UnnamedGenerations {
   hasHad(table: string, generation: SlotState | null): Answer {
     if (!this.#tables.has(table)) return "no";
     if (this.#answer !== null) return this.#answer;
-    const unseen = (this.#unseenStamps ??= stampsIn(this.#owner, this.#unseen));
+    const unseen = (this.#unseenTimestamps ??= timestampsIn(this.#owner, this.#unseen));
     const isSeen =
-      generation !== null && stampsOf(generation).some((stamp) => !unseen.has(stampName(stamp)));
+      generation !== null &&
+      timestampsOf(generation).some((timestamp) => !unseen.has(timestampName(timestamp)));
     if (isSeen) return "yes";
     return this.#hasHadAny ? "in doubt" : "no";
   }
 
   /**
-   * Whether `owner` may have purged a row and inserted this one in its place, after the other store wrote with this stamp.
+   * Whether `owner` may have purged a row and inserted this one in its place, after the other store wrote with this timestamp.
    * Both rows would have the same causal length. Nodes stopped such inserts when they began to name generations.
    */
-  mayBeNewer(table: string, generation: SlotState, stamp: Hlc): boolean {
+  mayBeNewer(table: string, generation: SlotState, timestamp: Hlc): boolean {
     if (generation.causalLength % 2 === 0 || this.hasHad(table, generation) !== "in doubt")
       return false;
-    if (stampsOf(generation).some(({ hlc }) => compareHlc(hlc, stamp) <= 0)) return false;
+    if (timestampsOf(generation).some(({ hlc }) => compareHlc(hlc, timestamp) <= 0)) return false;
     this.#sharesNamedGeneration ??= generationsIn(this.#owner).some((one) => {
       const birth = birthOf(one);
       return birth !== null && this.#shared.has(birth.actor, birth.version);
@@ -88,12 +89,13 @@ export class UnnamedGenerations {
   }
 }
 
-/** The stamps of these versions, and those whose version is unknown. */
-function stampsIn(store: Store, versions: VersionSet): Set<string> {
-  const stamps = new Set<string>();
+/** The timestamps of these versions, and those whose version is unknown. */
+function timestampsIn(store: Store, versions: VersionSet): Set<string> {
+  const timestamps = new Set<string>();
   for (const { chunks } of servedBy(store, versions.ranges()))
-    for (const chunk of chunks) stamps.add(stampName(chunk));
+    for (const chunk of chunks) timestamps.add(timestampName(chunk));
   for (const one of store.strippedVersions())
-    if (one.version === 0 || versions.has(one.actor, one.version)) stamps.add(stampName(one));
-  return stamps;
+    if (one.version === 0 || versions.has(one.actor, one.version))
+      timestamps.add(timestampName(one));
+  return timestamps;
 }

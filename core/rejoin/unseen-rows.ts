@@ -7,7 +7,7 @@ import { encodeKeyText } from "../crdt/key.ts";
 import { birthOf } from "../crdt/generation.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { RowChange, VersionName } from "../wire/changes.ts";
-import { type SlotState, stampsOf } from "../wire/row-state.ts";
+import { type SlotState, timestampsOf } from "../wire/row-state.ts";
 import type { LeftOutReason, RowSides } from "../node/left-out.ts";
 import { KnownVersions } from "../sync/receipts.ts";
 import type { Store } from "../node/store.ts";
@@ -55,7 +55,7 @@ export class UnseenRows {
   readonly #sides: Sides;
   readonly #theirs: KnownVersions;
   readonly #waiting: VersionSet;
-  /** The unseen writes of each slot, in stamp order. */
+  /** The unseen writes of each slot, in timestamp order. */
   readonly #writes = new Map<string, Write[]>();
   readonly #judged = new Map<string, UnseenRow>();
 
@@ -79,7 +79,8 @@ export class UnseenRows {
     const [now, before] = [tableOf(this.#into, change.table), tableOf(this.#from, change.table)];
     const [stored, theirs] = [readSlot(this.#from, change), readSlot(this.#into, change)];
     const { revoked } = this.#sides;
-    const isTainted = stored !== null && stampsOf(stored).some(({ actor }) => revoked.has(actor));
+    const isTainted =
+      stored !== null && timestampsOf(stored).some(({ actor }) => revoked.has(actor));
     const ours = isTainted ? null : stored;
     const all = this.#writes.get(name) ?? [];
     // A purged delete is left to `findPurgedGenerations`, since its causal length might end a row inserted since.

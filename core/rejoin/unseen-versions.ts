@@ -7,7 +7,7 @@ import { schemaTable } from "../schema/schema-rows.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { decodeChanges, type RowChange } from "../wire/changes.ts";
-import { decodeSlots, type SlotState, type Stamp, stampsOf } from "../wire/row-state.ts";
+import { decodeSlots, type SlotState, type Timestamp, timestampsOf } from "../wire/row-state.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { changesIn } from "./slot-changes.ts";
 import { allStable } from "../node/purge-state.ts";
@@ -18,7 +18,7 @@ const windowVersions = 256;
 const windowBytes = 1024 * 1024;
 const schemaKey = ["text", "text", "text"] as const;
 
-export interface UnseenVersion extends Stamp {
+export interface UnseenVersion extends Timestamp {
   /** The version number; 0 if it is unknown. The snapshot's side may then have had the version after all. */
   readonly version: number;
   readonly rows: RowChange[];
@@ -26,11 +26,11 @@ export interface UnseenVersion extends Stamp {
   readonly isAbridged: boolean;
 }
 
-export function stampName({ actor, hlc }: Stamp): string {
+export function timestampName({ actor, hlc }: Timestamp): string {
   return actor + formatHlc(hlc);
 }
 
-/** The versions that rows still refer to, in stamp order. */
+/** The versions that rows still refer to, in timestamp order. */
 export function readUnseen(
   from: Store,
   into: Store,
@@ -62,18 +62,23 @@ export function* servedBy(store: Store, ranges: readonly VersionRange[]): Genera
   }
 }
 
-/** The numbers of the versions of which only the stamp is left, by `stampName`; 0 where that is gone too. */
+/** The numbers of the versions of which only the timestamp is left, by `timestampName`; 0 where that is gone too. */
 export function strippedIn(store: Store): Map<string, number> {
-  return new Map(Array.from(store.strippedVersions(), (one) => [stampName(one), one.version]));
+  return new Map(Array.from(store.strippedVersions(), (one) => [timestampName(one), one.version]));
 }
 
 function entryOf(
   versions: Map<string, UnseenVersion>,
-  stamp: Stamp,
+  timestamp: Timestamp,
   version: number,
   isAbridged: boolean,
 ): UnseenVersion {
-  return getOrAdd(versions, stampName(stamp), () => ({ ...stamp, version, rows: [], isAbridged }));
+  return getOrAdd(versions, timestampName(timestamp), () => ({
+    ...timestamp,
+    version,
+    rows: [],
+    isAbridged,
+  }));
 }
 
 /**
@@ -90,23 +95,23 @@ function addFromRows(
   if (numbers.size === 0) return;
   const actors = new Set(stripped.ranges().map(({ actor }) => actor));
   const latest = new Map<ActorId, Hlc>();
-  const isLater = ({ actor, hlc }: Stamp): boolean => {
+  const isLater = ({ actor, hlc }: Timestamp): boolean => {
     const known = latest.get(actor);
     return actors.has(actor) && (known === undefined || compareHlc(hlc, known) > 0);
   };
   for (const { slots } of allRows(into)) {
-    for (const stamp of slots.flatMap(stampsOf))
-      if (isLater(stamp)) latest.set(stamp.actor, stamp.hlc);
+    for (const timestamp of slots.flatMap(timestampsOf))
+      if (isLater(timestamp)) latest.set(timestamp.actor, timestamp.hlc);
   }
   const served = new Set(versions.keys());
   for (const row of allRows(from)) {
     const schema = tableOf(from, row.table);
-    for (const [stamp, change] of row.slots.flatMap((slot) => changesIn(row, slot, schema))) {
-      const version = numbers.get(stampName(stamp));
+    for (const [timestamp, change] of row.slots.flatMap((slot) => changesIn(row, slot, schema))) {
+      const version = numbers.get(timestampName(timestamp));
       if (version === undefined) continue;
-      const isUnseen = version === 0 ? isLater(stamp) : stripped.has(stamp.actor, version);
-      if (isUnseen && !served.has(stampName(stamp)))
-        entryOf(versions, stamp, version, true).rows.push(change);
+      const isUnseen = version === 0 ? isLater(timestamp) : stripped.has(timestamp.actor, version);
+      if (isUnseen && !served.has(timestampName(timestamp)))
+        entryOf(versions, timestamp, version, true).rows.push(change);
     }
   }
 }

@@ -42,7 +42,7 @@ export interface Unseen extends Sides {
   readonly isRegional: boolean;
   /** The versions that the snapshot neither holds nor has a receipt for. */
   readonly missing: VersionSet;
-  /** Those of them that rows still refer to, in stamp order. */
+  /** Those of them that rows still refer to, in timestamp order. */
   readonly versions: readonly UnseenVersion[];
   /** The deletes of the snapshot's generations without a name that the store has purged, and of those that it may have. */
   readonly purgedUnnamed: readonly RowChange[];

@@ -1,10 +1,10 @@
 /**
  * Carries over the versions of a rebuilt node that cannot be taken as they are (`rejoin.ts`). Their changes are written again
- * as versions of the node's fresh actor, with their old stamps, and only as far as CT06 allows. The rest is listed
+ * as versions of the node's fresh actor, with their old timestamps, and only as far as CT06 allows. The rest is listed
  * (`left-out.ts`).
  */
 import type { Hlc } from "../clock/hlc.ts";
-import { isCopyStamp } from "../crdt/copy-stamp.ts";
+import { isCopyTimestamp } from "../crdt/copy-timestamp.ts";
 import { recreatesTables } from "../schema/schema-history.ts";
 import { schemaTable } from "../schema/schema-rows.ts";
 import { idOf } from "../crdt/schema.ts";
@@ -23,7 +23,7 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
   const { from, into, wallMs, versions, rows, fresh } = unseen;
   const sorting = new Sorting(into, rows);
   const rebuildAt = versions.findIndex((version) => version.rows.some(recreatesTables));
-  // After its clock was set back, an actor's later versions have earlier stamps (HL10).
+  // After its clock was set back, an actor's later versions have earlier timestamps (HL10).
   const rebuilds = versions.filter((one) => one.version > 0 && one.rows.some(recreatesTables));
   const followsRebuild = ({ actor, version }: UnseenVersion): boolean =>
     rebuilds.some((rebuild) => rebuild.actor === actor && rebuild.version < version);
@@ -41,7 +41,7 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
   };
   for (const [at, one] of versions.entries()) {
     const { hlc, version } = one;
-    const isCopy = isCopyStamp(hlc, wallMs);
+    const isCopy = isCopyTimestamp(hlc, wallMs);
     const isOfRebuild = rebuildAt >= 0 && (at >= rebuildAt || isCopy || followsRebuild(one));
     const { kept, isWhole } = sorting.sort(one, isCopy, isOfRebuild);
     if (kept.length === 0) {
@@ -101,7 +101,7 @@ class Sorting {
   }
 
   /**
-   * @param isCopy it has a copy stamp: no client wrote its rows, so they are not listed
+   * @param isCopy it has a copy timestamp: no client wrote its rows, so they are not listed
    * @param isOfRebuild it is part of, or comes after, a new key or merge policy. That is left out, since its copies
    *   would bring deleted rows back.
    */
@@ -114,7 +114,7 @@ class Sorting {
     const kept = version.rows.flatMap((change) => {
       // Rows of the cluster's schema are never deleted.
       if (change.table === schemaTable) {
-        // Schema rows with a copy stamp record the node's schema files. Earlier changes build on them, so they are
+        // Schema rows with a copy timestamp record the node's schema files. Earlier changes build on them, so they are
         // kept.
         if (isCopy || !isOfRebuild) return change;
         this.leftOut.addSchema(version, change);

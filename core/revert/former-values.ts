@@ -22,7 +22,7 @@ export function formerValue(
   completeFromMs: number,
 ): Value {
   const last = cell.findLastIndex((write) => !writes.isVoid(write));
-  const isComplete = (cell[last]?.stamp.ms ?? 0) >= completeFromMs;
+  const isComplete = (cell[last]?.timestamp.ms ?? 0) >= completeFromMs;
   for (let at = cell.length - 1; at > last; at--) {
     const { before, after, revert } = cell[at] as RowWrite;
     const isRestored = revert !== undefined && after[column] !== undefined;

@@ -19,7 +19,7 @@ import {
   sum,
   touches,
 } from "./former-values.ts";
-import { names, type RowWrite, type RowWrites, stampAfter } from "./row-writes.ts";
+import { names, type RowWrite, type RowWrites, timestampAfter } from "./row-writes.ts";
 
 export interface RestoredCell {
   readonly column: number;
@@ -27,7 +27,7 @@ export interface RestoredCell {
   readonly value: Value;
   /** What is written for that: for a counter its base, otherwise the value. */
   readonly written: Value;
-  readonly stamp: Hlc;
+  readonly timestamp: Hlc;
 }
 
 /** An increment that its actor is to take back, or to add again. */
@@ -53,8 +53,8 @@ export interface RowPlan {
   readonly ends: readonly Row[];
   /** The values with which a deleted row returns. */
   readonly insert: readonly Value[] | null;
-  /** The stamp for those two. */
-  readonly stamp: Hlc;
+  /** The timestamp for those two. */
+  readonly timestamp: Hlc;
   readonly cells: readonly RestoredCell[];
   readonly increments: readonly Increment[];
   readonly kept: readonly Kept[];
@@ -128,9 +128,9 @@ class RowPlanner {
     );
     const insert = this.#row.alive ? null : this.#deletedRow(existence);
     if (this.#row.alive && ends.length === 0) this.#livingRow(existence);
-    const stamp = stampAfter(this.#writes.all.map((write) => write.stamp));
+    const timestamp = timestampAfter(this.#writes.all.map((write) => write.timestamp));
     const [cells, increments, kept] = [this.#cells, this.#increments, this.#kept];
-    return { ends, insert, stamp, cells, increments, kept };
+    return { ends, insert, timestamp, cells, increments, kept };
   }
 
   #insertOf(generation: Row): RowWrite | undefined {
@@ -154,7 +154,7 @@ class RowPlanner {
       return false;
     if (exists && (!writes.isAsked(insert) || generationsOf(this.#row).every(isVoidGeneration)))
       return false;
-    return !originsOf(generation).some((origin) => writes.isLater(origin, insert.stamp));
+    return !originsOf(generation).some((origin) => writes.isLater(origin, insert.timestamp));
   }
 
   /** @returns the values with which it returns, if it does */
@@ -162,13 +162,15 @@ class RowPlanner {
     const writes = this.#writes;
     const last = since.findLast(({ kind }) => kind !== "update");
     const [first] = this.#asked as [RowWrite];
-    const later = slotsOf(this.#row).find(({ sentinel }) => writes.isLater(sentinel, first.stamp));
+    const later = slotsOf(this.#row).find(({ sentinel }) =>
+      writes.isLater(sentinel, first.timestamp),
+    );
     const isAsked = this.#asked.some(({ kind }) => kind !== "update");
     if (
       !exists ||
       !isAsked ||
       last?.kind !== "delete" ||
-      writes.isLater(later?.sentinel, last.stamp)
+      writes.isLater(later?.sentinel, last.timestamp)
     ) {
       // A row that a void write has inserted, or that is to be deleted again, is as it should be.
       const isWanted = writes.isVoid(first) ? first.kind === "insert" : first.kind === "delete";
@@ -202,7 +204,7 @@ class RowPlanner {
       writes.isVoid(birth) &&
       this.#asked.some(({ kind }) => kind !== "update")
     ) {
-      const by = originsOf(this.#row).find((origin) => writes.isLater(origin, birth.stamp));
+      const by = originsOf(this.#row).find((origin) => writes.isLater(origin, birth.timestamp));
       this.#keep(null, "changed", by ?? counted.find((write) => !writes.isVoid(write)));
     }
     this.#rules.dataColumns.forEach((schema, column) => {
@@ -222,10 +224,10 @@ class RowPlanner {
     if (!isLastWriterWins(schema)) {
       if (asked === undefined || !writes.isVoid(asked)) return;
       if (valuesEqual(formerJoin(writes, cell, column, schema), shown)) return;
-      const isChanged = schema.customPolicy === undefined && writes.isLater(held, asked.stamp);
+      const isChanged = schema.customPolicy === undefined && writes.isLater(held, asked.timestamp);
       return isChanged ? this.#keep(column, "changed", held) : this.#keep(column, "policy", null);
     }
-    const isOverwritten = writes.isLater(held, last.stamp);
+    const isOverwritten = writes.isLater(held, last.timestamp);
     const counting = cell.findLast((write) => !writes.isVoid(write));
     const isFollowed =
       asked !== undefined && counting !== undefined && cell.indexOf(counting) > cell.indexOf(asked);
@@ -234,7 +236,12 @@ class RowPlanner {
     if (isOverwritten || !writes.isVoid(last)) return;
     const value = formerValue(writes, cell, column, this.#completeFromMs);
     if (valuesEqual(value, shown)) return;
-    this.#cells.push({ column, value, written: value, stamp: stampAfter([last.stamp, held?.hlc]) });
+    this.#cells.push({
+      column,
+      value,
+      written: value,
+      timestamp: timestampAfter([last.timestamp, held?.hlc]),
+    });
   }
 
   /** @param counted the writes after `birth` */
@@ -246,7 +253,7 @@ class RowPlanner {
       (one) => birth !== undefined && this.#insertOf(one) === birth,
     );
     // An upsert that inserts has added to the counter (CR28), and its row stays.
-    if (birth && generation && writes.isAsked(birth) && !writes.isLater(held, birth.stamp))
+    if (birth && generation && writes.isAsked(birth) && !writes.isLater(held, birth.timestamp))
       this.#increment(
         birth,
         column,
@@ -257,12 +264,12 @@ class RowPlanner {
     );
     const lost = countLost(counted, column);
     if (last === undefined || last.kind === "delete" || lost === 0n) return;
-    if (writes.isLater(held, last.stamp)) return this.#keep(column, "reset", held);
+    if (writes.isLater(held, last.timestamp)) return this.#keep(column, "reset", held);
     this.#cells.push({
       column,
       value: sum(row.values[column] as Value, lost),
       written: sum(counterBase(row, column), lost),
-      stamp: stampAfter([last.stamp, held?.hlc]),
+      timestamp: timestampAfter([last.timestamp, held?.hlc]),
     });
   }
 
@@ -282,8 +289,10 @@ class RowPlanner {
         write.resets?.[column] !== undefined && !writes.isVoid(write) && !writes.isAsked(write),
     );
     const standing = asked.filter((write) => {
-      const { stamp } = lastOf(write);
-      return !writes.isLater(held, stamp) && (!reset || compareHlc(stamp, reset.stamp) > 0);
+      const { timestamp } = lastOf(write);
+      return (
+        !writes.isLater(held, timestamp) && (!reset || compareHlc(timestamp, reset.timestamp) > 0)
+      );
     });
     if (standing.length < asked.length) this.#keep(column, "reset", reset ?? held);
     for (const write of standing)

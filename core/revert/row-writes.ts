@@ -21,7 +21,7 @@ export interface Reset {
 export interface RowWrite {
   readonly actor: ActorId;
   readonly version: number;
-  readonly stamp: Hlc;
+  readonly timestamp: Hlc;
   readonly kind: "insert" | "update" | "delete" | "replace";
   /** By data column; undefined where the transaction found no value, or left the column alone. */
   readonly before: readonly (Value | undefined)[];
@@ -35,13 +35,13 @@ export interface RowWrite {
 }
 
 export interface EarlierRevert extends Reversal {
-  /** When it ran. Its stamp does not tell. */
+  /** When it ran. Its timestamp does not tell. */
   readonly atMs: number;
   /** Whether it changed counters by increments. Otherwise it changed their bases. */
   readonly adds: boolean;
 }
 
-type Stamped = Pick<RowWrite, "actor" | "stamp">;
+type Timestamped = Pick<RowWrite, "actor" | "timestamp">;
 
 export class RowWrites {
   /** In the order in which the merge ranks them. */
@@ -51,7 +51,7 @@ export class RowWrites {
   readonly #asked: Reversal;
   readonly #void = new Set<RowWrite>();
   readonly #takenBack = new Set<RowWrite>();
-  readonly #ownStamps = new Set<string>();
+  readonly #ownTimestamps = new Set<string>();
 
   constructor(recorded: readonly RowWrite[], asked: Reversal) {
     const writes = withoutLoneReverts(recorded);
@@ -67,7 +67,7 @@ export class RowWrites {
       const isVoid = arePast ? isTakenBack && last === asked : isTakenBack || !!write.revert;
       if (isTakenBack) this.#takenBack.add(write);
       if (isVoid) this.#void.add(write);
-      if (isVoid || last === asked) this.#ownStamps.add(stampText(write));
+      if (isVoid || last === asked) this.#ownTimestamps.add(timestampText(write));
     }
   }
 
@@ -89,10 +89,10 @@ export class RowWrites {
     return names(this.#asked, write);
   }
 
-  /** Whether a piece of the stored row is from a write after `stamp` that the revert has to respect. */
-  isLater(origin: { actor: ActorId; hlc: Hlc } | null | undefined, stamp: Hlc): boolean {
-    if (!origin || compareHlc(origin.hlc, stamp) <= 0) return false;
-    return !this.#ownStamps.has(stampText({ actor: origin.actor, stamp: origin.hlc }));
+  /** Whether a piece of the stored row is from a write after `timestamp` that the revert has to respect. */
+  isLater(origin: { actor: ActorId; hlc: Hlc } | null | undefined, timestamp: Hlc): boolean {
+    if (!origin || compareHlc(origin.hlc, timestamp) <= 0) return false;
+    return !this.#ownTimestamps.has(timestampText({ actor: origin.actor, timestamp: origin.hlc }));
   }
 }
 
@@ -110,7 +110,7 @@ function precedes(write: RowWrite, others: readonly RowWrite[]): boolean {
   const revert = write.revert as EarlierRevert;
   return others.every(
     (other) =>
-      revert.atMs <= other.stamp.ms && compareWrites(write, other) < 0 && !names(revert, other),
+      revert.atMs <= other.timestamp.ms && compareWrites(write, other) < 0 && !names(revert, other),
   );
 }
 
@@ -118,20 +118,21 @@ export function names({ undone, redone }: Reversal, { actor, version }: RowWrite
   return undone.has(actor, version) || redone.has(actor, version);
 }
 
-/** A cell that came by repair has no version number, so origins are recognized by their stamps. */
-function stampText({ actor, stamp }: Stamped): string {
-  return `${actor} ${stamp.ms} ${stamp.counter}`;
+/** A cell that came by repair has no version number, so origins are recognized by their timestamps. */
+function timestampText({ actor, timestamp }: Timestamped): string {
+  return `${actor} ${timestamp.ms} ${timestamp.counter}`;
 }
 
 function compareWrites(a: RowWrite, b: RowWrite): number {
   const byActor = Number(a.actor > b.actor) - Number(a.actor < b.actor);
-  return compareHlc(a.stamp, b.stamp) || byActor || a.version - b.version;
+  return compareHlc(a.timestamp, b.timestamp) || byActor || a.version - b.version;
 }
 
-/** The first stamp after all of these. A value with it replaces theirs, and loses to whatever was written later (UN02). */
-export function stampAfter(stamps: readonly (Hlc | undefined)[]): Hlc {
+/** The first timestamp after all of these. A value with it replaces theirs, and loses to whatever was written later (UN02). */
+export function timestampAfter(timestamps: readonly (Hlc | undefined)[]): Hlc {
   let last: Hlc = { ms: 0, counter: 0 };
-  for (const stamp of stamps) if (stamp && compareHlc(stamp, last) > 0) last = stamp;
+  for (const timestamp of timestamps)
+    if (timestamp && compareHlc(timestamp, last) > 0) last = timestamp;
   const { ms, counter } = last;
   return counter < 0xffff ? { ms, counter: counter + 1 } : { ms: ms + 1, counter: 0 };
 }

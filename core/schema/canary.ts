@@ -13,7 +13,7 @@ export interface Canary {
   readonly table: string;
   /** Names of the nodes that apply this table's versions at once. */
   readonly first: readonly string[];
-  /** Versions up to this stamp (`formatHlc`) are released: all nodes apply them. */
+  /** Versions up to this timestamp (`formatHlc`) are released: all nodes apply them. */
   readonly upTo: string;
   /** Seconds from the commit until the other nodes apply a version. Null: they wait for an operator to release it. */
   readonly after: number | null;
@@ -25,7 +25,7 @@ export const canaryKind = "canary";
 /**
  * The operation that makes `table` a canary table, or an ordinary table again if `order` is null.
  * @param running the existing canaries
- * @param upTo the last stamp that this node knows
+ * @param upTo the last timestamp that this node knows
  */
 export function orderFor(
   table: string,
@@ -70,23 +70,23 @@ export function heldBy(node: string, canaries: readonly Canary[]): HeldTables {
 }
 
 /**
- * A stamp further ahead than this comes from a wrong clock. Its version is not held back, or it would wait until then.
+ * A timestamp further ahead than this comes from a wrong clock. Its version is not held back, or it would wait until then.
  */
 const farAheadMs = 30_000;
 
 /**
- * Whether a version with this stamp that writes `table` is held back.
+ * Whether a version with this timestamp that writes `table` is held back.
  * @param nowMs the wall clock; 0 if it is not known yet
  */
-export function isHeld(held: HeldTables, table: string, stamp: Hlc, nowMs: number): boolean {
+export function isHeld(held: HeldTables, table: string, timestamp: Hlc, nowMs: number): boolean {
   const canary = held.get(table);
   if (canary === undefined) return false;
-  const isReleased = formatHlc(stamp) <= canary.upTo;
+  const isReleased = formatHlc(timestamp) <= canary.upTo;
   if (nowMs === 0) return !isReleased;
   // A release that is dated in the future would let every write through until then.
   const limit = formatHlc({ ms: Math.floor(nowMs) + farAheadMs, counter: 0 });
   if (isReleased && canary.upTo <= limit) return false;
-  const aheadMs = stamp.ms - nowMs;
+  const aheadMs = timestamp.ms - nowMs;
   return aheadMs <= farAheadMs && (canary.after === null || aheadMs > -canary.after * 1000);
 }
 

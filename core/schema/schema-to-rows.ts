@@ -68,7 +68,7 @@ export function rowsToWrite(
 
 /**
  * The missing rows for objects that this node created from its own files. They record existing state, not a requested
- * change, so they get a copy stamp: a concurrent change on another node wins against them.
+ * change, so they get a copy timestamp: a concurrent change on another node wins against them.
  */
 export function rowsToRecord(
   allRows: readonly SchemaRow[],

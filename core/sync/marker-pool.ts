@@ -8,7 +8,7 @@
  * group, which then waits for every listed version that this node lacks. Closed groups may wait for each other's
  * markers (each peer had overwritten what the other served whole). So the releasable groups are a greatest fixed point:
  * start with all, and repeatedly remove those that wait for a version that is neither held nor a marker of a remaining
- * group. This is sound because each cell of a marker is beaten by a larger stamp in its peer's holdings. Stamps cannot
+ * group. This is sound because each cell of a marker is beaten by a larger timestamp in its peer's holdings. Timestamps cannot
  * rise for ever along markers, so every such chain ends in a version held with its content.
  *
  * A staged version counts like a held one here, and is applied together with the markers: the peer's holdings are a whole

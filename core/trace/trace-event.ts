@@ -118,7 +118,7 @@ export type TraceEvent =
       readonly k: "commit";
       readonly actor: string;
       readonly version: number;
-      /** The hybrid logical clock stamp, as 16 hex digits. */
+      /** The hybrid logical clock timestamp, as 16 hex digits. */
       readonly hlc: string;
       readonly changes: readonly TraceChange[];
       readonly census?: TraceCensus;

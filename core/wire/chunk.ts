@@ -1,4 +1,4 @@
-/** A chunk on the wire: its actor, version, index and count, its stamp, and the payload as its actor encoded it. */
+/** A chunk on the wire: its actor, version, index and count, its timestamp, and the payload as its actor encoded it. */
 import type { ActorId } from "../base/ids.ts";
 import { inHeapBytes, Slab } from "../base/slab.ts";
 import type { Hlc } from "../clock/hlc.ts";
@@ -8,11 +8,11 @@ import type { Reader } from "./reader.ts";
 import { WireError } from "./wire-error.ts";
 import type { Writer } from "./writer.ts";
 
-/** 48 bits of milliseconds and 16 of counter: 8 bytes, whose order is the order of the stamps. */
-export function writeHlc(w: Writer, stamp: Hlc): void {
-  w.u16(Math.floor(stamp.ms / 0x1_0000_0000));
-  w.u32(stamp.ms % 0x1_0000_0000);
-  w.u16(stamp.counter);
+/** 48 bits of milliseconds and 16 of counter: 8 bytes, whose order is the order of the timestamps. */
+export function writeHlc(w: Writer, timestamp: Hlc): void {
+  w.u16(Math.floor(timestamp.ms / 0x1_0000_0000));
+  w.u32(timestamp.ms % 0x1_0000_0000);
+  w.u16(timestamp.counter);
 }
 
 /** @throws WireError */
@@ -22,7 +22,7 @@ export function readHlc(r: Reader): Hlc {
   return { ms, counter: r.u16() };
 }
 
-/** The most bytes that a chunk's header takes: id 16, three varints, stamp 8, payload length. */
+/** The most bytes that a chunk's header takes: id 16, three varints, timestamp 8, payload length. */
 export const maxChunkHeaderBytes = 16 + 8 + 3 + 3 + 8 + 4;
 
 export function writeChunk(w: Writer, chunk: Chunk): void {

@@ -1,6 +1,6 @@
 /**
- * Encodes rows with their merge metadata, for repair by range and for snapshots: causal length, the stamp of the insert
- * or delete, and each column's value and stamp. A stamp (clock and actor) is written once per row and then referred to
+ * Encodes rows with their merge metadata, for repair by range and for snapshots: causal length, the timestamp of the insert
+ * or delete, and each column's value and timestamp. A timestamp (clock and actor) is written once per row and then referred to
  * by number, as most cells of a row share one. A row with a named generation is a list of slots, each with such a state.
  */
 import { assert } from "../base/assert.ts";
@@ -23,7 +23,7 @@ import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
 
 /** The actor and time of a write. */
-export interface Stamp {
+export interface Timestamp {
   readonly hlc: Hlc;
   readonly actor: ActorId;
 }
@@ -31,21 +31,21 @@ export interface Stamp {
 export interface CellState {
   readonly column: string;
   /** The value that the cell was last set to; null if it was not set since the insert, and so has its default. */
-  readonly base: { readonly value: Value; readonly stamp: Stamp } | null;
+  readonly base: { readonly value: Value; readonly timestamp: Timestamp } | null;
   /** For a `counter` column: what each actor has added since the insert, sorted by actor. For a custom policy: the siblings. */
   readonly totals: readonly CounterTotal[];
 }
 
 export interface CounterTotal {
-  /** The actor, and the stamp of its latest addition. */
-  readonly stamp: Stamp;
+  /** The actor, and the timestamp of its latest addition. */
+  readonly timestamp: Timestamp;
   readonly total: Value;
 }
 
 export interface RowCells {
-  /** The stamp of the row itself, if no cell carries it: for tombstones and key-only tables. */
-  readonly sentinel: Stamp | null;
-  /** Cells that carry a stamp, in declared column order. */
+  /** The timestamp of the row itself, if no cell carries it: for tombstones and key-only tables. */
+  readonly sentinel: Timestamp | null;
+  /** Cells that carry a timestamp, in declared column order. */
   readonly cells: readonly CellState[];
 }
 
@@ -65,7 +65,7 @@ export function encodeSlots(slots: readonly SlotState[]): Uint8Array {
   const [first] = slots;
   assert(first !== undefined, "a row that was never inserted has no state");
   if (slots.length === 1 && first.inserter === undefined) return encodeRowCells(first);
-  const stamps: Stamp[] = [];
+  const timestamps: Timestamp[] = [];
   writer.reset();
   writer.u8(slotsMark);
   writer.varint(slots.length);
@@ -73,7 +73,7 @@ export function encodeSlots(slots: readonly SlotState[]): Uint8Array {
     writer.u8(slot.inserter === undefined ? 0 : 1);
     if (slot.inserter !== undefined) writer.id(slot.inserter);
     writer.varint(slot.causalLength);
-    writeRowCells(slot, stamps);
+    writeRowCells(slot, timestamps);
   }
   return writer.finish();
 }
@@ -85,56 +85,56 @@ export function encodeRowCells(row: RowCells): Uint8Array {
   return writer.finish();
 }
 
-function writeRowCells(row: RowCells, stamps: Stamp[]): void {
+function writeRowCells(row: RowCells, timestamps: Timestamp[]): void {
   writer.u8(row.sentinel === null ? 0 : 1);
-  if (row.sentinel !== null) writeStamp(row.sentinel, stamps);
+  if (row.sentinel !== null) writeTimestamp(row.sentinel, timestamps);
   writer.varint(row.cells.length);
   for (const cell of row.cells) {
     writer.string(cell.column);
     writer.u8(cell.base === null ? 0 : 1);
     if (cell.base !== null) {
-      writeStamp(cell.base.stamp, stamps);
+      writeTimestamp(cell.base.timestamp, timestamps);
       writeValue(writer, cell.base.value);
     }
     writer.varint(cell.totals.length);
-    for (const { stamp, total } of cell.totals) {
-      writeStamp(stamp, stamps);
+    for (const { timestamp, total } of cell.totals) {
+      writeTimestamp(timestamp, timestamps);
       writeValue(writer, total);
     }
   }
 }
 
-/** How many earlier stamps are searched for a match. A longer search would cost more than it saves. */
-const stampsLookedUp = 16;
+/** How many earlier timestamps are searched for a match. A longer search would cost more than it saves. */
+const timestampsLookedUp = 16;
 
-/** Writes the distance back to an equal stamp, or else 0 and the stamp itself. */
-function writeStamp(stamp: Stamp, stamps: Stamp[]): void {
-  for (let back = 1; back <= Math.min(stamps.length, stampsLookedUp); back++) {
-    const known = stamps[stamps.length - back] as Stamp;
+/** Writes the distance back to an equal timestamp, or else 0 and the timestamp itself. */
+function writeTimestamp(timestamp: Timestamp, timestamps: Timestamp[]): void {
+  for (let back = 1; back <= Math.min(timestamps.length, timestampsLookedUp); back++) {
+    const known = timestamps[timestamps.length - back] as Timestamp;
     if (
-      known.hlc.ms === stamp.hlc.ms &&
-      known.hlc.counter === stamp.hlc.counter &&
-      known.actor === stamp.actor
+      known.hlc.ms === timestamp.hlc.ms &&
+      known.hlc.counter === timestamp.hlc.counter &&
+      known.actor === timestamp.actor
     ) {
       writer.varint(back);
       return;
     }
   }
   writer.varint(0);
-  writeHlc(writer, stamp.hlc);
-  writer.id(stamp.actor);
-  stamps.push(stamp);
+  writeHlc(writer, timestamp.hlc);
+  writer.id(timestamp.actor);
+  timestamps.push(timestamp);
 }
 
-function readStamp(r: Reader, stamps: Stamp[]): Stamp {
+function readTimestamp(r: Reader, timestamps: Timestamp[]): Timestamp {
   const back = r.varint();
   if (back === 0) {
-    const stamp = { hlc: readHlc(r), actor: r.id() as ActorId };
-    stamps.push(stamp);
-    return stamp;
+    const timestamp = { hlc: readHlc(r), actor: r.id() as ActorId };
+    timestamps.push(timestamp);
+    return timestamp;
   }
-  const known = stamps[stamps.length - back];
-  if (known === undefined) throw new WireError("reference to a stamp that was not given");
+  const known = timestamps[timestamps.length - back];
+  if (known === undefined) throw new WireError("reference to a timestamp that was not given");
   return known;
 }
 
@@ -144,7 +144,7 @@ export function decodeSlots(state: Pick<RowState, "causalLength" | "cells">): Sl
   if (bytes[0] !== slotsMark) return [{ causalLength, ...decodeRowCells(bytes) }];
   const r = new Reader(bytes);
   r.u8();
-  const stamps: Stamp[] = [];
+  const timestamps: Timestamp[] = [];
   const slots: SlotState[] = [];
   // Each slot takes at least four bytes: two flags, a causal length and a number of cells.
   for (let left = r.count(4, maxCounterActors); left > 0; left--) {
@@ -152,7 +152,7 @@ export function decodeSlots(state: Pick<RowState, "causalLength" | "cells">): Sl
     const before = slots.at(-1);
     if (before !== undefined && (before.inserter ?? "") >= (inserter ?? ""))
       throw new WireError("slots are not sorted by inserter");
-    slots.push({ inserter, causalLength: r.varint(), ...readRowCells(r, stamps) });
+    slots.push({ inserter, causalLength: r.varint(), ...readRowCells(r, timestamps) });
   }
   if (r.remaining > 0) throw new WireError("bytes after the last cell");
   return slots;
@@ -166,14 +166,16 @@ export function decodeRowCells(bytes: Uint8Array): RowCells {
   return cells;
 }
 
-/** The stamps that a slot refers to. */
-export function stampsOf({ sentinel, cells }: RowCells): Stamp[] {
-  const stamps = cells.flatMap(({ base, totals }) => [base, ...totals].map((one) => one?.stamp));
-  return [sentinel, ...stamps].filter((stamp) => stamp != null);
+/** The timestamps that a slot refers to. */
+export function timestampsOf({ sentinel, cells }: RowCells): Timestamp[] {
+  const timestamps = cells.flatMap(({ base, totals }) =>
+    [base, ...totals].map((one) => one?.timestamp),
+  );
+  return [sentinel, ...timestamps].filter((timestamp) => timestamp != null);
 }
 
-function readRowCells(r: Reader, stamps: Stamp[]): RowCells {
-  const sentinel = readFlag(r) ? readStamp(r, stamps) : null;
+function readRowCells(r: Reader, timestamps: Timestamp[]): RowCells {
+  const sentinel = readFlag(r) ? readTimestamp(r, timestamps) : null;
   // Each cell takes at least three bytes: a name length, a flag and a number of totals.
   const count = r.count(3, maxColumns);
   const cells: CellState[] = [];
@@ -183,8 +185,10 @@ function readRowCells(r: Reader, stamps: Stamp[]): RowCells {
     const column = r.string(maxNameBytes);
     if (names.has(column)) throw new WireError("duplicate column in a row");
     names.add(column);
-    const base = readFlag(r) ? { stamp: readStamp(r, stamps), value: readValue(r) } : null;
-    const totals = readTotals(r, stamps);
+    const base = readFlag(r)
+      ? { timestamp: readTimestamp(r, timestamps), value: readValue(r) }
+      : null;
+    const totals = readTotals(r, timestamps);
     budget -= 1 + totals.length;
     if (budget < 0) throw new WireError("too many values in a row");
     cells.push({ column, base, totals });
@@ -192,18 +196,18 @@ function readRowCells(r: Reader, stamps: Stamp[]): RowCells {
   return { sentinel, cells };
 }
 
-function readTotals(r: Reader, stamps: Stamp[]): CounterTotal[] {
-  // Each total takes at least two bytes: a stamp reference and a tag.
+function readTotals(r: Reader, timestamps: Timestamp[]): CounterTotal[] {
+  // Each total takes at least two bytes: a timestamp reference and a tag.
   const count = r.count(2, maxCounterActors);
   const totals: CounterTotal[] = [];
   for (let i = 0; i < count; i++) {
-    const stamp = readStamp(r, stamps);
+    const timestamp = readTimestamp(r, timestamps);
     const before = totals[i - 1];
     // After a rebuild, one actor may have several siblings in a cell.
-    if (before !== undefined && before.stamp.actor > stamp.actor) {
+    if (before !== undefined && before.timestamp.actor > timestamp.actor) {
       throw new WireError("totals are not sorted by actor");
     }
-    totals.push({ stamp, total: readValue(r) });
+    totals.push({ timestamp, total: readValue(r) });
   }
   return totals;
 }

@@ -323,7 +323,7 @@ function readEntry(r: Reader): HoldingsEntry {
 
 function readChunks(r: Reader, read: (r: Reader) => Chunk): SyncMessage {
   const id = r.varint();
-  // Each chunk takes at least 28 bytes: an id, three varints, a stamp and a payload length.
+  // Each chunk takes at least 28 bytes: an id, three varints, a timestamp and a payload length.
   const chunks = r.list(28, maxChunksPerVersion, () => read(r));
   return { type: "chunks", id, chunks };
 }

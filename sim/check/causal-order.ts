@@ -1,7 +1,7 @@
 /**
- * Checks that the causally later write wins: a transaction's stamp exceeds that of every version its node held that
+ * Checks that the causally later write wins: a transaction's timestamp exceeds that of every version its node held that
  * wrote the same cells in a living slot, and a slot's causal length never decreases (rule 5 of the merge). Also checks
- * that no actor uses a stamp twice.
+ * that no actor uses a timestamp twice.
  */
 import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -24,7 +24,7 @@ const writesCompared = 32;
 
 export class CausalOrder implements Check {
   readonly #context: CheckContext;
-  readonly #stamps = new Map<ActorId, Hlc[]>();
+  readonly #timestamps = new Map<ActorId, Hlc[]>();
 
   constructor(context: CheckContext) {
     this.#context = context;
@@ -35,8 +35,8 @@ export class CausalOrder implements Check {
     const first = chunks[0] as Chunk;
     const version = this.#context.history.get(first.actor, first.version);
     if (version === undefined || version.chunks !== chunks) return;
-    this.#checkStampUnused(node, version);
-    // A rewritten version keeps its old stamp, so it overwrites only what it overwrote before.
+    this.#checkTimestampUnused(node, version);
+    // A rewritten version keeps its old timestamp, so it overwrites only what it overwrote before.
     if (again) return;
     for (let i = 0; i < version.rows.length; i++) {
       const row = version.rows[i] as RowChange;
@@ -54,7 +54,7 @@ export class CausalOrder implements Check {
     for (const before of writes.slice(-writesCompared)) {
       if (before.version === version || winsOver(version, row, before)) continue;
       const isWholeRow = row.cells.length === 0 || row.causalLength !== before.row.causalLength;
-      if (!isWholeRow && !shareStampedColumn(node, row, before.row)) continue;
+      if (!isWholeRow && !shareTimestampedColumn(node, row, before.row)) continue;
       // Few writes get this far, so whether the node held them is checked last.
       if (hasMerged(node, before)) this.#report(node, version, row, before);
     }
@@ -69,19 +69,19 @@ export class CausalOrder implements Check {
       if (
         before.row.causalLength === length &&
         laterThan(before.version, version) &&
-        shareStampedColumn(node, row, before.row)
+        shareTimestampedColumn(node, row, before.row)
       )
         this.#report(node, version, row, before);
   }
 
-  #checkStampUnused(node: SimNode, version: VersionRecord): void {
-    const used = getOrAdd(this.#stamps, version.actor, () => []);
-    if (addStamp(used, version.hlc)) return;
-    const stamp = formatHlc(version.hlc);
+  #checkTimestampUnused(node: SimNode, version: VersionRecord): void {
+    const used = getOrAdd(this.#timestamps, version.actor, () => []);
+    if (addTimestamp(used, version.hlc)) return;
+    const timestamp = formatHlc(version.hlc);
     this.#context.report(
       "causal-order",
       node.n,
-      `${name(version)} has the stamp ${stamp}, which its actor used before`,
+      `${name(version)} has the timestamp ${timestamp}, which its actor used before`,
     );
   }
 
@@ -92,7 +92,7 @@ export class CausalOrder implements Check {
       node.n,
       row.inserter === before.row.inserter && row.causalLength < before.row.causalLength
         ? `${name(version)} writes causal length ${row.causalLength} over ${before.row.causalLength} of ${name(earlier)}, which its node held`
-        : `${name(version)} stamped ${formatHlc(version.hlc)} overwrites ${name(earlier)} stamped ${formatHlc(earlier.hlc)}, which its node held`,
+        : `${name(version)} timestamped ${formatHlc(version.hlc)} overwrites ${name(earlier)} timestamped ${formatHlc(earlier.hlc)}, which its node held`,
     );
   }
 }
@@ -107,7 +107,7 @@ function hasSeen({ replica, store }: SimNode, { actor, version }: VersionRecord)
   return replica?.booksOf(actor)?.held.has(version) === true && !((store?.quarantined ?? 0) > 0);
 }
 
-/** Whether `version`'s write of the slot wins over `before`: by causal length, then by stamp. */
+/** Whether `version`'s write of the slot wins over `before`: by causal length, then by timestamp. */
 function winsOver(version: VersionRecord, row: RowChange, before: Write): boolean {
   if (row.causalLength !== before.row.causalLength) {
     return row.causalLength > before.row.causalLength;
@@ -115,23 +115,23 @@ function winsOver(version: VersionRecord, row: RowChange, before: Write): boolea
   return laterThan(version, before.version);
 }
 
-/** Whether the writes compete for a column that merges by stamp. `max`, `min` and `counter` merge by value. */
-function shareStampedColumn(node: SimNode, row: RowChange, before: RowChange): boolean {
+/** Whether the writes compete for a column that merges by timestamp. `max`, `min` and `counter` merge by value. */
+function shareTimestampedColumn(node: SimNode, row: RowChange, before: RowChange): boolean {
   const columns = node.store?.tables.find(({ name }) => name === row.table)?.columns ?? [];
-  const byStamp = (column: string): boolean =>
+  const byTimestamp = (column: string): boolean =>
     columns.every((one) => one.name !== column || declaredPolicy(one) === "lww");
   return row.cells.some(
-    ({ column }) => before.cells.some((cell) => cell.column === column) && byStamp(column),
+    ({ column }) => before.cells.some((cell) => cell.column === column) && byTimestamp(column),
   );
 }
 
-/** Inserts a stamp into its actor's ascending list. Returns false if it is already there. */
-function addStamp(used: Hlc[], stamp: Hlc): boolean {
+/** Inserts a timestamp into its actor's ascending list. Returns false if it is already there. */
+function addTimestamp(used: Hlc[], timestamp: Hlc): boolean {
   let at = used.length;
-  while (at > 0 && compareHlc(used[at - 1] as Hlc, stamp) > 0) at--;
-  if (at > 0 && compareHlc(used[at - 1] as Hlc, stamp) === 0) return false;
-  if (at === used.length) used.push(stamp);
-  else used.splice(at, 0, stamp);
+  while (at > 0 && compareHlc(used[at - 1] as Hlc, timestamp) > 0) at--;
+  if (at > 0 && compareHlc(used[at - 1] as Hlc, timestamp) === 0) return false;
+  if (at === used.length) used.push(timestamp);
+  else used.splice(at, 0, timestamp);
   return true;
 }
 

@@ -9,7 +9,7 @@ import { type ColumnSchema, idOf, type TableSchema } from "../../core/crdt/schem
 import type { Value } from "../../core/crdt/value.ts";
 import { compareValues } from "../../core/crdt/value-order.ts";
 
-export interface Stamped {
+export interface Timestamped {
   readonly actor: string;
   readonly hlc: Hlc;
 }
@@ -23,7 +23,7 @@ export interface Cell {
 }
 
 /** What one transaction did to one row. */
-export interface ClientWrite extends Stamped {
+export interface ClientWrite extends Timestamped {
   /** `replace` is a delete and an insert. */
   readonly action: "insert" | "replace" | "update" | "delete";
   readonly cells: readonly Cell[];
@@ -35,7 +35,7 @@ export interface ClientWrite extends Stamped {
 
 /** A cell that was written in a generation. The `set` of a counter is its base. */
 export interface Entry extends Cell {
-  readonly by: Stamped;
+  readonly by: Timestamped;
 }
 
 interface Generation {
@@ -98,7 +98,7 @@ export function visibleRow(
   generations: readonly (readonly Entry[])[],
 ): Value[] | null {
   if (generations.length === 0) return null;
-  const entries = generations.flat().sort((a, b) => compareStamps(a.by, b.by));
+  const entries = generations.flat().sort((a, b) => compareTimestamps(a.by, b.by));
   return table.columns.map((column, i) => {
     if (table.keyColumns.includes(i)) return key[table.keyColumns.indexOf(i)] as Value;
     const id = idOf(column);
@@ -107,8 +107,8 @@ export function visibleRow(
   });
 }
 
-/** Orders writes by stamp, then by actor. */
-export function compareStamps(a: Stamped, b: Stamped): number {
+/** Orders writes by timestamp, then by actor. */
+export function compareTimestamps(a: Timestamped, b: Timestamped): number {
   const byActor = a.actor === b.actor ? 0 : a.actor < b.actor ? -1 : 1;
   return a.hlc.ms - b.hlc.ms || a.hlc.counter - b.hlc.counter || byActor;
 }
@@ -131,7 +131,7 @@ function countOf(column: ColumnSchema, entries: readonly Entry[]): Value {
   const latest = entries.findLast(({ how }) => how === "set")?.by;
   if (entries.length === 0) return column.defaultValue;
   const counted = entries.filter(
-    ({ how, by }) => how === "add" || compareStamps(by, latest ?? by) === 0,
+    ({ how, by }) => how === "add" || compareTimestamps(by, latest ?? by) === 0,
   );
   const exact = sum(counted) + (latest === undefined ? sum([{ value: column.defaultValue }]) : 0n);
   const most = 2n ** 63n - 1n;

@@ -87,7 +87,7 @@ function generationIn(table: TableSchema, slot: Slot | undefined, isHeld: IsHeld
     if (write.row.causalLength > causalLength) generation.length = 0;
     causalLength = write.row.causalLength;
     generation.push(write);
-    // This write set every column, and all earlier writes have lower stamps.
+    // This write set every column, and all earlier writes have lower timestamps.
     if (plain && write.onTop && hasAll(table, write)) break;
   }
   return causalLength % 2 === 0 ? [] : [entriesOf(generation)];

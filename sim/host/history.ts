@@ -26,7 +26,7 @@ export interface VersionRecord {
 export interface Write {
   readonly version: VersionRecord;
   readonly row: RowChange;
-  /** Whether no earlier write of the slot has a larger causal length or a later stamp. */
+  /** Whether no earlier write of the slot has a larger causal length or a later timestamp. */
   readonly onTop: boolean;
   /** The largest causal length among this write and all earlier ones of the slot. */
   readonly longest: number;
@@ -47,7 +47,7 @@ export interface WrittenRow {
 export interface Slot {
   /** In commit order. */
   readonly writes: Write[];
-  /** The version with the latest stamp among them. */
+  /** The version with the latest timestamp among them. */
   latest: VersionRecord | null;
 }
 
@@ -118,7 +118,7 @@ export class History {
   }
 }
 
-/** Whether `a` has the larger (stamp, actor). */
+/** Whether `a` has the larger (timestamp, actor). */
 export function laterThan(a: VersionRecord, b: VersionRecord): boolean {
   if (a.hlc.ms !== b.hlc.ms) return a.hlc.ms > b.hlc.ms;
   if (a.hlc.counter !== b.hlc.counter) return a.hlc.counter > b.hlc.counter;

@@ -186,7 +186,7 @@ const kinds = {
   resume: object(timeAndNode),
   clock: object({
     ...timeAndNode,
-    // Stamps have 48 bits of milliseconds, so a jump of three thousand years fits easily.
+    // Timestamps have 48 bits of milliseconds, so a jump of three thousand years fits easily.
     jumpMs: key("how far the wall clock jumps", number(-1e12, 1e14)),
     untilMs,
     stays,

@@ -31,7 +31,7 @@ export class MemoryCanaries {
     this.#held = heldBy(name, canariesIn(state));
   }
 
-  /** The hold-back test for another actor's version with this stamp; null if no table is held back. */
+  /** The hold-back test for another actor's version with this timestamp; null if no table is held back. */
   whyHeld(hlc: Hlc): WhyHeld | null {
     const held = this.#held;
     if (held.size === 0) return null;
@@ -41,7 +41,7 @@ export class MemoryCanaries {
     };
   }
 
-  /** The operations for `SimStore.orderCanary`. @param last the latest stamp that the store knows */
+  /** The operations for `SimStore.orderCanary`. @param last the latest timestamp that the store knows */
   order(state: MemoryState, first: string, seconds: number, last: Hlc): readonly Op[] {
     const table = [...state.tables.keys()].findLast((name) => name !== schemaTable);
     const id = table === undefined ? undefined : state.tables.get(table)?.rules.id;

@@ -126,7 +126,7 @@ export function versionsHeld(
   return { held, ahead };
 }
 
-/** The latest stamp in the rows that these changes write. */
+/** The latest timestamp in the rows that these changes write. */
 export function latestIn(state: MemoryState, changes: readonly RowChange[]): Hlc | null {
   const keys = new Set(changes.map(({ key }) => encodeKeyText(key)));
   const rows = [...(state.tables.get(schemaTable)?.range("", "") ?? [])];

@@ -27,7 +27,7 @@ import { TableRules } from "../../core/crdt/table-rules.ts";
 import type { Value } from "../../core/crdt/value.ts";
 import { whyNotWritten } from "../../core/node/region.ts";
 import type { Chunk, RangeDigest, RowState, StoreSummary } from "../../core/node/store.ts";
-import type { Stamp } from "../../core/wire/row-state.ts";
+import type { Timestamp } from "../../core/wire/row-state.ts";
 import { WireError } from "../../core/wire/wire-error.ts";
 import { PurgedRows } from "./purged-rows.ts";
 import type { WhyHeld } from "./memory-canaries.ts";
@@ -430,12 +430,12 @@ export class MemoryState {
    * Copies what came by repair from the regional tables of `source`.
    * @returns the tables that lack columns for that, or are missing
    */
-  copyRepaired(source: MemoryState, observe: (stamp: Stamp) => void): string[] {
+  copyRepaired(source: MemoryState, observe: (timestamp: Timestamp) => void): string[] {
     const lacking = new Set<string>();
     const isTaken = ({ version }: Origin): boolean => version === 0;
-    const originOf: OriginOf = (stamp) => {
-      observe(stamp);
-      return new Origin(stamp.actor, stamp.hlc, 0);
+    const originOf: OriginOf = (timestamp) => {
+      observe(timestamp);
+      return new Origin(timestamp.actor, timestamp.hlc, 0);
     };
     for (const id of source.regionalIds) {
       const [theirs, ours] = [source.#byId.get(id) as MemoryTable, this.#byId.get(id)];

@@ -6,7 +6,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import { heldFor } from "../../core/schema/canary.ts";
-import { copyStamp } from "../../core/crdt/copy-stamp.ts";
+import { copyTimestamp } from "../../core/crdt/copy-timestamp.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import { HybridClock } from "../../core/clock/hybrid-clock.ts";
 import { compareHlc, formatHlc } from "../../core/clock/hlc.ts";
@@ -41,7 +41,7 @@ import type {
 import { VersionSet } from "../../core/sync/version-set.ts";
 import { encodeChunks } from "../../core/wire/changes.ts";
 import { targetChunkBytes } from "../../core/wire/limits.ts";
-import type { Stamp } from "../../core/wire/row-state.ts";
+import type { Timestamp } from "../../core/wire/row-state.ts";
 import { WireError } from "../../core/wire/wire-error.ts";
 import { Batch } from "./batch.ts";
 import { assemble, reportBuffered } from "./chunk-buffer.ts";
@@ -196,10 +196,10 @@ export class MemoryStore implements Store {
     if (found.length === 0) return this.#commitSchemaRows(wallMs, changed);
     const chunks = [found, changed].flatMap((ops, i) => {
       const changes = ops.map(changeOfOp);
-      const stamp = this.#clock.tick(wallMs, i === 0 ? null : latestIn(this.#state, changes));
-      assert(stamp !== null, "a stamp is available for the schema change");
+      const timestamp = this.#clock.tick(wallMs, i === 0 ? null : latestIn(this.#state, changes));
+      assert(timestamp !== null, "a timestamp is available for the schema change");
       const version = { actor: this.actor, version: this.#own.head + 1 + i };
-      const hlc = i === 0 ? copyStamp(stamp) : stamp;
+      const hlc = i === 0 ? copyTimestamp(timestamp) : timestamp;
       const payloads = encodeChunks(changes, targetChunkBytes);
       const count = payloads.length;
       return payloads.map((payload, index) => ({ ...version, index, count, hlc, payload }));
@@ -420,12 +420,12 @@ export class MemoryStore implements Store {
     rows: readonly RowState[],
   ): { readonly changed: number; readonly summary: StoreSummary } {
     const found = new Map<string, Origin>();
-    const originOf = (stamp: Stamp): Origin => {
-      const name = stamp.actor + formatHlc(stamp.hlc);
+    const originOf = (timestamp: Timestamp): Origin => {
+      const name = timestamp.actor + formatHlc(timestamp.hlc);
       let origin = found.get(name);
       if (origin === undefined) {
-        this.#clock.observe(wallMs, stamp.hlc);
-        origin = this.#originOf(stamp);
+        this.#clock.observe(wallMs, timestamp.hlc);
+        origin = this.#originOf(timestamp);
         found.set(name, origin);
       }
       return origin;
@@ -435,8 +435,8 @@ export class MemoryStore implements Store {
     return { changed, summary: this.summary() };
   }
 
-  /** The stored version with this stamp, or a new `Origin` if its content is not here. */
-  #originOf({ actor, hlc }: Stamp): Origin {
+  /** The stored version with this timestamp, or a new `Origin` if its content is not here. */
+  #originOf({ actor, hlc }: Timestamp): Origin {
     for (const stored of this.#logs.get(actor)?.versions.values() ?? []) {
       if (stored.quarantined === null && compareHlc(stored.hlc, hlc) === 0) return stored;
     }

@@ -29,7 +29,7 @@ export function chunksOf(
   if (hlc === null) {
     throw new OpError(
       "SQLITE_RANGE",
-      "a cell has the highest possible stamp and cannot be written again",
+      "a cell has the highest possible timestamp and cannot be written again",
     );
   }
   return payloads.map((payload, index) => ({

@@ -244,7 +244,7 @@ export function asRecord(
   return record;
 }
 
-/** The latest stamp of what the changes overwrite. */
+/** The latest timestamp of what the changes overwrite. */
 export function latestOverwritten(changes: readonly NetChange[]): Hlc | null {
   let latest: Hlc | null = null;
   for (const { overwrites } of changes) {

@@ -27,7 +27,7 @@ export const kv =
   "CREATE TABLE kv (k TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '', n INTEGER)";
 export const link = "CREATE TABLE link (a INTEGER NOT NULL, b TEXT NOT NULL, PRIMARY KEY (a, b))";
 
-export function stamp(ms: number, counter = 0): Hlc {
+export function timestamp(ms: number, counter = 0): Hlc {
   return { ms: t0 + ms, counter };
 }
 

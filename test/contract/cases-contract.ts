@@ -12,7 +12,7 @@ import {
   kvChange,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -55,10 +55,10 @@ export function casesContract(tested: StoreUnderTest): void {
     });
 
     test("CR21 case 2: a re-insert is merged over a live older row, without one of its columns, the delete coming later", () => {
-      const old = version(bob, 1, stamp(1), [kvChange("a", 1, { v: "old", n: 1 })]);
-      const gone = version(bob, 2, stamp(2), [kvChange("a", 2)]);
+      const old = version(bob, 1, timestamp(1), [kvChange("a", 1, { v: "old", n: 1 })]);
+      const gone = version(bob, 2, timestamp(2), [kvChange("a", 2)]);
       // The new generation writes n alone: v must be the default and not "old".
-      const again = version(bob, 3, stamp(3), [kvChange("a", 3, { n: 3 })]);
+      const again = version(bob, 3, timestamp(3), [kvChange("a", 3, { n: 3 })]);
       const [one, two] = [open(), open()];
       receive(one, t0, ...old, ...gone, ...again);
       receive(two, t0, ...old);

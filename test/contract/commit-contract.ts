@@ -1,4 +1,4 @@
-/** Local transactions: operations, net effect, failure, stamps. */
+/** Local transactions: operations, net effect, failure, timestamps. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import { compareHlc } from "../../core/clock/hlc.ts";
 import type { Chunk, Op } from "../../core/node/store.ts";
@@ -11,7 +11,7 @@ import {
   kvChange,
   receive,
   rows,
-  stamp,
+  timestamp,
   t0,
   version,
 } from "./actors.ts";
@@ -347,97 +347,111 @@ export function commitContract(tested: StoreUnderTest): void {
     });
   });
 
-  describe("stamps", () => {
+  describe("timestamps", () => {
     const open = opener(tested);
-    const stampOf = (chunks: readonly Chunk[]) => chunks[0]?.hlc ?? stamp(0);
+    const timestampOf = (chunks: readonly Chunk[]) => chunks[0]?.hlc ?? timestamp(0);
 
-    test("CR09: stamps of one actor rise though its wall clock stands still or goes back", () => {
+    test("CR09: timestamps of one actor rise though its wall clock stands still or goes back", () => {
       const store = open();
-      let last = stamp(-1);
+      let last = timestamp(-1);
       const walls = [t0, t0, t0 - day, t0 + 5, t0 + 4.7, t0];
       for (const [n, wall] of walls.entries()) {
-        const next = stampOf(commit(store, wall, ["upsert", "kv", { k: "a", n }]));
+        const next = timestampOf(commit(store, wall, ["upsert", "kv", { k: "a", n }]));
         expect(compareHlc(next, last)).toBeGreaterThan(0);
         last = next;
       }
     });
 
-    test("HL10: after its wall clock is corrected, a store stamps by it, except above the cells that it overwrites", () => {
+    test("HL10: after its wall clock is corrected, a store timestamps by it, except above the cells that it overwrites", () => {
       const store = open();
-      const wrong = stampOf(commit(store, t0 + day, insert("a")));
+      const wrong = timestampOf(commit(store, t0 + day, insert("a")));
       // The first transaction after the correction has to notice the far cell too.
-      const above = stampOf(commit(store, t0, ["update", "kv", { k: "a" }, { v: "new", n: 7 }]));
+      const above = timestampOf(
+        commit(store, t0, ["update", "kv", { k: "a" }, { v: "new", n: 7 }]),
+      );
       expect(compareHlc(above, wrong)).toBeGreaterThan(0);
-      expect(stampOf(commit(store, t0 + 1, insert("b"))).ms).toBe(t0 + 1);
+      expect(timestampOf(commit(store, t0 + 1, insert("b"))).ms).toBe(t0 + 1);
       expect(rows(store)[0]).toEqual(["a", "new", 7]);
-      expect(stampOf(commit(store, t0 + day, insert("c")))).not.toEqual(wrong);
+      expect(timestampOf(commit(store, t0 + day, insert("c")))).not.toEqual(wrong);
     });
 
-    test("CR09: a stamp is later than each near stamp seen", () => {
+    test("CR09: a timestamp is later than each near timestamp seen", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(9_000), [kvChange("z", 1, { v: "", n: 1 })]));
-      const mine = stampOf(commit(store, t0, insert("a")));
-      expect(compareHlc(mine, stamp(9_000))).toBeGreaterThan(0);
+      receive(store, t0, ...version(bob, 1, timestamp(9_000), [kvChange("z", 1, { v: "", n: 1 })]));
+      const mine = timestampOf(commit(store, t0, insert("a")));
+      expect(compareHlc(mine, timestamp(9_000))).toBeGreaterThan(0);
     });
 
-    test("CR10: a far-future stamp is merged and reported, and moves no clock", () => {
+    test("CR10: a far-future timestamp is merged and reported, and moves no clock", () => {
       const store = open();
-      const far = version(bob, 1, stamp(day), [kvChange("z", 1, { v: "far", n: 1 })]);
+      const far = version(bob, 1, timestamp(day), [kvChange("z", 1, { v: "far", n: 1 })]);
       const outcome = store.receive(t0, far, []);
       expect(outcome.farFuture).toBe(1);
       expect(outcome.versions).toMatchObject([{ type: "applied", won: 2, lost: 0 }]);
       expect(rows(store)).toEqual([["z", "far", 1]]);
-      const mine = stampOf(commit(store, t0, insert("a")));
+      const mine = timestampOf(commit(store, t0, insert("a")));
       expect(mine.ms).toBeLessThan(t0 + 1000);
     });
 
-    test("CR10: a transaction that overwrites a far cell takes a stamp just above it, and moves no clock", () => {
-      const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(day), [kvChange("z", 1, { v: "far", n: 1 })]));
-      const above = stampOf(commit(store, t0, ["update", "kv", { k: "z" }, { v: "near" }]));
-      expect(above.ms).toBe(t0 + day);
-      expect(above.counter).toBeGreaterThanOrEqual(0x8000);
-      expect(rows(store)).toEqual([["z", "near", 1]]);
-      const next = stampOf(commit(store, t0, insert("a")));
-      expect(next.ms).toBeLessThan(t0 + 1000);
-    });
-
-    test("CR10: a transaction that leaves the far cells of a row alone takes a normal stamp", () => {
+    test("CR10: a transaction that overwrites a far cell takes a timestamp just above it, and moves no clock", () => {
       const store = open();
       receive(
         store,
         t0,
-        ...version(bob, 1, stamp(0), [kvChange("z", 1, { v: "", n: 1 })]),
-        ...version(bob, 2, stamp(day), [kvChange("z", 1, { v: "far" })]),
+        ...version(bob, 1, timestamp(day), [kvChange("z", 1, { v: "far", n: 1 })]),
       );
-      const mine = stampOf(commit(store, t0, ["update", "kv", { k: "z" }, { n: 2 }]));
+      const above = timestampOf(commit(store, t0, ["update", "kv", { k: "z" }, { v: "near" }]));
+      expect(above.ms).toBe(t0 + day);
+      expect(above.counter).toBeGreaterThanOrEqual(0x8000);
+      expect(rows(store)).toEqual([["z", "near", 1]]);
+      const next = timestampOf(commit(store, t0, insert("a")));
+      expect(next.ms).toBeLessThan(t0 + 1000);
+    });
+
+    test("CR10: a transaction that leaves the far cells of a row alone takes a normal timestamp", () => {
+      const store = open();
+      receive(
+        store,
+        t0,
+        ...version(bob, 1, timestamp(0), [kvChange("z", 1, { v: "", n: 1 })]),
+        ...version(bob, 2, timestamp(day), [kvChange("z", 1, { v: "far" })]),
+      );
+      const mine = timestampOf(commit(store, t0, ["update", "kv", { k: "z" }, { n: 2 }]));
       expect(mine.ms).toBeLessThan(t0 + 1000);
     });
 
     test("CR09: a delete and a re-insert without a name are later than all that they overwrite", () => {
       onTestFinished(stopNamingInserts());
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(day), [kvChange("z", 1, { v: "far", n: 1 })]));
-      const gone = stampOf(commit(store, t0, ["delete", "kv", { k: "z" }]));
-      expect(compareHlc(gone, stamp(day))).toBeGreaterThan(0);
-      const back = stampOf(commit(store, t0, insert("z")));
+      receive(
+        store,
+        t0,
+        ...version(bob, 1, timestamp(day), [kvChange("z", 1, { v: "far", n: 1 })]),
+      );
+      const gone = timestampOf(commit(store, t0, ["delete", "kv", { k: "z" }]));
+      expect(compareHlc(gone, timestamp(day))).toBeGreaterThan(0);
+      const back = timestampOf(commit(store, t0, insert("z")));
       expect(compareHlc(back, gone)).toBeGreaterThan(0);
     });
 
-    test("CR11: no stamp is used twice, above far cells neither", () => {
+    test("CR11: no timestamp is used twice, above far cells neither", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(day), [kvChange("z", 1, { v: "far", n: 1 })]));
+      receive(
+        store,
+        t0,
+        ...version(bob, 1, timestamp(day), [kvChange("z", 1, { v: "far", n: 1 })]),
+      );
       const seen = new Set<string>();
       for (let i = 0; i < 20; i++) {
         const wall = i < 10 ? t0 : t0 + day;
-        const a = stampOf(commit(store, wall, ["update", "kv", { k: "z" }, { n: i + 100 }]));
-        const b = stampOf(commit(store, wall, ["upsert", "kv", { k: "y", n: i + 100 }]));
+        const a = timestampOf(commit(store, wall, ["update", "kv", { k: "z" }, { n: i + 100 }]));
+        const b = timestampOf(commit(store, wall, ["upsert", "kv", { k: "y", n: i + 100 }]));
         seen.add(`${a.ms} ${a.counter}`).add(`${b.ms} ${b.counter}`);
       }
       expect(seen.size).toBe(40);
     });
 
-    test("CR10: a row with the highest possible stamp cannot be written, but other rows can", () => {
+    test("CR10: a row with the highest possible timestamp cannot be written, but other rows can", () => {
       const store = open();
       const last = { ms: 2 ** 48 - 1, counter: 0xffff };
       receive(store, t0, ...version(bob, 1, last, [kvChange("z", 1, { v: "forged", n: 1 })]));

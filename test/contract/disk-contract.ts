@@ -15,7 +15,7 @@ import {
   link,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -56,7 +56,7 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       const parts = version(
         carol,
         1,
-        stamp(1),
+        timestamp(1),
         [kvChange("x", 1, { v: "", n: 1 }), kvChange("y", 1, { v: "", n: 1 })],
         1,
       );
@@ -83,8 +83,8 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       const disk = factory().disk(0);
       const { store } = opened(disk);
       const rowsOfBob = [kvChange("x", 1, { v: "", n: 1 }), kvChange("y", 1, { v: "", n: 1 })];
-      const whole = version(bob, 1, stamp(1), rowsOfBob, 1);
-      const part = version(carol, 1, stamp(1), rowsOfBob, 1).slice(1);
+      const whole = version(bob, 1, timestamp(1), rowsOfBob, 1);
+      const part = version(carol, 1, timestamp(1), rowsOfBob, 1).slice(1);
       const sealed = [...whole, ...part].map((chunk) => ({ ...chunk, seal: Uint8Array.of(1, 2) }));
       receive(store, t0, ...sealed);
       disk.crash("kept");
@@ -92,7 +92,7 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       expect(opened(disk).store.serve(wants, 1e9).chunks).toEqual(sealed);
     });
 
-    test("HL10: a clock that was set back still overwrites its far cells after a crash, and repeats no stamp", () => {
+    test("HL10: a clock that was set back still overwrites its far cells after a crash, and repeats no timestamp", () => {
       const disk = factory().disk(0);
       const later = t0 + 3_600_000;
       const { store: first } = opened(disk);
@@ -100,19 +100,19 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       commit(first, t0, ["upsert", "kv", { k: "b" }]);
       disk.crash("kept");
       const { store } = opened(disk, bob, second);
-      const stampAt = (wallMs: number, k: string) =>
+      const timestampAt = (wallMs: number, k: string) =>
         commit(store, wallMs, ["upsert", "kv", { k, n: 2 }])[0]?.hlc;
-      expect(stampAt(t0 + 1, "a")).toEqual({ ms: later, counter: 0x8000 });
-      expect(stampAt(t0 + 2, "c")?.ms).toBe(t0 + 2);
-      expect(stampAt(later, "d")).not.toEqual(wrong);
+      expect(timestampAt(t0 + 1, "a")).toEqual({ ms: later, counter: 0x8000 });
+      expect(timestampAt(t0 + 2, "c")?.ms).toBe(t0 + 2);
+      expect(timestampAt(later, "d")).not.toEqual(wrong);
     });
 
-    test("CR11: after a crash the clock resumes above all stamps used", () => {
+    test("CR11: after a crash the clock resumes above all timestamps used", () => {
       const disk = factory().disk(0);
-      const last = put(opened(disk).store, "a", 1)[0]?.hlc ?? stamp(0);
+      const last = put(opened(disk).store, "a", 1)[0]?.hlc ?? timestamp(0);
       disk.crash("kept");
       const { store } = opened(disk, bob, second);
-      const next = commit(store, t0 - 10_000, ["upsert", "kv", { k: "b" }])[0]?.hlc ?? stamp(0);
+      const next = commit(store, t0 - 10_000, ["upsert", "kv", { k: "b" }])[0]?.hlc ?? timestamp(0);
       expect(next.ms === last.ms ? next.counter - last.counter : next.ms - last.ms).toBeGreaterThan(
         0,
       );
@@ -123,7 +123,7 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       const { store } = opened(disk);
       put(store, "a", 1);
       put(store, "a", 2);
-      receive(store, t0, ...version(carol, 1, stamp(1), [kvChange("c", 1, { v: "", n: 1 })]));
+      receive(store, t0, ...version(carol, 1, timestamp(1), [kvChange("c", 1, { v: "", n: 1 })]));
       commit(store, t0, ["insert", "link", { a: 1, b: "x" }]);
       commit(store, t0, ["delete", "link", { a: 1, b: "x" }]);
       store.checkpoint();
@@ -131,7 +131,7 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       const holdings = store.holdings();
       put(store, "a", 3);
       put(store, "b", 4);
-      receive(store, t0, ...version(carol, 2, stamp(2), [kvChange("c", 1, { n: 2 })]));
+      receive(store, t0, ...version(carol, 2, timestamp(2), [kvChange("c", 1, { n: 2 })]));
       store.receive(t0, [], [{ actor: carol, from: 3, to: 4 }]);
       disk.saveEpoch(5);
       disk.crash("torn");
@@ -147,7 +147,7 @@ export function diskContract(name: string, factory: () => StoreFactory): void {
       const disk = factory().disk(0);
       const { store } = opened(disk);
       put(store, "a", 1);
-      receive(store, t0, ...version(carol, 1, stamp(1), [kvChange("c", 1, { v: "", n: 1 })]));
+      receive(store, t0, ...version(carol, 1, timestamp(1), [kvChange("c", 1, { v: "", n: 1 })]));
       const holdings = store.holdings();
       const stable = VersionSet.heldIn(holdings).ranges();
       store.keepCollection({ era: 1, stable, members: [], free: false, agreed: null });

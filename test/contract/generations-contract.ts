@@ -16,7 +16,7 @@ import {
   fullState,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
 } from "./actors.ts";
@@ -81,7 +81,7 @@ function censusOf(version: number, keys: string[]): Chunk[] {
     version: 1,
     index,
     count,
-    hlc: stamp(50),
+    hlc: timestamp(50),
     payload,
   }));
 }
@@ -250,7 +250,7 @@ export function generationsContract(tested: StoreUnderTest): void {
       expect(rows(b)).toEqual([[k, null, 2, null]]);
     });
 
-    test("CR09: a tombstone does not raise the stamp of a named generation", () => {
+    test("CR09: a tombstone does not raise the timestamp of a named generation", () => {
       const [a, b] = [open(alice), open(bob)];
       const year = 365 * 86_400_000;
       commit(a, t0, insert());

@@ -1,4 +1,4 @@
-/** Updates stay behind the quarantined insert of their row, also if a wrong clock makes the stamps mislead. */
+/** Updates stay behind the quarantined insert of their row, also if a wrong clock makes the timestamps mislead. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Chunk, Op, Store } from "../../core/node/store.ts";
@@ -64,7 +64,7 @@ export function heldBackContract(tested: StoreUnderTest): void {
       ["one by one", false],
       ["at once", true],
     ])("when versions arrive %s", (_, asCatchUp) => {
-      test("OR05: an update stays behind an insert that follows a write with a far stamp", () => {
+      test("OR05: an update stays behind an insert that follows a write with a far timestamp", () => {
         const far: Write[] = [
           [ahead, "a", "v"],
           [1, "a", "v"],
@@ -72,7 +72,7 @@ export function heldBackContract(tested: StoreUnderTest): void {
         expectNoRowBeforeInsert([...far, [1, "b", "v"], [2, "b", "v"]], asCatchUp);
       });
 
-      test("OR05: an update stays behind an insert whose stamp is later than its own", () => {
+      test("OR05: an update stays behind an insert whose timestamp is later than its own", () => {
         expectNoRowBeforeInsert(
           [
             [ahead, "a", "v"],

@@ -11,7 +11,7 @@ import {
   kvChange,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -53,8 +53,9 @@ export function logContract(tested: StoreUnderTest): void {
 
     test("BK22: gaps are what is missing below the head", () => {
       const store = open();
-      for (const n of [2, 3, 7]) receive(store, t0, ...version(bob, n, stamp(n), [born("a", n)]));
-      receive(store, t0, ...version(dora, 1, stamp(1), [born("b", 1)]));
+      for (const n of [2, 3, 7])
+        receive(store, t0, ...version(bob, n, timestamp(n), [born("a", n)]));
+      receive(store, t0, ...version(dora, 1, timestamp(1), [born("b", 1)]));
       expect(store.holdings()).toEqual([
         {
           actor: bob,
@@ -71,7 +72,7 @@ export function logContract(tested: StoreUnderTest): void {
 
     test("BK23: parts are buffered in any order and applied when the last is there", () => {
       const store = open();
-      const chunks = version(bob, 4, stamp(1), [born("a", 1), born("b", 2), born("c", 3)], 1);
+      const chunks = version(bob, 4, timestamp(1), [born("a", 1), born("b", 2), born("c", 3)], 1);
       expect(chunks).toHaveLength(3);
       const [first, second, third] = chunks as [Chunk, Chunk, Chunk];
       expect(receive(store, t0, third)).toEqual([
@@ -109,7 +110,7 @@ export function logContract(tested: StoreUnderTest): void {
 
     test("BK23: parts that contradict each other are dropped, and right ones are taken afterwards", () => {
       const store = open();
-      const right = version(bob, 1, stamp(1), [born("a", 1), born("b", 2)], 1);
+      const right = version(bob, 1, timestamp(1), [born("a", 1), born("b", 2)], 1);
       const wrong = { ...(right[0] as Chunk), count: 3 };
       expect(receive(store, t0, wrong)).toMatchObject([{ type: "buffered" }]);
       expect(receive(store, t0, ...right)).toMatchObject([
@@ -117,32 +118,32 @@ export function logContract(tested: StoreUnderTest): void {
         { type: "buffered", have: 1, of: 2 },
       ]);
       expect(receive(store, t0, ...right)).toMatchObject([{ type: "applied", won: 4 }]);
-      const alone = version(bob, 3, stamp(3), [born("e", 1)])[0] as Chunk;
+      const alone = version(bob, 3, timestamp(3), [born("e", 1)])[0] as Chunk;
       receive(store, t0, { ...alone, count: 2 });
       expect(receive(store, t0, alone)).toMatchObject([{ type: "rejected", version: 3 }]);
       expect(receive(store, t0, alone)).toMatchObject([{ type: "applied", version: 3 }]);
-      const stamped = version(bob, 2, stamp(2), [born("c", 1), born("d", 2)], 1);
-      receive(store, t0, { ...(stamped[0] as Chunk), hlc: stamp(3) });
-      expect(receive(store, t0, stamped[1] as Chunk)).toMatchObject([{ type: "rejected" }]);
+      const timestamped = version(bob, 2, timestamp(2), [born("c", 1), born("d", 2)], 1);
+      receive(store, t0, { ...(timestamped[0] as Chunk), hlc: timestamp(3) });
+      expect(receive(store, t0, timestamped[1] as Chunk)).toMatchObject([{ type: "rejected" }]);
       expect(store.holdings()).toEqual([{ actor: bob, head: 3, gaps: [[2, 2]], partial: [] }]);
     });
 
     test("BK24: bytes that are no version are rejected and leave nothing behind", () => {
       const store = open();
       const before = fullState(store);
-      const [good] = version(bob, 1, stamp(1), [born("a", 1)]) as [Chunk];
+      const [good] = version(bob, 1, timestamp(1), [born("a", 1)]) as [Chunk];
       const bad: Chunk[] = [
         { ...good, payload: good.payload.subarray(0, good.payload.length - 1) },
         { ...good, payload: new Uint8Array([9, 9, 9]) },
         { ...good, index: 1 },
         {
           ...good,
-          payload: version(bob, 1, stamp(1), [{ ...born("a", 1), key: [null] }])[0]
+          payload: version(bob, 1, timestamp(1), [{ ...born("a", 1), key: [null] }])[0]
             ?.payload as Uint8Array,
         },
         {
           ...good,
-          payload: version(bob, 1, stamp(1), [born("a", 1), kvChange("b", 2 ** 50, {})])[0]
+          payload: version(bob, 1, timestamp(1), [born("a", 1), kvChange("b", 2 ** 50, {})])[0]
             ?.payload as Uint8Array,
         },
       ];
@@ -158,18 +159,18 @@ export function logContract(tested: StoreUnderTest): void {
 
     test("BK25: outcomes are reported in order; incomplete versions come last", () => {
       const store = open();
-      const parts = version(carol, 1, stamp(1), [born("a", 1), born("b", 2)], 1);
-      const later = version(carol, 2, stamp(2), [born("a", 1), born("b", 2)], 1);
+      const parts = version(carol, 1, timestamp(1), [born("a", 1), born("b", 2)], 1);
+      const later = version(carol, 2, timestamp(2), [born("a", 1), born("b", 2)], 1);
       const outcomes = receive(
         store,
         t0,
         later[1] as Chunk,
         parts[0] as Chunk,
-        ...version(bob, 2, stamp(1), [born("c", 1)]),
+        ...version(bob, 2, timestamp(1), [born("c", 1)]),
         parts[1] as Chunk,
-        ...version(bob, 1, stamp(1, 1), [born("c", 1)]),
-        ...version(bob, 1, stamp(1, 1), [born("c", 1)]),
-        ...version(bob, 2, stamp(1), [born("c", 1)]),
+        ...version(bob, 1, timestamp(1, 1), [born("c", 1)]),
+        ...version(bob, 1, timestamp(1, 1), [born("c", 1)]),
+        ...version(bob, 2, timestamp(1), [born("c", 1)]),
       );
       expect(outcomes.map((o) => `${o.type} ${o.actor[0]}${o.version}`)).toEqual([
         "applied b2",
@@ -188,16 +189,16 @@ export function logContract(tested: StoreUnderTest): void {
     function filled(): Store {
       const store = open();
       for (const n of [1, 2, 4, 5])
-        receive(store, t0, ...version(bob, n, stamp(n), [born(`k${n}`, n)]));
+        receive(store, t0, ...version(bob, n, timestamp(n), [born(`k${n}`, n)]));
       const four = ["w", "x", "y", "z"].map((key) => born(key, 3));
-      receive(store, t0, ...version(bob, 3, stamp(3), four, 1));
+      receive(store, t0, ...version(bob, 3, timestamp(3), four, 1));
       return store;
     }
     const all: Want = { actor: bob, from: 1, to: 5 };
 
     test("BK26: newest version first, chunks of a version in order, bytes as their actor made them", () => {
       const store = filled();
-      const made = version(bob, 4, stamp(4), [born("k4", 4)]);
+      const made = version(bob, 4, timestamp(4), [born("k4", 4)]);
       const { chunks, overwritten, rest } = store.serve([all], unlimited);
       expect(numbers(chunks)).toEqual([
         "b5.0",
@@ -271,9 +272,9 @@ export function logContract(tested: StoreUnderTest): void {
 
     test("BK26: the parts held of a version that is not whole are served", () => {
       const store = open();
-      const parts = version(bob, 6, stamp(6), [born("x", 1), born("y", 1), born("z", 1)], 1);
+      const parts = version(bob, 6, timestamp(6), [born("x", 1), born("y", 1), born("z", 1)], 1);
       receive(store, t0, parts[2] as Chunk, parts[0] as Chunk);
-      receive(store, t0, ...version(bob, 2, stamp(2), [born("a", 1)]));
+      receive(store, t0, ...version(bob, 2, timestamp(2), [born("a", 1)]));
       const { chunks } = store.serve([{ actor: bob, from: 1, to: 9 }], unlimited);
       expect(numbers(chunks)).toEqual(["b6.0", "b6.2", "b2.0"]);
     });
@@ -339,8 +340,8 @@ export function logContract(tested: StoreUnderTest): void {
 
     test("BK27: a remote version that lost altogether shrinks as well", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(9), [born("a", 9)]));
-      receive(store, t0, ...version(carol, 1, stamp(1), [born("a", 1)]));
+      receive(store, t0, ...version(bob, 1, timestamp(9), [born("a", 9)]));
+      receive(store, t0, ...version(carol, 1, timestamp(1), [born("a", 1)]));
       store.checkpoint();
       const { chunks, overwritten } = store.serve(
         [
@@ -370,8 +371,8 @@ export function logContract(tested: StoreUnderTest): void {
 
     test("BK28: a marker counts as held, without content", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 3, stamp(3), [born("a", 3)]));
-      const parts = version(bob, 5, stamp(5), [born("b", 5), born("c", 5)], 1);
+      receive(store, t0, ...version(bob, 3, timestamp(3), [born("a", 3)]));
+      const parts = version(bob, 5, timestamp(5), [born("b", 5), born("c", 5)], 1);
       receive(store, t0, parts[0] as Chunk);
       const before = store.summary();
       store.receive(t0, [], [{ actor: bob, from: 1, to: 5 }]);
@@ -388,7 +389,7 @@ export function logContract(tested: StoreUnderTest): void {
 
     test("BK28: content beats a marker that comes with it", () => {
       const store = open();
-      const chunks = version(bob, 1, stamp(1), [born("a", 1)]);
+      const chunks = version(bob, 1, timestamp(1), [born("a", 1)]);
       store.receive(t0, chunks, [{ actor: bob, from: 1, to: 2 }]);
       expect(rows(store)).toEqual([["a", "", 1]]);
       expect(numbers(store.serve([{ actor: bob, from: 1, to: 2 }], unlimited).chunks)).toEqual([

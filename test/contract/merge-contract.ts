@@ -1,4 +1,4 @@
-/** Remote versions merged: causal length, stamps, generations. */
+/** Remote versions merged: causal length, timestamps, generations. */
 import { describe, expect, test } from "vitest";
 import type { RowChange } from "../../core/wire/changes.ts";
 import {
@@ -12,7 +12,7 @@ import {
   kvChange,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -27,46 +27,46 @@ export function mergeContract(tested: StoreUnderTest): void {
 
     test("CR02: a change of a generation that is over is ignored", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(1), [kvChange("a", 3, { v: "new", n: 3 })]));
+      receive(store, t0, ...version(bob, 1, timestamp(1), [kvChange("a", 3, { v: "new", n: 3 })]));
       const before = fullState(store);
-      const [outcome] = receive(store, t0, ...version(carol, 1, stamp(99), [born("old", 1)]));
+      const [outcome] = receive(store, t0, ...version(carol, 1, timestamp(99), [born("old", 1)]));
       expect(outcome).toMatchObject({ type: "applied", won: 0, lost: 2 });
       expect(fullState(store)).toEqual(before);
     });
 
     test("CR03: a later generation begins with the defaults, whatever the row had", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(50), [born("old", 1)]));
+      receive(store, t0, ...version(bob, 1, timestamp(50), [born("old", 1)]));
       const [outcome] = receive(
         store,
         t0,
-        ...version(carol, 1, stamp(2), [kvChange("a", 3, { n: 2 })]),
+        ...version(carol, 1, timestamp(2), [kvChange("a", 3, { n: 2 })]),
       );
       expect(outcome).toMatchObject({ type: "applied", won: 1, lost: 0 });
       expect(rows(store)).toEqual([["a", "", 2]]);
     });
 
-    test("CR03: an earlier stamp in a later generation beats a later stamp in an earlier one", () => {
+    test("CR03: an earlier timestamp in a later generation beats a later timestamp in an earlier one", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(5), [kvChange("a", 3, { v: "new", n: 3 })]));
-      receive(store, t0, ...version(carol, 1, stamp(90), [born("old", 1)]));
+      receive(store, t0, ...version(bob, 1, timestamp(5), [kvChange("a", 3, { v: "new", n: 3 })]));
+      receive(store, t0, ...version(carol, 1, timestamp(90), [born("old", 1)]));
       expect(rows(store)).toEqual([["a", "new", 3]]);
     });
 
     test("CR04: an insert arriving after an update of its generation sets only what that left", () => {
       const store = open();
-      receive(store, t0, ...version(carol, 1, stamp(9), [kvChange("a", 1, { n: 9 })]));
+      receive(store, t0, ...version(carol, 1, timestamp(9), [kvChange("a", 1, { n: 9 })]));
       expect(rows(store)).toEqual([["a", "", 9]]);
-      const [outcome] = receive(store, t0, ...version(bob, 1, stamp(1), [born("one", 1)]));
+      const [outcome] = receive(store, t0, ...version(bob, 1, timestamp(1), [born("one", 1)]));
       expect(outcome).toMatchObject({ won: 1, lost: 1 });
       expect(rows(store)).toEqual([["a", "one", 9]]);
     });
 
     test("CR05: a delete and a concurrent delete are one delete", () => {
       const [one, two] = [open(alice), open(bob)];
-      const insert = version(carol, 1, stamp(1), [born("one", 1)]);
-      const first = version(carol, 2, stamp(2), [kvChange("a", 2)]);
-      const second = version(dora, 1, stamp(3), [kvChange("a", 2)]);
+      const insert = version(carol, 1, timestamp(1), [born("one", 1)]);
+      const first = version(carol, 2, timestamp(2), [kvChange("a", 2)]);
+      const second = version(dora, 1, timestamp(3), [kvChange("a", 2)]);
       expect(receive(one, t0, ...insert, ...first, ...second)).toMatchObject([
         { won: 2 },
         { won: 1 },
@@ -81,11 +81,11 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR06: in one generation the cell with the larger stamp wins, cell by cell", () => {
+    test("CR06: in one generation the cell with the larger timestamp wins, cell by cell", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(5), [born("five", 5)]));
-      const later = version(carol, 1, stamp(9), [kvChange("a", 1, { n: 9 })]);
-      const earlier = version(dora, 1, stamp(1), [kvChange("a", 1, { v: "one" })]);
+      receive(store, t0, ...version(bob, 1, timestamp(5), [born("five", 5)]));
+      const later = version(carol, 1, timestamp(9), [kvChange("a", 1, { n: 9 })]);
+      const earlier = version(dora, 1, timestamp(1), [kvChange("a", 1, { v: "one" })]);
       expect(receive(store, t0, ...later, ...earlier)).toMatchObject([
         { won: 1, lost: 0 },
         { won: 0, lost: 1 },
@@ -93,23 +93,23 @@ export function mergeContract(tested: StoreUnderTest): void {
       expect(rows(store)).toEqual([["a", "five", 9]]);
     });
 
-    test("CR06: of equal stamps the larger actor wins", () => {
+    test("CR06: of equal timestamps the larger actor wins", () => {
       const [one, two] = [open(alice), open(alice)];
-      const b = version(bob, 1, stamp(5), [born("bob", 1)]);
-      const c = version(carol, 1, stamp(5), [born("carol", 2)]);
+      const b = version(bob, 1, timestamp(5), [born("bob", 1)]);
+      const c = version(carol, 1, timestamp(5), [born("carol", 2)]);
       receive(one, t0, ...b, ...c);
       receive(two, t0, ...c, ...b);
       expect(rows(one)).toEqual([["a", "carol", 2]]);
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR06: the counter of a stamp decides within a millisecond", () => {
+    test("CR06: the counter of a timestamp decides within a millisecond", () => {
       const store = open();
       receive(
         store,
         t0,
-        ...version(bob, 1, stamp(5, 2), [born("later", 1)]),
-        ...version(carol, 1, stamp(5, 1), [born("earlier", 2)]),
+        ...version(bob, 1, timestamp(5, 2), [born("later", 1)]),
+        ...version(carol, 1, timestamp(5, 1), [born("earlier", 2)]),
       );
       expect(rows(store)).toEqual([["a", "later", 1]]);
     });
@@ -138,9 +138,9 @@ export function mergeContract(tested: StoreUnderTest): void {
     });
 
     test("CR07: a concurrent delete beats an update of the generation it ended", () => {
-      const update = version(bob, 1, stamp(90), [kvChange("a", 1, { v: "updated" })]);
-      const gone = version(carol, 2, stamp(2), [kvChange("a", 2)]);
-      const insert = version(carol, 1, stamp(1), [born("one", 1)]);
+      const update = version(bob, 1, timestamp(90), [kvChange("a", 1, { v: "updated" })]);
+      const gone = version(carol, 2, timestamp(2), [kvChange("a", 2)]);
+      const insert = version(carol, 1, timestamp(1), [born("one", 1)]);
       const [one, two] = [open(), open()];
       receive(one, t0, ...insert, ...gone, ...update);
       receive(two, t0, ...update, ...gone, ...insert);
@@ -170,7 +170,7 @@ export function mergeContract(tested: StoreUnderTest): void {
 
     test("CR12: a duplicate changes nothing", () => {
       const store = open();
-      const chunks = version(bob, 1, stamp(5), [born("five", 5)]);
+      const chunks = version(bob, 1, timestamp(5), [born("five", 5)]);
       receive(store, t0, ...chunks);
       const before = fullState(store);
       expect(receive(store, t0, ...chunks)).toEqual([{ type: "known", actor: bob, version: 1 }]);
@@ -179,11 +179,11 @@ export function mergeContract(tested: StoreUnderTest): void {
 
     test("CR12: any order of the same versions gives the same state", () => {
       const all = [
-        version(bob, 1, stamp(1), [born("one", 1), kvChange("b", 1, { v: "b", n: 1 })]),
-        version(bob, 2, stamp(4), [kvChange("a", 2)]),
-        version(carol, 1, stamp(3), [kvChange("a", 1, { n: 3 })]),
-        version(carol, 2, stamp(6), [kvChange("a", 3, { v: "again", n: 6 })]),
-        version(dora, 1, stamp(5), [kvChange("a", 3, { v: "also", n: 5 }), kvChange("b", 2)]),
+        version(bob, 1, timestamp(1), [born("one", 1), kvChange("b", 1, { v: "b", n: 1 })]),
+        version(bob, 2, timestamp(4), [kvChange("a", 2)]),
+        version(carol, 1, timestamp(3), [kvChange("a", 1, { n: 3 })]),
+        version(carol, 2, timestamp(6), [kvChange("a", 3, { v: "again", n: 6 })]),
+        version(dora, 1, timestamp(5), [kvChange("a", 3, { v: "also", n: 5 }), kvChange("b", 2)]),
       ];
       const reference = open();
       for (const chunks of all) receive(reference, t0, ...chunks);
@@ -197,7 +197,7 @@ export function mergeContract(tested: StoreUnderTest): void {
 
     test("CR16: values that an actor did not normalise are normalised", () => {
       const store = open();
-      receive(store, t0, ...version(bob, 1, stamp(1), [kvChange("a", 1, { v: 7, n: "12" })]));
+      receive(store, t0, ...version(bob, 1, timestamp(1), [kvChange("a", 1, { v: 7, n: "12" })]));
       expect(rows(store)).toEqual([["a", "7", 12]]);
     });
 
@@ -220,10 +220,10 @@ export function mergeContract(tested: StoreUnderTest): void {
       ]);
     });
 
-    test("CR05: a row of a link table carries the stamp of its latest insert", () => {
+    test("CR05: a row of a link table carries the timestamp of its latest insert", () => {
       const [one, two] = [open(), open()];
-      const b = version(bob, 1, stamp(1), [change("link", [1, "x"], 1)]);
-      const c = version(carol, 1, stamp(2), [change("link", [1, "x"], 1)]);
+      const b = version(bob, 1, timestamp(1), [change("link", [1, "x"], 1)]);
+      const c = version(carol, 1, timestamp(2), [change("link", [1, "x"], 1)]);
       expect(receive(one, t0, ...b, ...c)).toMatchObject([{ won: 1 }, { won: 1 }]);
       expect(receive(two, t0, ...c, ...b)).toMatchObject([{ won: 1 }, { won: 0, lost: 1 }]);
       expect(fullState(one)).toEqual(fullState(two));
@@ -243,12 +243,12 @@ export function mergeContract(tested: StoreUnderTest): void {
 
     test("CR22: the same values written by another actor or at another time hash otherwise", () => {
       const hashes = [
-        version(bob, 1, stamp(1), [born("x", 1)]),
-        version(carol, 1, stamp(1), [born("x", 1)]),
-        version(bob, 1, stamp(2), [born("x", 1)]),
-        version(bob, 1, stamp(1), [born("y", 1)]),
-        version(bob, 1, stamp(1), [kvChange("a", 3, { v: "x", n: 1 })]),
-        version(bob, 1, stamp(1), [kvChange("b", 1, { v: "x", n: 1 })]),
+        version(bob, 1, timestamp(1), [born("x", 1)]),
+        version(carol, 1, timestamp(1), [born("x", 1)]),
+        version(bob, 1, timestamp(2), [born("x", 1)]),
+        version(bob, 1, timestamp(1), [born("y", 1)]),
+        version(bob, 1, timestamp(1), [kvChange("a", 3, { v: "x", n: 1 })]),
+        version(bob, 1, timestamp(1), [kvChange("b", 1, { v: "x", n: 1 })]),
       ].map((chunks) => {
         const store = open();
         receive(store, t0, ...chunks);

@@ -17,7 +17,7 @@ import {
   kvChange,
   link,
   rows,
-  stamp,
+  timestamp,
   t0,
   version,
 } from "./actors.ts";
@@ -27,8 +27,9 @@ import type { StoreUnderTest } from "./store-contract.ts";
 const wideKv = kv.replace("n INTEGER", "n INTEGER, extra TEXT");
 const insert = (key: string) => kvChange(key, 1, { v: key, n: 0 });
 /** Bob's version `n`, with one chunk for each row. */
-const inserts = (n: number, ...keys: string[]) => version(bob, n, stamp(n), keys.map(insert), 1);
-const update = version(carol, 1, stamp(50), [kvChange("a", 1, { n: 7 })]);
+const inserts = (n: number, ...keys: string[]) =>
+  version(bob, n, timestamp(n), keys.map(insert), 1);
+const update = version(carol, 1, timestamp(50), [kvChange("a", 1, { n: 7 })]);
 
 export function orderContract(tested: StoreUnderTest): void {
   describe("order", () => {
@@ -43,7 +44,7 @@ export function orderContract(tested: StoreUnderTest): void {
       expect(store.gate.waiting()).toEqual([
         { actor: bob, versions: 1, sinceMs: t0, cause: "version", what: "version 1" },
       ]);
-      deliver(store, version(carol, 1, stamp(9), [insert("c")]));
+      deliver(store, version(carol, 1, timestamp(9), [insert("c")]));
       expect(rows(store)).toEqual([["c", "c", 0]]);
       expect(deliver(store, inserts(1, "a"))).toMatchObject({
         late: [{ type: "applied", version: 2 }],
@@ -104,9 +105,9 @@ export function orderContract(tested: StoreUnderTest): void {
       expect(rows(store)).toEqual([]);
       expect(store.gate.waiting()).toMatchObject([{ what: "the insert of a row of kv" }]);
       deliver(store, inserts(1, "a"));
-      deliver(store, version(carol, 2, stamp(70), [kvChange("a", 3, { n: 8 })]));
+      deliver(store, version(carol, 2, timestamp(70), [kvChange("a", 3, { n: 8 })]));
       expect(rows(store)).toEqual([["a", "a", 7]]);
-      deliver(store, version(bob, 2, stamp(60), [kvChange("a", 3, { v: "again", n: 0 })]));
+      deliver(store, version(bob, 2, timestamp(60), [kvChange("a", 3, { v: "again", n: 0 })]));
       expect(rows(store)).toEqual([["a", "again", 8]]);
     });
 
@@ -149,11 +150,14 @@ export function orderContract(tested: StoreUnderTest): void {
     test("OR05: a quarantined version holds back its actor's writes to the same tables and its rows' updates, and nothing else", () => {
       const store = open();
       deliver(store, inserts(1, "old"));
-      deliver(store, version(bob, 2, stamp(2), [kvChange("a", 1, { v: "a", n: 0, extra: "x" })]));
+      deliver(
+        store,
+        version(bob, 2, timestamp(2), [kvChange("a", 1, { v: "a", n: 0, extra: "x" })]),
+      );
       expect(store.gate.waiting()).toMatchObject([{ what: "column extra of kv" }]);
       deliver(store, [], { vouched: [{ actor: bob, from: 2, to: 2 }] });
-      deliver(store, version(bob, 3, stamp(3), [kvChange("old", 2)]));
-      deliver(store, version(bob, 4, stamp(4), [change("link", [1, "health"], 1)]));
+      deliver(store, version(bob, 3, timestamp(3), [kvChange("old", 2)]));
+      deliver(store, version(bob, 4, timestamp(4), [change("link", [1, "health"], 1)]));
       deliver(store, update, { vouched: [{ actor: carol, from: 1, to: 1 }] });
       expect(rows(store)).toEqual([["old", "old", 0]]);
       expect(rows(store, "link")).toEqual([[1, "health"]]);

@@ -14,7 +14,7 @@ import {
   fullState,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -32,11 +32,11 @@ export function policyContract(tested: StoreUnderTest): void {
     const openX = (actor: ActorId = alice) => open(actor, [extremes]);
     const set = (hi: Value, lo: Value): RowChange => change("x", [1], 1, { hi, lo });
 
-    test("CR13: the largest and the smallest value win, whatever their stamps", () => {
+    test("CR13: the largest and the smallest value win, whatever their timestamps", () => {
       const versions = [
-        version(bob, 1, stamp(1), [set(9, "a")]),
-        version(carol, 1, stamp(2), [set(5, "b")]),
-        version(carol, 2, stamp(3), [set(7, "\u{1f600}")]),
+        version(bob, 1, timestamp(1), [set(9, "a")]),
+        version(carol, 1, timestamp(2), [set(5, "b")]),
+        version(carol, 2, timestamp(3), [set(7, "\u{1f600}")]),
       ];
       const [one, two] = [openX(), openX()];
       for (const chunks of versions) receive(one, t0, ...chunks);
@@ -45,9 +45,9 @@ export function policyContract(tested: StoreUnderTest): void {
       expect(fullState(one)).toEqual(fullState(two));
     });
 
-    test("CR13: of equal values the larger (stamp, actor) is remembered", () => {
-      const b = version(bob, 1, stamp(1), [set(9, "a")]);
-      const c = version(carol, 1, stamp(2), [set(9, "a")]);
+    test("CR13: of equal values the larger (timestamp, actor) is remembered", () => {
+      const b = version(bob, 1, timestamp(1), [set(9, "a")]);
+      const c = version(carol, 1, timestamp(2), [set(9, "a")]);
       const [one, two] = [openX(), openX()];
       expect(receive(one, t0, ...b, ...c)).toMatchObject([{ won: 2 }, { won: 2 }]);
       expect(receive(two, t0, ...c, ...b)).toMatchObject([{ won: 2 }, { won: 0 }]);
@@ -56,8 +56,8 @@ export function policyContract(tested: StoreUnderTest): void {
 
     test("CR13: NULL is no value yet and loses to any", () => {
       const [one, two] = [openX(), openX()];
-      const none = version(bob, 1, stamp(9), [set(null, null)]);
-      const some = version(carol, 1, stamp(1), [set(-5, "z")]);
+      const none = version(bob, 1, timestamp(9), [set(null, null)]);
+      const some = version(carol, 1, timestamp(1), [set(-5, "z")]);
       receive(one, t0, ...none, ...some);
       receive(two, t0, ...some, ...none);
       expect(rows(one, "x")).toEqual([[1, -5, "z"]]);
@@ -166,10 +166,10 @@ export function policyContract(tested: StoreUnderTest): void {
 
     test("CR14: a total replaces an older one of the same actor, in any order", () => {
       const versions = [
-        version(bob, 1, stamp(1), [began(10)]),
-        version(carol, 1, stamp(2), [added(1, 1)]),
-        version(carol, 2, stamp(3), [added(1, 2)]),
-        version(bob, 2, stamp(2), [added(20, 20)]),
+        version(bob, 1, timestamp(1), [began(10)]),
+        version(carol, 1, timestamp(2), [added(1, 1)]),
+        version(carol, 2, timestamp(3), [added(1, 2)]),
+        version(bob, 2, timestamp(2), [added(20, 20)]),
       ];
       const [one, two] = [openC(), openC()];
       for (const chunks of versions) receive(one, t0, ...chunks);
@@ -180,9 +180,9 @@ export function policyContract(tested: StoreUnderTest): void {
 
     test("CR14: an increment that comes before the insert of its generation adds to the default until then", () => {
       const store = openC();
-      receive(store, t0, ...version(carol, 1, stamp(2), [added(7, 7)]));
+      receive(store, t0, ...version(carol, 1, timestamp(2), [added(7, 7)]));
       expect(rows(store, "c")).toEqual([["a", 7, null]]);
-      receive(store, t0, ...version(bob, 1, stamp(1), [began(10)]));
+      receive(store, t0, ...version(bob, 1, timestamp(1), [began(10)]));
       expect(rows(store, "c")).toEqual([["a", 17, null]]);
     });
 
@@ -204,10 +204,18 @@ export function policyContract(tested: StoreUnderTest): void {
       add(store, 5);
       commit(store, t0, ["delete", "c", { k: "a" }]);
       commit(store, t0, ["insert", "c", { k: "a", n: 1 }]);
-      receive(store, t0, ...version(bob, 1, stamp(9), [{ ...added(1000, 1000), inserter: alice }]));
+      receive(
+        store,
+        t0,
+        ...version(bob, 1, timestamp(9), [{ ...added(1000, 1000), inserter: alice }]),
+      );
       expect(rows(store, "c")).toEqual([["a", 1, null]]);
       add(store, 1);
-      receive(store, t0, ...version(bob, 2, stamp(10), [{ ...added(3, 3, 7), inserter: alice }]));
+      receive(
+        store,
+        t0,
+        ...version(bob, 2, timestamp(10), [{ ...added(3, 3, 7), inserter: alice }]),
+      );
       expect(rows(store, "c")).toEqual([["a", 5, null]]);
     });
 
@@ -229,11 +237,11 @@ export function policyContract(tested: StoreUnderTest): void {
       receive(
         store,
         t0,
-        ...version(bob, 1, stamp(1), [began(2 ** 53 - 1)]),
-        ...version(carol, 1, stamp(2), [added(2, 2)]),
+        ...version(bob, 1, timestamp(1), [began(2 ** 53 - 1)]),
+        ...version(carol, 1, timestamp(2), [added(2, 2)]),
       );
       expect(rows(store, "c")).toEqual([["a", 2n ** 53n + 1n, null]]);
-      receive(store, t0, ...version(bob, 2, stamp(3), [added(most, most)]));
+      receive(store, t0, ...version(bob, 2, timestamp(3), [added(most, most)]));
       expect(rows(store, "c")).toEqual([["a", most, null]]);
       const overflow: Op = ["update", "c", { k: "a" }, { n: -(2n ** 63n) }];
       expect(commitFails(store, t0, overflow).code).toBe("SQLITE_RANGE");

@@ -11,7 +11,7 @@ import {
   kvChange,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -146,14 +146,14 @@ export function purgeContract(tested: StoreUnderTest): void {
       commit(store, t0, ["insert", "kv", { k: "a", v: "old" }]);
       commit(store, t0 + 1, ["delete", "kv", { k: "a" }]);
       begin(store);
-      const insert = version(carol, 1, stamp(5), [kvChange("a", 1, { v: "new", n: 1 })]);
-      const update = version(carol, 2, stamp(6), [kvChange("a", 1, { n: 2 })]);
-      const end = version(carol, 3, stamp(7), [kvChange("a", 2)]);
+      const insert = version(carol, 1, timestamp(5), [kvChange("a", 1, { v: "new", n: 1 })]);
+      const update = version(carol, 2, timestamp(6), [kvChange("a", 1, { n: 2 })]);
+      const end = version(carol, 3, timestamp(7), [kvChange("a", 2)]);
       receive(store, t0 + 8, ...update, ...insert);
       expect(rows(store)).toEqual([["a", "new", 2]]);
       receive(store, t0 + 8, ...end);
       expect(rows(store)).toEqual([]);
-      const late = version(bob, 1, stamp(6, 1), [kvChange("a", 1, { n: 3 })]);
+      const late = version(bob, 1, timestamp(6, 1), [kvChange("a", 1, { n: 3 })]);
       receive(store, t0 + 8, ...late);
       expect(rows(store)).toEqual([]);
       // That tombstone is of a later version, and stays.
@@ -195,7 +195,7 @@ export function purgeContract(tested: StoreUnderTest): void {
       expect([store.summary(), rows(store, "num")]).toEqual(before);
       // What is left is as good as ever.
       commit(store, t0 + 5, insert(30), insert(96), remove(94));
-      const born = version(carol, 1, stamp(50), [
+      const born = version(carol, 1, timestamp(50), [
         { table: "num", key: [99], causalLength: 1, cells: [{ column: "v", value: "c" }] },
       ]);
       receive(store, t0 + 60, ...born);

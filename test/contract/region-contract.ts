@@ -15,7 +15,7 @@ import {
   kv,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -62,8 +62,8 @@ export function regionContract(tested: StoreUnderTest): void {
     test("RG02: versions by an actor of the other kind wait", () => {
       const store = open(alice, schema, "ams");
       const there = regionalActor(bob, markOf("ams"));
-      const shared = version(bob, 1, stamp(1), [change("near", ["a"], 1, { hits: 1 })]);
-      const own = version(there, 1, stamp(1), [change("kv", ["a"], 1, { v: "x", n: 1 })]);
+      const shared = version(bob, 1, timestamp(1), [change("near", ["a"], 1, { hits: 1 })]);
+      const own = version(there, 1, timestamp(1), [change("kv", ["a"], 1, { v: "x", n: 1 })]);
       expect(receive(store, t0, ...shared, ...own)).toMatchObject([
         {
           type: "quarantined",

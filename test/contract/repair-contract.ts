@@ -13,7 +13,7 @@ import {
   kvChange,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -59,8 +59,8 @@ export function repairContract(tested: StoreUnderTest): void {
 
     test("CR22: hashes change by a change and come back with what it undid", () => {
       const [one, two] = [open(alice), open(bob)];
-      receive(one, t0, ...version(carol, 1, stamp(1), [kvChange("a", 1, { v: "x", n: 1 })]));
-      receive(two, t0, ...version(carol, 1, stamp(1), [kvChange("a", 1, { v: "x", n: 1 })]));
+      receive(one, t0, ...version(carol, 1, timestamp(1), [kvChange("a", 1, { v: "x", n: 1 })]));
+      receive(two, t0, ...version(carol, 1, timestamp(1), [kvChange("a", 1, { v: "x", n: 1 })]));
       commit(two, t0, ["insert", "kv", { k: "b" }]);
       expect(one.summary().hash).not.toBe(two.summary().hash);
       commit(two, t0, ["delete", "kv", { k: "b" }]);
@@ -166,8 +166,16 @@ export function repairContract(tested: StoreUnderTest): void {
 
     test("CR23: of two values of one write, which only damage brings about, the larger is kept", () => {
       const [one, two] = [open(alice), open(bob)];
-      receive(one, t0, ...version(carol, 1, stamp(1), [kvChange("a", 1, { v: "sound", n: 7 })]));
-      receive(two, t0, ...version(carol, 1, stamp(1), [kvChange("a", 1, { v: "rotten", n: 9 })]));
+      receive(
+        one,
+        t0,
+        ...version(carol, 1, timestamp(1), [kvChange("a", 1, { v: "sound", n: 7 })]),
+      );
+      receive(
+        two,
+        t0,
+        ...version(carol, 1, timestamp(1), [kvChange("a", 1, { v: "rotten", n: 9 })]),
+      );
       expect(one.summary().hash).not.toBe(two.summary().hash);
       const [ones, twos] = [one, two].map((store) =>
         store.readRows("kv", none, none, unlimited),
@@ -187,8 +195,8 @@ export function repairContract(tested: StoreUnderTest): void {
         causalLength: 1,
         cells: [{ column: "n", add: total, total }],
       });
-      receive(one, t0, ...version(carol, 1, stamp(1), [added(3)]));
-      receive(two, t0, ...version(carol, 1, stamp(1), [added(4)]));
+      receive(one, t0, ...version(carol, 1, timestamp(1), [added(3)]));
+      receive(two, t0, ...version(carol, 1, timestamp(1), [added(4)]));
       const ones = one.readRows("c", none, none, unlimited).rows;
       const twos = two.readRows("c", none, none, unlimited).rows;
       expect(one.mergeRows(t0, twos)).toMatchObject({ changed: 1 });
@@ -218,13 +226,13 @@ export function repairContract(tested: StoreUnderTest): void {
       expect(rows(two)).toHaveLength(1);
     });
 
-    test("CR10: a far-future stamp that comes with a row moves no clock", () => {
+    test("CR10: a far-future timestamp that comes with a row moves no clock", () => {
       const store = open(alice);
       const other = open(bob);
       receive(
         other,
         t0,
-        ...version(carol, 1, stamp(86_400_000), [kvChange("z", 1, { v: "far", n: 1 })]),
+        ...version(carol, 1, timestamp(86_400_000), [kvChange("z", 1, { v: "far", n: 1 })]),
       );
       store.mergeRows(t0, other.readRows("kv", none, none, unlimited).rows);
       const [chunk] = commit(store, t0, ["insert", "kv", { k: "a" }]);

@@ -14,7 +14,7 @@ import {
   link,
   receive,
   rows,
-  stamp,
+  timestamp,
   sync,
   t0,
   version,
@@ -30,11 +30,11 @@ export function schemaContract(tested: StoreUnderTest): void {
   describe("quarantine", () => {
     const open = opener(tested);
     const unknown = () => [
-      version(bob, 1, stamp(1), [
+      version(bob, 1, timestamp(1), [
         kvChange("a", 1, { v: "one", n: 1, extra: "yes" }),
         kvChange("b", 1, { v: "b", n: 2 }),
       ]),
-      version(bob, 2, stamp(2), [
+      version(bob, 2, timestamp(2), [
         kvChange("c", 1, { v: "c", n: 3 }),
         change("other", [7], 1, { x: "seven" }),
       ]),
@@ -56,7 +56,7 @@ export function schemaContract(tested: StoreUnderTest): void {
     test("BK29: it blocks no other actor", () => {
       const store = open();
       receive(store, t0, ...unknown().flat());
-      receive(store, t0, ...version(carol, 1, stamp(3), [kvChange("d", 1, { v: "d", n: 4 })]));
+      receive(store, t0, ...version(carol, 1, timestamp(3), [kvChange("d", 1, { v: "d", n: 4 })]));
       commit(store, t0, ["insert", "kv", { k: "mine" }]);
       expect(rows(store)).toHaveLength(2);
     });
@@ -91,7 +91,7 @@ export function schemaContract(tested: StoreUnderTest): void {
       const chunks = version(
         bob,
         1,
-        stamp(1),
+        timestamp(1),
         [kvChange("a", 1, { v: "", n: 1 }), change("other", [1], 1, { x: "" })],
         1,
       );
@@ -131,7 +131,7 @@ export function schemaContract(tested: StoreUnderTest): void {
       const [outcome] = receive(
         store,
         t0,
-        ...version(bob, 1, stamp(1), [kvChange("a", 1, { v: "", n: null })]),
+        ...version(bob, 1, timestamp(1), [kvChange("a", 1, { v: "", n: null })]),
       );
       expect(outcome).toMatchObject({
         type: "quarantined",
@@ -146,7 +146,7 @@ export function schemaContract(tested: StoreUnderTest): void {
     test("CR15: a remote write that violates a CHECK is merged and listed; a local one fails", () => {
       const { store, broken } = open.checked(alice);
       const remote = change("budget", [1], 1, { a: 9, b: 9 });
-      expect(receive(store, t0, ...version(bob, 1, stamp(1), [remote]))).toMatchObject([
+      expect(receive(store, t0, ...version(bob, 1, timestamp(1), [remote]))).toMatchObject([
         { type: "applied", won: 2 },
       ]);
       expect(rows(store, "budget")).toEqual([[1, 9, 9]]);

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { chunkSize } from "../../core/wire/chunk.ts";
 import type { Chunk, Want } from "../../core/node/store.ts";
-import { bob, carol, fullState, kvChange, receive, stamp, t0, version } from "./actors.ts";
+import { bob, carol, fullState, kvChange, receive, timestamp, t0, version } from "./actors.ts";
 import { opener } from "./opened.ts";
 import type { StoreUnderTest } from "./store-contract.ts";
 
@@ -19,9 +19,9 @@ export function sealContract(tested: StoreUnderTest): void {
 
     test("BK34: a seal is served with its chunk; an unsealed chunk is served without one", () => {
       const store = open();
-      const one = sealed(version(bob, 1, stamp(1), [born("a", 1)]));
-      const three = sealed(version(bob, 2, stamp(2), [born("x", 1), born("y", 2)], 1));
-      const bare = version(bob, 3, stamp(3), [born("b", 1)]);
+      const one = sealed(version(bob, 1, timestamp(1), [born("a", 1)]));
+      const three = sealed(version(bob, 2, timestamp(2), [born("x", 1), born("y", 2)], 1));
+      const bare = version(bob, 3, timestamp(3), [born("b", 1)]);
       receive(store, t0, ...one, ...three, ...bare);
       expect(store.serve([all], unlimited).chunks).toEqual([...bare, ...three, ...one]);
       expect(store.serve([all], unlimited).chunks[0]).not.toHaveProperty("seal");
@@ -29,7 +29,7 @@ export function sealContract(tested: StoreUnderTest): void {
 
     test("BK34: a version in parts keeps the seals of its parts, and has them when it is whole", () => {
       const store = open();
-      const parts = sealed(version(bob, 1, stamp(1), [born("x", 1), born("y", 2)], 1));
+      const parts = sealed(version(bob, 1, timestamp(1), [born("x", 1), born("y", 2)], 1));
       receive(store, t0, parts[1] as Chunk);
       expect(store.serve([all], unlimited).chunks).toEqual([parts[1]]);
       receive(store, t0, parts[0] as Chunk);
@@ -38,7 +38,7 @@ export function sealContract(tested: StoreUnderTest): void {
 
     test("BK34: seals are ignored when contents are compared", () => {
       const store = open();
-      const chunks = version(bob, 1, stamp(1), [born("a", 1)]);
+      const chunks = version(bob, 1, timestamp(1), [born("a", 1)]);
       receive(store, t0, ...sealed(chunks));
       expect(receive(store, t0, ...chunks)).toMatchObject([{ type: "known" }]);
       const plain = open(carol);
@@ -49,7 +49,7 @@ export function sealContract(tested: StoreUnderTest): void {
     test("BK34: seals count against the bound of an answer", () => {
       const store = open();
       for (const n of [1, 2, 3]) {
-        receive(store, t0, ...sealed(version(bob, n, stamp(n), [born(`k${n}`, n)])));
+        receive(store, t0, ...sealed(version(bob, n, timestamp(n), [born(`k${n}`, n)])));
       }
       const size = chunkSize(store.serve([all], unlimited).chunks[0] as Chunk);
       expect(store.serve([all], size * 2).chunks).toHaveLength(2);

@@ -6,11 +6,11 @@ import type { Increments } from "../../core/node/left-out.ts";
 import { appliedIn, AppliedWrites, type Listed } from "../../core/rejoin/applied-writes.ts";
 import { deep } from "../depth.ts";
 
-const stampAt = (n: number): string => (n === 0 ? "" : formatHlc({ ms: n, counter: 0 }));
+const timestampAt = (n: number): string => (n === 0 ? "" : formatHlc({ ms: n, counter: 0 }));
 const sum = (amounts: readonly number[]): number => amounts.reduce((a, b) => a + b, 0);
 
 function entryOf(increments: Increments[]): Listed {
-  const source = { table: "t", columns: [], stamp: stampAt(1), cells: [], increments };
+  const source = { table: "t", columns: [], stamp: timestampAt(1), cells: [], increments };
   return { action: "add", key: "k", columns: ["n"], source };
 }
 
@@ -44,12 +44,12 @@ test("CT29: nodes that were away together add each increment of each actor once"
           actors.map((own, i) => {
             const head = heads[i] as number;
             const [amount, total] = [sum(own.slice(had, head)), sum(own.slice(0, head))];
-            const stamps = { after: stampAt(had), upTo: stampAt(head) };
+            const timestamps = { after: timestampAt(had), upTo: timestampAt(head) };
             return {
               column: "n",
               actor: `${i}`,
               life: "/1",
-              ...stamps,
+              ...timestamps,
               amount: `${amount}`,
               total: `${total}`,
             };
@@ -70,7 +70,7 @@ test("CT29: of the increments after a lost write, those that are applied count o
     const entries = order.map((at) => {
       const numbers = { amount: `${own[at]}`, total: `${sum(own.slice(0, at + 1))}` };
       return entryOf([
-        { column: "n", actor: "a", life: "/1", after: null, upTo: stampAt(at + 1), ...numbers },
+        { column: "n", actor: "a", life: "/1", after: null, upTo: timestampAt(at + 1), ...numbers },
       ]);
     });
     expect(applyAll(entries)).toBe(sum(own.filter((_, at) => order.includes(at))));

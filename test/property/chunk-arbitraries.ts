@@ -1,4 +1,4 @@
-/** Any actor, stamp and chunk, signed or not. */
+/** Any actor, timestamp and chunk, signed or not. */
 import fc from "fast-check";
 import { type ActorId, actorId } from "../../core/base/ids.ts";
 import type { Hlc } from "../../core/clock/hlc.ts";

@@ -157,13 +157,13 @@ export class History {
   readonly stores: readonly Store[];
   /** Every version ever committed, by actor and number. */
   readonly #contents: Contents = new Map();
-  /** Who wrote each cell in each generation, to check that later writes have later stamps. */
+  /** Who wrote each cell in each generation, to check that later writes have later timestamps. */
   readonly #writers = new Map<
     string,
     { readonly actor: ActorId; readonly version: number; readonly hlc: Hlc }[]
   >();
   readonly #naming = new Set<number>();
-  readonly #stamps = new Set<string>();
+  readonly #timestamps = new Set<string>();
   readonly schema: readonly string[];
 
   constructor(make: MakeStore, nodes: number, schema: readonly string[] = historySchema) {
@@ -212,7 +212,7 @@ export class History {
     return this.stores[node] as Store;
   }
 
-  /** Keeps a committed version and checks its stamp: new for its actor, and later than all it overwrote. */
+  /** Keeps a committed version and checks its timestamp: new for its actor, and later than all it overwrote. */
   #record(store: Store, chunks: readonly Chunk[]): void {
     const first = chunks[0];
     if (first === undefined) return;
@@ -220,16 +220,17 @@ export class History {
     const name = `${actor} ${version}`;
     if (this.#contents.has(name)) throw new Error(`version ${version} is used twice`);
     this.#contents.set(name, chunks);
-    const stamp = actor + formatHlc(hlc);
-    if (this.#stamps.has(stamp)) throw new Error(`stamp ${formatHlc(hlc)} is used twice`);
-    this.#stamps.add(stamp);
+    const timestamp = actor + formatHlc(hlc);
+    if (this.#timestamps.has(timestamp))
+      throw new Error(`timestamp ${formatHlc(hlc)} is used twice`);
+    this.#timestamps.add(timestamp);
     const held = holds(store);
     for (const { table, key: values, inserter, causalLength, cells } of chunks.flatMap((c) =>
       decodeChanges(c.payload, c),
     )) {
       const columns = cells.length === 0 ? [""] : cells.map((cell) => cell.column);
       for (const column of columns) {
-        // A write that did not go far enough left no stamp behind, however late it was.
+        // A write that did not go far enough left no timestamp behind, however late it was.
         if (column === "hi" || column === "lo") continue;
         const cell = JSON.stringify([table, values, inserter, causalLength, column]);
         const writers = this.#writers.get(cell) ?? [];
@@ -238,7 +239,7 @@ export class History {
           if (writer.hlc === hlc) continue;
           const seen = held(writer.actor, writer.version);
           if (seen && compareHlc(hlc, writer.hlc) <= 0)
-            throw new Error("a later write has an earlier stamp");
+            throw new Error("a later write has an earlier timestamp");
         }
         writers.push({ actor, version, hlc });
         this.#writers.set(cell, writers);

@@ -1,4 +1,4 @@
-/** Whatever wall clocks, peers and restarts do, stamps are unique and later than what they must beat. */
+/** Whatever wall clocks, peers and restarts do, timestamps are unique and later than what they must beat. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { compareHlc, formatHlc, type Hlc } from "../../core/clock/hlc.ts";
@@ -8,7 +8,7 @@ import { deep } from "../depth.ts";
 const noon = 1_700_000_000_000;
 const driftMs = 10_000;
 
-/** Wall clocks and remote stamps crowd around a few moments, so that they meet. */
+/** Wall clocks and remote timestamps crowd around a few moments, so that they meet. */
 const moment = fc
   .tuple(
     fc.constantFrom(0, 1, 2, driftMs, driftMs + 1, 3 * driftMs, 365 * 86_400_000),
@@ -19,7 +19,7 @@ const wall = fc.oneof(
   { weight: 5, arbitrary: fc.integer({ min: -2, max: 2 }).map((nudge) => noon + nudge) },
   { weight: 1, arbitrary: moment },
 );
-const stamp: fc.Arbitrary<Hlc> = fc.record({
+const timestamp: fc.Arbitrary<Hlc> = fc.record({
   ms: moment,
   counter: fc.oneof(
     fc.integer({ min: 0, max: 3 }),
@@ -29,7 +29,7 @@ const stamp: fc.Arbitrary<Hlc> = fc.record({
 
 type Step =
   | { do: "tick"; wallMs: number; over: Hlc | null; overSeen: number | null }
-  | { do: "observe"; wallMs: number; stamp: Hlc }
+  | { do: "observe"; wallMs: number; timestamp: Hlc }
   | { do: "restart" };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -38,19 +38,19 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.record({
       do: fc.constant("tick" as const),
       wallMs: wall,
-      over: fc.option(stamp),
-      /** Overwrite one of the actor's own stamps instead: its latest but so many. */
+      over: fc.option(timestamp),
+      /** Overwrite one of the actor's own timestamps instead: its latest but so many. */
       overSeen: fc.option(fc.integer({ min: 0, max: 3 })),
     }),
   },
   {
     weight: 3,
-    arbitrary: fc.record({ do: fc.constant("observe" as const), wallMs: wall, stamp }),
+    arbitrary: fc.record({ do: fc.constant("observe" as const), wallMs: wall, timestamp }),
   },
   { weight: 1, arbitrary: fc.constant({ do: "restart" as const }) },
 );
 
-test("HL06: no stamp is made twice, and each is later than all that it must beat, over any history", () => {
+test("HL06: no timestamp is made twice, and each is later than all that it must beat, over any history", () => {
   let farOnes = 0;
   let setBack = 0;
   fc.assert(
@@ -70,10 +70,10 @@ test("HL06: no stamp is made twice, and each is later than all that it must beat
         }
         const before = clock.last;
         if (s.do === "observe") {
-          const far = s.stamp.ms > s.wallMs + driftMs;
-          expect(clock.observe(s.wallMs, s.stamp)).toBe(far ? "far" : "near");
+          const far = s.timestamp.ms > s.wallMs + driftMs;
+          expect(clock.observe(s.wallMs, s.timestamp)).toBe(far ? "far" : "near");
           if (far) expect(clock.last).toEqual(before);
-          else if (compareHlc(s.stamp, nearMax) > 0) nearMax = s.stamp;
+          else if (compareHlc(s.timestamp, nearMax) > 0) nearMax = s.timestamp;
           continue;
         }
         const over = s.overSeen === null ? s.over : (made.at(-1 - s.overSeen) ?? null);
@@ -109,7 +109,7 @@ test("HL05: a clock is never further ahead of the furthest wall clock than drift
         if (s.do === "restart") continue;
         wallMax = Math.max(wallMax, s.wallMs);
         if (s.do === "tick") clock.tick(s.wallMs, s.over);
-        else clock.observe(s.wallMs, s.stamp);
+        else clock.observe(s.wallMs, s.timestamp);
         expect(clock.last.ms).toBeLessThanOrEqual(wallMax + driftMs + steps.length);
       }
     }),
@@ -117,7 +117,7 @@ test("HL05: a clock is never further ahead of the furthest wall clock than drift
   );
 });
 
-test("HL07: a restart at any point changes no stamp", () => {
+test("HL07: a restart at any point changes no timestamp", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), fc.nat(40), (steps, at) => {
       const steady = new HybridClock(undefined, driftMs);
@@ -127,7 +127,9 @@ test("HL07: a restart at any point changes no stamp", () => {
         if (s.do === "tick") {
           expect(restarted.tick(s.wallMs, s.over)).toEqual(steady.tick(s.wallMs, s.over));
         } else if (s.do === "observe") {
-          expect(restarted.observe(s.wallMs, s.stamp)).toBe(steady.observe(s.wallMs, s.stamp));
+          expect(restarted.observe(s.wallMs, s.timestamp)).toBe(
+            steady.observe(s.wallMs, s.timestamp),
+          );
         }
       });
     }),

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { ActorId } from "../../core/base/ids.ts";
 import { type Head, inMergeOrder } from "../../core/order/merge-order.ts";
 import type { VersionName } from "../../core/wire/changes.ts";
-import { alice, bob, carol, stamp } from "../contract/actors.ts";
+import { alice, bob, carol, timestamp } from "../contract/actors.ts";
 
 interface Version extends Head {
   readonly inserts: readonly VersionName[];
@@ -17,19 +17,19 @@ function ordered(versions: readonly Version[]): Version[] {
 }
 
 function version(actor: ActorId, n: number, ms: number, inserts: readonly VersionName[] = []) {
-  return { actor, version: n, hlc: stamp(ms), inserts };
+  return { actor, version: n, hlc: timestamp(ms), inserts };
 }
 
 function mustFollow(one: Version, other: Version): boolean {
   return one.inserts.includes(other) || (other.actor === one.actor && other.version < one.version);
 }
 
-test("OR05: versions that name no insert go by stamp, but each actor's by number", () => {
+test("OR05: versions that name no insert go by timestamp, but each actor's by number", () => {
   const all = [version(bob, 1, 1), version(alice, 1, 2), version(bob, 2, 9), version(bob, 3, 3)];
   expect(ordered(all)).toEqual(all);
 });
 
-test("OR05: with any stamps, a version follows its actor's earlier ones and the inserts that it names", () => {
+test("OR05: with any timestamps, a version follows its actor's earlier ones and the inserts that it names", () => {
   const write = fc.tuple(fc.constantFrom(alice, bob, carol), fc.nat(20), fc.array(fc.nat(30)));
   const property = fc.property(fc.array(write, { maxLength: 30, size: "max" }), (writes) => {
     const all: Version[] = [];

@@ -20,7 +20,7 @@ import {
 } from "../../core/wire/gossip-messages.ts";
 import type { MessageKind } from "../../core/wire/kinds.ts";
 import { encodeRepair, type RepairMessage } from "../../core/wire/repair-messages.ts";
-import type { RowCells, Stamp } from "../../core/wire/row-state.ts";
+import type { RowCells, Timestamp } from "../../core/wire/row-state.ts";
 import { decodeSwim, flagListing } from "../../core/wire/swim-messages.ts";
 import {
   encodeAsk,
@@ -134,20 +134,20 @@ export const anyRows: fc.Arbitrary<RowChange[]> = fc
       .sort((a, b) => (a.table < b.table ? -1 : a.table > b.table ? 1 : 0)),
   );
 
-const anyStamp: fc.Arbitrary<Stamp> = fc.record({ hlc: anyHlc, actor: anyActor });
+const anyTimestamp: fc.Arbitrary<Timestamp> = fc.record({ hlc: anyHlc, actor: anyActor });
 
 export const anyRowCells: fc.Arbitrary<RowCells> = fc.record({
-  sentinel: fc.option(anyStamp),
+  sentinel: fc.option(anyTimestamp),
   cells: fc.uniqueArray(
     fc.record({
       column: name,
-      base: fc.option(fc.record({ stamp: anyStamp, value: anyValue })),
+      base: fc.option(fc.record({ timestamp: anyTimestamp, value: anyValue })),
       totals: fc
-        .uniqueArray(fc.record({ stamp: anyStamp, total: anyValue }), {
+        .uniqueArray(fc.record({ timestamp: anyTimestamp, total: anyValue }), {
           maxLength: 4,
-          selector: (total) => total.stamp.actor,
+          selector: (total) => total.timestamp.actor,
         })
-        .map((totals) => totals.sort((a, b) => (a.stamp.actor < b.stamp.actor ? -1 : 1))),
+        .map((totals) => totals.sort((a, b) => (a.timestamp.actor < b.timestamp.actor ? -1 : 1))),
     }),
     { maxLength: 6, selector: (cell) => cell.column },
   ),

@@ -120,7 +120,7 @@ describe("chunks", () => {
 });
 
 describe("row states", () => {
-  test("WI14: any cells come back with their stamps and totals", () => {
+  test("WI14: any cells come back with their timestamps and totals", () => {
     fc.assert(
       fc.property(anyRowCells, (row) => {
         expect(decodeRowCells(encodeRowCells(row))).toEqual(row);

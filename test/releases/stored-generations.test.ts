@@ -8,7 +8,7 @@ import { address } from "../../core/base/ids.ts";
 import { Ranges } from "../../core/sequence/ranges.ts";
 import { encodeCensus } from "../../core/wire/census.ts";
 import { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
-import { alice, carol, dora, stamp } from "../contract/actors.ts";
+import { alice, carol, dora, timestamp } from "../contract/actors.ts";
 import { suiteFolder } from "../support/folders.ts";
 import { skipFor } from "../support/needs.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/engine/store/stores.ts";
@@ -72,7 +72,7 @@ describe("data of 0.6.0", skipFor(dir === null ? "needs the commit 7c2d22fa" : n
         version: 1,
         index,
         count: all.length,
-        hlc: stamp(50),
+        hlc: timestamp(50),
         payload,
       }));
       old.receive(t0, chunks, []);

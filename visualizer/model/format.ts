@@ -130,7 +130,7 @@ export function cut(text: string): string {
   return length <= maxValueCharacters ? text : `${text.slice(0, maxValueCharacters - 1)}…`;
 }
 
-/** A stamp as the trace writes it, split for reading: milliseconds since 1970 and counter. */
-export function formatStamp(ms: number, counter: number): string {
+/** A timestamp as the trace writes it, split for reading: milliseconds since 1970 and counter. */
+export function formatTimestamp(ms: number, counter: number): string {
   return `${ms.toString(16).padStart(12, "0")}.${counter.toString(16).padStart(4, "0")}`;
 }

@@ -115,10 +115,10 @@ export interface VersionTable {
   readonly commit: Int32Array<ArrayBuffer>;
   /** Side index of the commit line; −1 if there is none. */
   readonly side: Int32Array<ArrayBuffer>;
-  /** Stamp: milliseconds and counter. */
+  /** Timestamp: milliseconds and counter. */
   readonly ms: Float64Array<ArrayBuffer>;
   readonly counter: Uint16Array<ArrayBuffer>;
-  /** Place in the order of (stamp, actor), from 0: the larger wins. */
+  /** Place in the order of (timestamp, actor), from 0: the larger wins. */
   readonly rank: Int32Array<ArrayBuffer>;
 }
 

@@ -3,7 +3,7 @@ import type { AppApi } from "../app/app-api.ts";
 import type { Selection } from "../app/state.ts";
 import { nodeVision, referenceVision } from "../model/diff.ts";
 import { type Candidate, cellText, type Explanation, explain } from "../model/words/explain.ts";
-import { formatStamp, formatTime } from "../model/format.ts";
+import { formatTimestamp, formatTime } from "../model/format.ts";
 import type { RowState } from "../model/row-reader.ts";
 import { nodeName } from "../model/trace.ts";
 import type { Scene } from "../views/view.ts";
@@ -15,7 +15,7 @@ const verdictMarks: Readonly<Record<Candidate["verdict"], string>> = {
   wins: "★",
   counts: "+",
   included: "·",
-  "older stamp": "↓",
+  "older timestamp": "↓",
   "lesser value": "<",
   "older generation": "†",
   undone: "†",
@@ -65,7 +65,7 @@ function sameValuesNote({ loaded, state }: Scene, { row, node }: CellSelection):
   const why =
     rows.differingColumns(row, here, reference) === null
       ? "Only its generations differ: the node lacks an insert or a delete of this key."
-      : "Only its stamps differ: the node lacks a write that changes no value.";
+      : "Only its timestamps differ: the node lacks a write that changes no value.";
   return h("p", { class: "note" }, `The row has the same values here. ${why}`);
 }
 
@@ -129,7 +129,7 @@ function candidateTable(
   commits: Int32Array,
   app: AppApi,
 ): HTMLElement {
-  const head = ["", "value", "version", "generation", "stamp", "actor"];
+  const head = ["", "value", "version", "generation", "timestamp", "actor"];
   return h(
     "div",
     { class: "table-scroll" },
@@ -165,7 +165,7 @@ function candidateTable(
               ),
             ),
             h("td", {}, one.generation ?? String(one.causalLength)),
-            h("td", { class: "mono" }, formatStamp(one.ms, one.counter)),
+            h("td", { class: "mono" }, formatTimestamp(one.ms, one.counter)),
             h("td", { class: "mono" }, one.actor.slice(0, 8)),
           ),
         ),

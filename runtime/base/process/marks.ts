@@ -17,7 +17,7 @@ export const storeMarks = [
   "flush: forced",
   "redo record: spilled",
   "origin: displaced",
-  "stamps: joined",
+  "timestamps: joined",
   "pack: compacted",
   "pack: head evicted",
   "insert: full batch",

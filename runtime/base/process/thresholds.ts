@@ -38,8 +38,8 @@ const values = {
   /** A pack is full at this many versions or bytes. A larger one hardly compresses better, and must be read in full. */
   packVersions: [512, 1, 2, 3, 20],
   packBytes: [32 * KiB, 80, 400],
-  /** The stamps of stripped versions in one row. All are written again when one goes. */
-  stampsInRow: [128, 1, 4, 8],
+  /** The timestamps of stripped versions in one row. All are written again when one goes. */
+  timestampsInRow: [128, 1, 4, 8],
   /** Versions whose content is dropped in one batch. Few, because a content may be large. */
   strippedVersions: [64, 1, 2],
   /** A redo record up to this size stays in its version's row permanently: writing another page costs more. */

@@ -1,6 +1,6 @@
 /**
  * A seal is an actor's Ed25519 or ECDSA signature of one chunk. It covers the cluster, actor, version, position,
- * stamp and payload. A seal also links to the actor's previous chunk, by a hash of that chunk's content and seal. So
+ * timestamp and payload. A seal also links to the actor's previous chunk, by a hash of that chunk's content and seal. So
  * when many chunks of one actor arrive together, checking the last signature proves them all (`seal-check.ts`). Each
  * can still be checked on its own.
  *
@@ -26,7 +26,7 @@ const longSealBytes = signatureAt + longSignatureBytes;
 const signedPrefix = Buffer.from("patina seal\0", "latin1");
 const digestBytes = 32;
 
-/** The size of the signed header: prefix, cluster, link, actor, version, index, count and stamp. */
+/** The size of the signed header: prefix, cluster, link, actor, version, index, count and timestamp. */
 const headerBytes = 16 + 4 + linkBytes + 16 + 8 + 4 + 4 + 8;
 /** Payloads up to this are hashed in one call together with the header. */
 const oneCallBytes = 64 * 1024;

@@ -23,7 +23,7 @@ export function storyCases(here: Here): void {
           views.add((await page.locator('.tab[aria-current="page"]').textContent()) ?? "");
           if (step.title === "One key, two values")
             await eventually(() => page.locator(".explanation").textContent()).toMatch(
-              /the later stamp wins|larger (counter|actor)/,
+              /the later timestamp wins|larger (counter|actor)/,
             );
           await card
             .getByRole("button", {

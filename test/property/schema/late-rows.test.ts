@@ -65,7 +65,7 @@ class Cluster {
   write(one: Write): void {
     const { sqlite } = this.nodes[one.node] as NodeStore;
     const now = ask(sqlite, `SELECT n FROM t WHERE id = ${one.row}`)[0]?.[0] ?? 0;
-    // Changes of the schema are stamped by the real clock.
+    // Changes of the schema are timestamped by the real clock.
     this.#ms = Math.max(this.#ms, Date.now()) + 1;
     const outcome = sqlite.commit(this.#ms, [opOf(one, now as number, this.#n++)]);
     if (outcome.type === "failed") throw new Error(outcome.error);

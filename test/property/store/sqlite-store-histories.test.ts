@@ -1,4 +1,4 @@
-/** Random histories of SQLite stores: they converge, and agree with the store in memory down to the stamps. */
+/** Random histories of SQLite stores: they converge, and agree with the store in memory down to the timestamps. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Store, StoreSummary } from "../../../core/node/store.ts";

@@ -39,7 +39,7 @@ test("CT10: the remaining versions and the stripped rows produce exactly the exi
           const nodes = ["1", "2", "3"].map((n) => make(n.repeat(32)));
           for (const [i, [steps, purged]] of parts.entries()) {
             let next = 0;
-            // What was purged has no say in how later writes are stamped.
+            // What was purged has no say in how later writes are timestamped.
             const history = new History(() => nodes[next++] as SqliteStore, 3);
             // A store that has named a generation in an earlier part goes on doing so.
             if (i > 0) history.run(nodes.map((_, node) => ({ type: "name", node })));

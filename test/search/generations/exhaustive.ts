@@ -34,7 +34,7 @@ function subsetsOf(names: readonly string[]): string[][] {
   );
 }
 
-/** All clocks stand still, so stamps come only from what a write overwrites, and ties are common. */
+/** All clocks stand still, so timestamps come only from what a write overwrites, and ties are common. */
 function writesAt(at: string, { setup, scope, transactions }: Bounds, value: number): Step[] {
   const mayNeedSchema = setup.lackingSchema !== undefined && !setup.lackingSchema.includes(at);
   return transactions.flatMap((transaction) => {

@@ -122,7 +122,7 @@ export function rejoin(own: Store, snapshot: Store, actor: string, listed: Set<s
   for (const version of lackedBy(snapshot, own))
     receive(merged, version.form === "stripped" ? remake(own, version) : version);
   const version = nextVersion(merged);
-  const end = { value: 0, stamp: 0, version: version.id };
+  const end = { value: 0, timestamp: 0, version: version.id };
   const changes = purgedGenerations(own, snapshot, merged, listed).map((generation) =>
     endOf(generation, end),
   );

@@ -10,7 +10,7 @@ export function versionId(actor: string, number: number): VersionId {
 
 export interface Cell {
   readonly value: number;
-  readonly stamp: number;
+  readonly timestamp: number;
   readonly version: VersionId;
 }
 
@@ -68,12 +68,12 @@ export function hasReached(slots: Slots, generation: Slot): boolean {
 /** The living slots of a key, the oldest first. The last is the main generation. */
 export function generationsOf(slots: Slots, key: string): Slot[] {
   const generations = [...slots.values()].filter((slot) => slot.key === key && isAlive(slot));
-  const oldestStamp = (generation: Slot) =>
-    Math.min(...Object.values(generation.cells).map((c) => c.stamp));
+  const oldestTimestamp = (generation: Slot) =>
+    Math.min(...Object.values(generation.cells).map((c) => c.timestamp));
   return generations.sort(
     (a, b) =>
       Number(isNamed(a)) - Number(isNamed(b)) ||
-      oldestStamp(a) - oldestStamp(b) ||
+      oldestTimestamp(a) - oldestTimestamp(b) ||
       ((a.inserter ?? "") < (b.inserter ?? "") ? -1 : 1),
   );
 }
@@ -81,7 +81,9 @@ export function generationsOf(slots: Slots, key: string): Slot[] {
 function wins(name: string, cell: Cell, held: Cell | undefined): boolean {
   if (held === undefined) return true;
   if (name === "best" && cell.value !== held.value) return cell.value > held.value;
-  return cell.stamp === held.stamp ? cell.version > held.version : cell.stamp > held.stamp;
+  return cell.timestamp === held.timestamp
+    ? cell.version > held.version
+    : cell.timestamp > held.timestamp;
 }
 
 function mergeCells(held: Cells, more: Cells): Cells {

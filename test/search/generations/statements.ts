@@ -44,7 +44,7 @@ function tagOf(value: number): number {
 
 function cellsOf(writer: Writer, values: Readonly<Record<string, number>>): Cells {
   const version = versionId(writer.actor, writer.number);
-  const cellOf = (value: number) => ({ value, stamp: writer.clock, version });
+  const cellOf = (value: number) => ({ value, timestamp: writer.clock, version });
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, cellOf(value)]));
 }
 
@@ -61,7 +61,7 @@ function insert(slots: Slots, writer: Writer, { verb, key, value }: Statement): 
 
 function end(generation: Slot, writer: Writer): Change {
   const version = versionId(writer.actor, writer.number);
-  const ended = endOf(generation, { value: 0, stamp: writer.clock, version });
+  const ended = endOf(generation, { value: 0, timestamp: writer.clock, version });
   return generation.inserter === writer.actor ? { ...ended, length: 2 * writer.number - 2 } : ended;
 }
 
@@ -115,7 +115,7 @@ function changesOf(slots: Slots, writer: Writer, statement: Statement): Change[]
   }
 }
 
-/** The stamps that a change must be above (CR09). */
+/** The timestamps that a change must be above (CR09). */
 function overwrittenBy(slots: Slots, change: Change, mutant: Mutant | null): number[] {
   const generations = generationsOf(slots, change.key);
   const seen = mutant === "stamp-main-generation" ? generations.slice(-1) : generations;
@@ -125,7 +125,7 @@ function overwrittenBy(slots: Slots, change: Change, mutant: Mutant | null): num
   return seen
     .flatMap((slot) => Object.entries(slot.cells))
     .filter(([name]) => change.kind !== "update" || name in change.cells)
-    .map(([, cell]) => cell.stamp);
+    .map(([, cell]) => cell.timestamp);
 }
 
 /** The changes of one transaction, whose statements have different keys. */
@@ -133,8 +133,8 @@ export function transact(slots: Slots, writer: Writer, statements: readonly Stat
   const changesAt = (clock: number): Change[] =>
     statements.flatMap((statement) => changesOf(slots, { ...writer, clock }, statement));
   const draft = changesAt(writer.clock);
-  const stamps = draft.flatMap((change) => overwrittenBy(slots, change, writer.mutant));
-  return changesAt(Math.max(writer.clock, ...stamps.map((stamp) => stamp + 1)));
+  const timestamps = draft.flatMap((change) => overwrittenBy(slots, change, writer.mutant));
+  return changesAt(Math.max(writer.clock, ...timestamps.map((timestamp) => timestamp + 1)));
 }
 
 /** The row that SQL promises to the writer itself. It does not depend on slots, so it checks the rules for writes. */

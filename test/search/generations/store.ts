@@ -170,7 +170,7 @@ function applyCensus(store: Store, version: VersionId, census: Census): void {
   for (const [name, generation] of store.slots) {
     if (!condemns(census, generation)) continue;
     if (store.mutant === "census-leaves-no-tombstone") store.slots.delete(name);
-    else mergeSlot(store.slots, endOf(generation, { value: 0, stamp: 0, version }));
+    else mergeSlot(store.slots, endOf(generation, { value: 0, timestamp: 0, version }));
   }
 }
 

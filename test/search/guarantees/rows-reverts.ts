@@ -21,8 +21,8 @@ export const revertsRows: readonly Row[] = [
       {
         name: "revert-has-current-stamp",
         file: `${store}/revert-versions.ts`,
-        find: "this.#write(stamp, parts, false)",
-        replace: "this.#write(this.#writer.tick(stamp), parts, false)",
+        find: "this.#write(timestamp, parts, false)",
+        replace: "this.#write(this.#writer.tick(timestamp), parts, false)",
         fault: "a revert overwrites the later writes that have not reached it",
         with: ["partition"],
       },

@@ -87,7 +87,7 @@ export const storeMutants: readonly Mutant[] = [
     file: "sim/store/memory-store.ts",
     find: 'if (this.#clock.observe(wallMs, hlc, isOwn) === "far") batch.farFuture++;',
     replace: "if (hlc.ms > wallMs + 10_000) batch.farFuture++;",
-    fault: "remote stamps do not advance the clock",
+    fault: "remote timestamps do not advance the clock",
     sim: cuts,
     tests: storeTests,
   },

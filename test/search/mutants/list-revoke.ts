@@ -103,7 +103,7 @@ export const revokeMutants: readonly Mutant[] = [
   {
     name: "revoke-void-delete-wins",
     file: "core/rejoin/unseen-rows.ts",
-    find: "stampsOf(stored).some(({ actor }) => revoked.has(actor))",
+    find: "timestampsOf(stored).some(({ actor }) => revoked.has(actor))",
     replace: "false",
     fault: "after a purge, a member loses its writes that the host deleted",
     ...caught,

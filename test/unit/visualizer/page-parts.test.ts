@@ -17,7 +17,7 @@ import {
   formatDuration,
   formatOrdinal,
   formatShort,
-  formatStamp,
+  formatTimestamp,
   formatTime,
   formatValue,
 } from "../../../visualizer/model/format.ts";
@@ -181,7 +181,7 @@ describe("words for numbers", () => {
     [formatCount(-1234), "−1,234"],
     [formatShort(1500), "1.5k"],
     [formatBytes(1_234_567), "1.23 MB"],
-    [formatStamp(0x19b76daa869, 1), "019b76daa869.0001"],
+    [formatTimestamp(0x19b76daa869, 1), "019b76daa869.0001"],
     [formatValue(null), "NULL"],
     [formatValue("it's"), "'it''s'"],
     [formatValue({ real: 1 }), "1.0"],

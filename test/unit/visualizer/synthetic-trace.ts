@@ -137,7 +137,7 @@ export class SyntheticTrace {
     const id = this.#versions.length;
     const number = (node.heads[n] as number) + 1;
     this.#versions.push({ actor: n, number });
-    const stamp = (1_700_000_000_000 + Math.floor(this.#now / 1000)).toString(16);
+    const timestamp = (1_700_000_000_000 + Math.floor(this.#now / 1000)).toString(16);
     const key = `k${this.#below(40)}`;
     const cells = [
       ["v", `value ${id} by n${n}`],
@@ -148,7 +148,7 @@ export class SyntheticTrace {
       n,
       actor: actorOf(n),
       version: number,
-      hlc: `${stamp.padStart(12, "0")}0000`,
+      hlc: `${timestamp.padStart(12, "0")}0000`,
       changes: [["kv", [key], 1, cells]],
     });
     this.#hold(n, id);

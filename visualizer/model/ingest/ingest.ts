@@ -336,7 +336,7 @@ export class TraceBuilder {
     const version = this.#fields.version("version");
     const { hlc, changes, census } = object;
     if (typeof hlc !== "string" || !/^[0-9a-f]{16}$/.test(hlc))
-      throw new DamagedLine("a commit without its stamp hlc");
+      throw new DamagedLine("a commit without its timestamp hlc");
     const id = this.#versions.id(actor, version);
     const wrong = this.#rows.add(id, changes, census);
     if (wrong !== null) throw new DamagedLine(wrong);
@@ -344,11 +344,11 @@ export class TraceBuilder {
     this.#columns.peer[at] = actor;
     this.#columns.value[at] = version;
     this.#columns.ref[at] = id;
-    const stamp = [
+    const timestamp = [
       Number.parseInt(hlc.slice(0, 12), 16),
       Number.parseInt(hlc.slice(12), 16),
     ] as const;
-    this.#versions.committed(id, at, this.#side.last, ...stamp);
+    this.#versions.committed(id, at, this.#side.last, ...timestamp);
     this.#nodes.writes(n, actor);
   }
 

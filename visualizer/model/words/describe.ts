@@ -7,7 +7,7 @@ import {
   formatBytes,
   formatCount,
   formatDuration,
-  formatStamp,
+  formatTimestamp,
   formatTime,
   formatValue,
 } from "../format.ts";
@@ -262,8 +262,8 @@ function commitFields(trace: Trace, i: number, rows = new RowReader(trace)): Fie
   const fields: Field[] = [
     ...versionFields(trace, i),
     {
-      name: "stamp",
-      value: formatStamp(ms[version] as number, counter[version] as number),
+      name: "timestamp",
+      value: formatTimestamp(ms[version] as number, counter[version] as number),
       mono: true,
     },
   ];

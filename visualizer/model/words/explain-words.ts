@@ -98,14 +98,14 @@ function whyWins(
       ? `${who} ${shows} ${winner.value}, written by ${winner.name}: nothing else competes for it.`
       : `${who} ${shows} ${winner.value}, written by ${winner.name}.`,
   ];
-  const rival = candidates.find(({ verdict }) => verdict === "older stamp");
+  const rival = candidates.find(({ verdict }) => verdict === "older timestamp");
   if (rival !== undefined)
-    sentences.push(overStamp(winner, rival), whoKnew(trace, index, winner, rival));
+    sentences.push(overTimestamp(winner, rival), whoKnew(trace, index, winner, rival));
   const lesser = candidates.find(({ verdict }) => verdict === "lesser value");
   if (lesser !== undefined)
     sentences.push(
       `The column keeps the ${policy === "max" ? "largest" : "smallest"} value, so ` +
-        `${lesser.name} (${lesser.value}) loses regardless of its stamp.`,
+        `${lesser.name} (${lesser.value}) loses regardless of its timestamp.`,
     );
   const old = candidates.filter(
     ({ verdict }) => verdict === "older generation" || verdict === "undone",
@@ -126,7 +126,7 @@ function whyThere(winner: Candidate, candidates: readonly Candidate[], who: stri
   );
   if (candidates.some((one) => one.generation !== null && one.verdict !== "not received")) {
     const alive = candidates.filter(
-      ({ verdict }) => verdict === "wins" || verdict === "older stamp",
+      ({ verdict }) => verdict === "wins" || verdict === "older timestamp",
     );
     const inserts = [...new Set(alive.map((one) => one.generation ?? "an earlier write"))];
     const by = `inserted by ${new Intl.ListFormat("en").format(inserts)}`;
@@ -149,21 +149,21 @@ function whySurvives(old: readonly Candidate[], winner: Candidate): string {
     old.length === 1
       ? "one write of an ended generation no longer counts"
       : `${old.length} writes of ended generations no longer count`;
-  const late = old.some((one) => later(one, winner)) ? ", although one has a later stamp" : "";
+  const late = old.some((one) => later(one, winner)) ? ", although one has a later timestamp" : "";
   return `A delete ends only the inserts that its actor has seen, and none here has seen ${insert}. The ${count}${late}.`;
 }
 
 function generationSentence(old: readonly Candidate[], winner: Candidate): string {
   const count = old.length === 1 ? "the one write" : `the ${old.length} writes`;
   const late = old.some((one) => later(one, winner));
-  return `${count} from before the delete no longer count${old.length === 1 ? "s" : ""}${late ? ", although one of them has a later stamp" : ""}.`;
+  return `${count} from before the delete no longer count${old.length === 1 ? "s" : ""}${late ? ", although one of them has a later timestamp" : ""}.`;
 }
 
 function later(a: Candidate, b: Candidate): boolean {
   return a.ms !== b.ms ? a.ms > b.ms : a.counter > b.counter;
 }
 
-function overStamp(winner: Candidate, rival: Candidate): string {
+function overTimestamp(winner: Candidate, rival: Candidate): string {
   const apart = winner.ms - rival.ms;
   const over = `${rival.name} wrote ${rival.value}`;
   if (apart > 0) {
@@ -171,12 +171,12 @@ function overStamp(winner: Candidate, rival: Candidate): string {
       winner.committedAt < rival.committedAt
         ? ` (although ${winner.name} was written earlier: its node's clock was ahead)`
         : "";
-    return `${over}, but its stamp is ${formatDuration(apart * 1000)} older, and the later stamp wins${order}.`;
+    return `${over}, but its timestamp is ${formatDuration(apart * 1000)} older, and the later timestamp wins${order}.`;
   }
   if (winner.counter !== rival.counter)
     return `${over} in the same millisecond with counter ${rival.counter}; ${winner.name} has ${winner.counter}, and the larger counter wins.`;
   return (
-    `${over} with an identical stamp, so the larger actor id wins: ` +
+    `${over} with an identical timestamp, so the larger actor id wins: ` +
     `${winner.actor.slice(0, 8)}… over ${rival.actor.slice(0, 8)}….`
   );
 }
@@ -194,7 +194,7 @@ function whoKnew(
     return holds(heldSince(held, one.node, commit), other.version, commit);
   };
   if (knew(winner, rival)) return `${winner.name} was written by a node that had ${rival.name}.`;
-  // A write normally has a later stamp than those its actor held; a badly skewed clock may break
+  // A write normally has a later timestamp than those its actor held; a badly skewed clock may break
   // that.
   if (knew(rival, winner)) return `${rival.name} was written by a node that had ${winner.name}.`;
   return "They were concurrent: neither node had the other's write.";

@@ -1,5 +1,5 @@
 /**
- * Why a cell shows what it shows: every write that ever competed for it, with its generation, stamp
+ * Why a cell shows what it shows: every write that ever competed for it, with its generation, timestamp
  * and actor, and the rule by which each of them won or lost (`core/SPEC.md`, CR).
  */
 import type { MergePolicy } from "../../../core/crdt/schema.ts";
@@ -27,8 +27,8 @@ export type Verdict =
   | "counts"
   /** Written in a generation that has ended. */
   | "older generation"
-  /** In a living generation (and, under `max` or `min`, of the same value), but with a smaller stamp or, on a tie, actor id. */
-  | "older stamp"
+  /** In a living generation (and, under `max` or `min`, of the same value), but with a smaller timestamp or, on a tie, actor id. */
+  | "older timestamp"
   /** In a living generation, but a value that loses under `max` or `min`. */
   | "lesser value"
   /** Its actor added again later; that total includes it. Or a sibling includes it. */
@@ -117,7 +117,7 @@ const strength: Readonly<Record<Verdict, number>> = {
   counts: 1,
   included: 2,
   "lesser value": 3,
-  "older stamp": 4,
+  "older timestamp": 4,
   undone: 5,
   "older generation": 6,
   "not received": 7,
@@ -280,14 +280,14 @@ function verdictOf(
   if (siblings !== undefined) return siblings.includes(w) ? "counts" : "included";
   if (w === winner) return "wins";
   if (column < 0 || !alive)
-    return isLatest(reader, row, w, vision, current) ? "wins" : "older stamp";
+    return isLatest(reader, row, w, vision, current) ? "wins" : "older timestamp";
   if (policy === "counter" && reader.otherBases(winner, column, current).includes(w))
     return "counts";
   if (reader.addition(w, column) !== undefined)
     return additions.includes(w) ? "counts" : "included";
   return (policy === "max" || policy === "min") && !sameValue(reader, column, w, winner)
     ? "lesser value"
-    : "older stamp";
+    : "older timestamp";
 }
 
 function sameValue(reader: RowReader, column: number, a: number, b: number): boolean {

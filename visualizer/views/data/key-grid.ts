@@ -223,7 +223,7 @@ function apartText(
       remarks.add(
         differing === null
           ? "only its generations, not its values"
-          : "only its stamps, not its values",
+          : "only its timestamps, not its values",
       );
     else if (differing === null) remarks.add("the whole row");
     else for (const column of differing) apart.add(column);

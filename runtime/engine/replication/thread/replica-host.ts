@@ -6,7 +6,7 @@
 import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import { formatHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { heldFor } from "../../../../core/schema/canary.ts";
-import { isCopyStamp, tellsTime } from "../../../../core/crdt/copy-stamp.ts";
+import { isCopyTimestamp, tellsTime } from "../../../../core/crdt/copy-timestamp.ts";
 import type { ActorDoubt } from "../../../../core/node/actor-watch.ts";
 import type { ReplicaConfig } from "../../../../core/node/config.ts";
 import type {
@@ -78,7 +78,7 @@ export interface SnapshotNeed {
 const purgedWithout = "the other nodes have made a purge without this node";
 const oddOne = "this node's rows differ from those of all members that hold the same versions";
 
-const maxStagedStamps = 4096;
+const maxStagedTimestamps = 4096;
 
 export class ReplicaHost {
   readonly replica: Replica;
@@ -107,8 +107,8 @@ export class ReplicaHost {
   readonly #timers: DueTimers;
   readonly #contention = new Contention();
   readonly #refused = new RefusedVersions();
-  /** The stamps of versions that were staged lately, so that their wait counts as lag. */
-  readonly #stagedStamps = new Map<string, Hlc | undefined>();
+  /** The timestamps of versions that were staged lately, so that their wait counts as lag. */
+  readonly #stagedTimestamps = new Map<string, Hlc | undefined>();
   readonly #rareEvents: RareEvents;
   #schemaHash: string;
   readonly #now = { monoMs: 0, wallMs: 0 };
@@ -322,8 +322,9 @@ export class ReplicaHost {
     const { counters } = this;
     const wallMs = Date.now();
     const nowMs = performance.now();
-    const stamps = new Map<string, Hlc>();
-    for (const { actor, version, hlc } of request.chunks) stamps.set(`${actor}/${version}`, hlc);
+    const timestamps = new Map<string, Hlc>();
+    for (const { actor, version, hlc } of request.chunks)
+      timestamps.set(`${actor}/${version}`, hlc);
     const moved = new Set<ActorId>(
       [...request.overwritten, ...(response.unstaged ?? [])].map(({ actor }) => actor),
     );
@@ -339,7 +340,7 @@ export class ReplicaHost {
           counters.lostCells += outcome.lost;
           moved.add(actor);
           const key = `${actor}/${version}`;
-          const written = stamps.get(key) ?? this.#stagedStamps.get(key);
+          const written = timestamps.get(key) ?? this.#stagedTimestamps.get(key);
           if (written !== undefined && tellsTime(written, wallMs))
             this.lag.add(nowMs, actor, wallMs - written.ms);
           if (this.tracing) {
@@ -349,15 +350,15 @@ export class ReplicaHost {
           break;
         }
         case "buffered":
-          if (outcome.have === outcome.of) this.#noteStaged(`${actor}/${version}`, stamps);
+          if (outcome.have === outcome.of) this.#noteStaged(`${actor}/${version}`, timestamps);
           if (this.tracing) {
             const { have, of } = outcome;
             this.#options.trace({ k: "buffer", actor, version, have, of });
           }
           break;
         case "quarantined": {
-          const stamp = stamps.get(`${actor}/${version}`);
-          const isCopy = stamp !== undefined && isCopyStamp(stamp, wallMs);
+          const timestamp = timestamps.get(`${actor}/${version}`);
+          const isCopy = timestamp !== undefined && isCopyTimestamp(timestamp, wallMs);
           const hasFailed = outcome.why.startsWith(failedPrefix);
           const isPlanned =
             (isCopy && !hasFailed) ||
@@ -382,9 +383,9 @@ export class ReplicaHost {
     for (const actor of moved) this.#reportApplied(actor);
   }
 
-  #noteStaged(key: string, stamps: ReadonlyMap<string, Hlc>): void {
-    if (this.#stagedStamps.size >= maxStagedStamps) this.#stagedStamps.clear();
-    this.#stagedStamps.set(key, stamps.get(key));
+  #noteStaged(key: string, timestamps: ReadonlyMap<string, Hlc>): void {
+    if (this.#stagedTimestamps.size >= maxStagedTimestamps) this.#stagedTimestamps.clear();
+    this.#stagedTimestamps.set(key, timestamps.get(key));
   }
 
   #reportApplied(actor: ActorId): void {

@@ -288,7 +288,7 @@ function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: 
 
 function* idsCounted(engine: Engine): Generator<number> {
   for (const { id } of engine.packs.all()) yield id;
-  for (const { id } of engine.stamps.all()) yield id;
+  for (const { id } of engine.timestamps.all()) yield id;
   const rows = engine.db.prepare("SELECT id FROM patina_log WHERE live IS NOT NULL").pluck();
   yield* rows.iterate() as IterableIterator<number>;
 }

@@ -83,7 +83,7 @@ export class Scrub {
   }
 
   #checkMissing(ids: readonly number[], rows: readonly LogRow[], packs: readonly number[]): void {
-    const stripped = this.#try(() => this.#engine.stamps.idsOver(ids[0] ?? 0, ids.at(-1) ?? 0));
+    const stripped = this.#try(() => this.#engine.timestamps.idsOver(ids[0] ?? 0, ids.at(-1) ?? 0));
     if (stripped === undefined) return;
     const there = new Set([...rows.map(([id]) => id), ...stripped]);
     for (const pack of packs) {

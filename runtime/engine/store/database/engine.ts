@@ -26,7 +26,7 @@ import { type RefChanges, Origins } from "../log/log-origin.ts";
 import { Baseline } from "../log/baseline.ts";
 import { FormerActors } from "../log/former-actors.ts";
 import { PackedLog } from "../log/packed-log.ts";
-import { StampLog } from "../log/stamp-log.ts";
+import { TimestampLog } from "../log/timestamp-log.ts";
 import { RowStore } from "../tables/row-store.ts";
 import { readDigests, readState, readUnflushed, writeState } from "./stored-state.ts";
 import { TableWrites } from "./table-writes.ts";
@@ -86,7 +86,7 @@ export class Engine {
   readonly writes = new TableWrites();
   readonly origins: Origins;
   readonly packs: PackedLog;
-  readonly stamps: StampLog;
+  readonly timestamps: TimestampLog;
   readonly live: RefCounts;
   readonly log: VersionLog;
   readonly waiting: ClockBuffer;
@@ -167,7 +167,7 @@ export class Engine {
   #flushed = 0;
   /** The last log id before the current transaction. */
   #idBefore = 0;
-  /** Whether the log has had a far-future stamp. Never reset, since the removal of the last one is not tracked. */
+  /** Whether the log has had a far-future timestamp. Never reset, since the removal of the last one is not tracked. */
   #farSeen = false;
   #own: ActorLog;
   /** Set while a transaction encloses the store's own, which are then savepoints. */
@@ -186,10 +186,10 @@ export class Engine {
     db.pragma("foreign_keys = ON");
     this.statements = new StatementCache(db, thresholds);
     this.packs = new PackedLog(this.statements);
-    this.stamps = new StampLog(this.statements);
+    this.timestamps = new TimestampLog(this.statements);
     this.live = new RefCounts(this.statements, () => this.purges.collection.erases === true);
-    this.origins = new Origins(db, this.actors, this.packs, this.stamps, thresholds);
-    this.log = new VersionLog(this.statements, this.packs, this.stamps, this.live);
+    this.origins = new Origins(db, this.actors, this.packs, this.timestamps, thresholds);
+    this.log = new VersionLog(this.statements, this.packs, this.timestamps, this.live);
     this.waiting = new ClockBuffer(this.statements);
     this.indexes = new IndexKeeping(db);
     this.changes = new ChangeFeed(db, thresholds.reportedRows);
@@ -226,23 +226,23 @@ export class Engine {
     return actor === this.identity.actor || (this.region.isKept && actor === this.regionalActor);
   }
 
-  /** Whether some stored stamp may be later than the node's clock. */
-  get knowsFarStamps(): boolean {
+  /** Whether some stored timestamp may be later than the node's clock. */
+  get knowsFarTimestamps(): boolean {
     return this.#farSeen;
   }
 
-  /** Call before a stamp is made, and before `knowsFarStamps` is asked for it. See `HybridClock.followWallClock`. */
+  /** Call before a timestamp is made, and before `knowsFarTimestamps` is asked for it. See `HybridClock.followWallClock`. */
   followWallClock(wallMs: number): void {
     if (this.clock.followWallClock(wallMs)) this.#farSeen = true;
   }
 
   /**
-   * Passes a received stamp to the clock.
+   * Passes a received timestamp to the clock.
    * @param isOwn see `HybridClock.observe`
-   * @returns whether the stamp is from the far future.
+   * @returns whether the timestamp is from the far future.
    */
-  observe(wallMs: number, stamp: Hlc, isOwn = false): boolean {
-    const far = this.clock.observe(wallMs, stamp, isOwn) === "far";
+  observe(wallMs: number, timestamp: Hlc, isOwn = false): boolean {
+    const far = this.clock.observe(wallMs, timestamp, isOwn) === "far";
     if (far) this.#farSeen = true;
     return far;
   }
@@ -638,7 +638,7 @@ export class Engine {
     this.origins.clear();
     this.log.clearTail();
     this.packs.load(state.packed);
-    this.stamps.load();
+    this.timestamps.load();
     this.waiting.clear(this.plans.values());
     loadActors(this.statements, this.actors);
     this.purges.load();

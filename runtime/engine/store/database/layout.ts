@@ -7,10 +7,10 @@
  *   NULL while it is quarantined. `sum`: the payload's checksum (`payload.ts`). `effects`: the transaction's changes to
  *   clocks and digests (`redo-record.ts`); a large record goes into `patina_effects` until it is flushed. A version of
  *   several chunks has its payloads in `patina_chunk`. `actor` 0 and `version` 0 do not occur together with a payload:
- *   a row with version 0 holds only a stamp, such as one that came by repair.
+ *   a row with version 0 holds only a timestamp, such as one that came by repair.
  * - `patina_pack`: small versions, many to a row. `head` lists them, and `content` is their payloads and seals
  *   concatenated (`version-pack.ts`). `id` and `last`: their first and last log id.
- * - `patina_stripped`: the actor, number and stamp of versions whose content a purge has dropped (`stamp-log.ts`).
+ * - `patina_stripped`: the actor, number and timestamp of versions whose content a purge has dropped (`timestamp-log.ts`).
  * - `patina_live`: each version's current reference count, 256 log ids to a row (`ref-counts.ts`). `dead`: how many
  *   of these counts are zero.
  * - `patina_run`: maps versions to log ids: `count` versions from `version` on have the log ids from `id` on.
@@ -64,7 +64,7 @@ export const applicationId = 0x50746e61;
 /** The layout of a new file. A release refuses a layout that it does not know. */
 export const layoutVersion = 10;
 
-/** The layout from the first purge that erases (`log/stamp-log.ts`, `log/ref-counts.ts`). Until then, release 0.6.0 can open the file. */
+/** The layout from the first purge that erases (`log/timestamp-log.ts`, `log/ref-counts.ts`). Until then, release 0.6.0 can open the file. */
 export const erasingLayout = 11;
 
 /** The oldest that a release has written. Layouts 9 and 10 only add tables that are created when they are first needed. */

@@ -83,7 +83,7 @@ export function removeAbandoned(
 
 function rowOf({ table, key, action, values, row, reason, writtenMs }: LeftOut): (string | null)[] {
   const whole = row === null ? null : objectText(new Map([...key, ...row]));
-  // The stamp comes from a peer, so it may not be a valid date.
+  // The timestamp comes from a peer, so it may not be a valid date.
   const at = new Date(writtenMs).toJSON() as string | null;
   return [null, table, objectText(key), action, objectText(values), whole, reason, at];
 }

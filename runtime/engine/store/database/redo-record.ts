@@ -31,7 +31,7 @@ export interface TableRedo {
 
 export interface RedoRecord {
   readonly clock: ClockState;
-  /** Whether a far-future stamp has been received, in this transaction or earlier. */
+  /** Whether a far-future timestamp has been received, in this transaction or earlier. */
   readonly farSeen: boolean;
   readonly tables: readonly TableRedo[];
   /** Reference count changes of older versions; excludes the transaction's own. */

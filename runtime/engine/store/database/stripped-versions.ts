@@ -1,12 +1,12 @@
-/** Lists the versions of which only the stamp is left. */
+/** Lists the versions of which only the timestamp is left. */
 import type { Chunk } from "../../../../core/node/store.ts";
-import type { StrippedVersion } from "../log/stamp-log.ts";
+import type { StrippedVersion } from "../log/timestamp-log.ts";
 import type { Engine } from "./engine.ts";
 
 export function* readStripped(engine: Engine): Generator<Pick<Chunk, "actor" | "version" | "hlc">> {
-  const { db, actors, stamps } = engine;
+  const { db, actors, timestamps } = engine;
   const sql = "SELECT id, actor, sum AS version, ms, counter FROM patina_log WHERE version = 0";
-  for (const some of [db.prepare<[], StrippedVersion>(sql).all(), stamps.all()])
+  for (const some of [db.prepare<[], StrippedVersion>(sql).all(), timestamps.all()])
     for (const { actor, version, ms, counter } of some)
       yield { actor: actors.idOf(actor), version, hlc: { ms, counter } };
 }

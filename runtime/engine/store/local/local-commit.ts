@@ -1,5 +1,5 @@
 /**
- * Turns a local transaction's changes into a version, within that transaction: their net effect is stamped, merged into
+ * Turns a local transaction's changes into a version, within that transaction: their net effect is timestamped, merged into
  * the rows' metadata, encoded and logged. It works row by row, so a large transaction needs little memory beyond its
  * captured changes. The simplest rows, which are the majority, take fast paths with the same result.
  */
@@ -207,7 +207,7 @@ class LocalCommit {
   readonly #encoder: ChunkEncoder;
   /** The version that the transaction becomes, if it changes anything. */
   readonly #name: VersionName;
-  /** The latest stamp that the transaction overwrites; set only if a stamp may be ahead of the clock. */
+  /** The latest timestamp that the transaction overwrites; set only if a timestamp may be ahead of the clock. */
   readonly #overwrites: Hlc | null;
   /** Null if the transaction is not recorded. */
   readonly #history: HistoryRecorder | null;
@@ -236,7 +236,7 @@ class LocalCommit {
     this.#history?.begin();
     engine.followWallClock(wallMs);
     // Computed before any row is processed, since that changes the clocks.
-    this.#overwrites = engine.knowsFarStamps ? this.#latestOverwritten() : null;
+    this.#overwrites = engine.knowsFarTimestamps ? this.#latestOverwritten() : null;
   }
 
   /**
@@ -486,7 +486,7 @@ class LocalCommit {
     this.#putClock(plan, pending, after, cell === null);
   }
 
-  /** The origin of the new version: its number, stamp and log id. Created on first use. */
+  /** The origin of the new version: its number, timestamp and log id. Created on first use. */
   #version(): LogOrigin {
     if (this.#origin !== null) return this.#origin;
     const engine = this.#engine;
@@ -494,7 +494,7 @@ class LocalCommit {
     if (hlc === null) {
       throw new OpError(
         "SQLITE_RANGE",
-        "a cell has the highest possible stamp and cannot be written again",
+        "a cell has the highest possible timestamp and cannot be written again",
       );
     }
     // Before the version has any clock, since the meaning of its log id changes.
@@ -509,7 +509,7 @@ class LocalCommit {
   }
 
   /**
-   * The latest stamp that the transaction overwrites. It matters only if a far-future stamp may be ahead of the clock.
+   * The latest timestamp that the transaction overwrites. It matters only if a far-future timestamp may be ahead of the clock.
    */
   #latestOverwritten(): Hlc | null {
     const engine = this.#engine;
@@ -520,8 +520,15 @@ class LocalCommit {
         const cells = clocksOf(engine, plan, batch);
         batch.forEach((pending, i) => {
           if (pending.untouched) return;
-          const stamp = overwrittenBy(engine, plan, pending, cells[i] ?? null, this.#namedIn(plan));
-          if (stamp !== null && (latest === null || compareHlc(stamp, latest) > 0)) latest = stamp;
+          const timestamp = overwrittenBy(
+            engine,
+            plan,
+            pending,
+            cells[i] ?? null,
+            this.#namedIn(plan),
+          );
+          if (timestamp !== null && (latest === null || compareHlc(timestamp, latest) > 0))
+            latest = timestamp;
         });
       });
     }

@@ -50,7 +50,7 @@ function allBefore(engine: Engine, plan: TablePlan, { key, before, alive }: RowC
 }
 
 /**
- * The latest stamp that the row's changes overwrite, or null.
+ * The latest timestamp that the row's changes overwrite, or null.
  * @throws OpError for a value that a counter cannot count.
  */
 export function overwrittenBy(

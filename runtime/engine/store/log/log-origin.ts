@@ -13,7 +13,7 @@ import type { ActorTable } from "./actor-table.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { VersionCache } from "./version-cache.ts";
 import type { PackedLog } from "./packed-log.ts";
-import type { StampLog } from "./stamp-log.ts";
+import type { TimestampLog } from "./timestamp-log.ts";
 import type { Thresholds } from "../../../base/process/thresholds.ts";
 import { mark } from "../../../base/process/marks.ts";
 
@@ -77,7 +77,7 @@ export class Origins {
   readonly names: GenerationNames;
   readonly #actors: ActorTable;
   readonly #packs: PackedLog;
-  readonly #stamps: StampLog;
+  readonly #timestamps: TimestampLog;
   readonly #select: Statement;
   /** A cache indexed by the log id's low bits. A new entry evicts the old one, unless a row in use may refer to it. */
   readonly #cache: (LogOrigin | undefined)[];
@@ -94,13 +94,13 @@ export class Origins {
     db: Db,
     actors: ActorTable,
     packs: PackedLog,
-    stamps: StampLog,
+    timestamps: TimestampLog,
     thresholds: Thresholds,
   ) {
     this.names = new GenerationNames(actors);
     this.#actors = actors;
     this.#packs = packs;
-    this.#stamps = stamps;
+    this.#timestamps = timestamps;
     // A version that an earlier release has stripped has its number in `sum`. Clocks need it, since it may name a generation.
     this.#select = db
       .prepare(
@@ -140,7 +140,7 @@ export class Origins {
       const hlc = { ms: this.#known.ms(at), counter: this.#known.counter(at) };
       return this.add(id, this.#actors.idOf(this.#known.actor(at)), hlc, this.#known.version(at));
     }
-    const packed = this.#stamps.find(id) ?? this.#packs.find(id);
+    const packed = this.#timestamps.find(id) ?? this.#packs.find(id);
     if (packed !== null) {
       const { actor, ms, counter, version } = packed;
       return this.add(id, this.#actors.idOf(actor), { ms, counter }, version);

@@ -1,5 +1,5 @@
 /**
- * Caches the actor, version and stamp of recently seen log rows in numeric arrays. There are tens of thousands, and
+ * Caches the actor, version and timestamp of recently seen log rows in numeric arrays. There are tens of thousands, and
  * keeping them as objects would cost more in garbage collection than recreating one from these numbers.
  */
 

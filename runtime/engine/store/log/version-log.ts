@@ -15,7 +15,7 @@ import type { RefCounts } from "./ref-counts.ts";
 import type { LogOrigin } from "./log-origin.ts";
 import { type PackedLog } from "./packed-log.ts";
 import { type ChunkHead, loadPayload, storePayload, chunkStride } from "./payload.ts";
-import type { StampLog, StrippedVersion } from "./stamp-log.ts";
+import type { TimestampLog, StrippedVersion } from "./timestamp-log.ts";
 import type { PackedVersion } from "./version-pack.ts";
 import { mark } from "../../../base/process/marks.ts";
 
@@ -46,23 +46,28 @@ const chunkWork = 16;
 export class VersionLog {
   readonly #statements: StatementCache;
   readonly #packs: PackedLog;
-  readonly #stamps: StampLog;
+  readonly #timestamps: TimestampLog;
   readonly #live: RefCounts;
   /** Runs that `patina_run` does not have yet, in order of ids. */
   #tail: Run[] = [];
   #tailSize = 0;
   /**
-   * Fast INSERT statements for unsigned one-chunk versions of actor `#preparedActor`. The second is for a stamp with
+   * Fast INSERT statements for unsigned one-chunk versions of actor `#preparedActor`. The second is for a timestamp with
    * counter 0.
    */
   #insertUnsigned: Statement | null = null;
   #insertZeroCounter: Statement | null = null;
   #preparedActor = -1;
 
-  constructor(statements: StatementCache, packs: PackedLog, stamps: StampLog, live: RefCounts) {
+  constructor(
+    statements: StatementCache,
+    packs: PackedLog,
+    timestamps: TimestampLog,
+    live: RefCounts,
+  ) {
     this.#statements = statements;
     this.#packs = packs;
-    this.#stamps = stamps;
+    this.#timestamps = timestamps;
     this.#live = live;
   }
 
@@ -158,9 +163,9 @@ export class VersionLog {
     }
   }
 
-  /** Writes the row of a stripped version, or of a stamp that came by repair. `live`: how many pieces of state refer to it. */
-  appendStamp(origin: LogOrigin, log: ActorLog, live: number): void {
-    assert(live > 0, "a stamp-only log row is referenced");
+  /** Writes the row of a stripped version, or of a timestamp that came by repair. `live`: how many pieces of state refer to it. */
+  appendTimestamp(origin: LogOrigin, log: ActorLog, live: number): void {
+    assert(live > 0, "a timestamp-only log row is referenced");
     this.#statements
       .get("INSERT INTO patina_log VALUES (?, ?, 0, ?, ?, 0, ?, ?, NULL, NULL, NULL)")
       .run(origin.id, log.n, origin.hlc.ms, origin.hlc.counter, live, origin.version);
@@ -310,7 +315,7 @@ export class VersionLog {
     assert(this.#tailSize === 0, "the log is flushed before it shrinks");
     const dead = this.#live.dead(after).filter((id) => id <= upTo);
     if (dead.length === 0) return 0;
-    const stripped = this.#stamps.remove(dead);
+    const stripped = this.#timestamps.remove(dead);
     const whole = dead.filter((id) => !stripped.has(id));
     const packed = this.#packs.remove(whole);
     const inPacks = new Set(packed.map(({ id }) => id));
@@ -339,7 +344,7 @@ export class VersionLog {
       if (taken.some(({ count }) => count > 1)) mark("purge: chunks stripped");
       // A row still waiting to be packed would otherwise be packed with its content.
       this.#packs.discard(new Set(taken.map(({ id }) => id)));
-      this.#keepStamps(taken);
+      this.#keepTimestamps(taken);
       const first = after + 1;
       after = (rows.at(-1) as StrippedRow).id;
       // The redo record of a version that stays may hold keys and values that others wrote.
@@ -351,7 +356,7 @@ export class VersionLog {
     for (let after = 0; after < last; ) {
       const pack = this.#packs.takeOut(after, ({ actor, version }) => isStripped(actor, version));
       if (pack === null) return;
-      this.#keepStamps(pack.taken);
+      this.#keepTimestamps(pack.taken);
       after = pack.last;
       yield pack.count;
     }
@@ -366,12 +371,12 @@ export class VersionLog {
     return select.all(after, last, this.#statements.thresholds.strippedVersions) as StrippedRow[];
   }
 
-  /** Call once the contents of these versions are gone. One that nothing refers to needs no stamp. */
-  #keepStamps(versions: readonly StrippedVersion[]): void {
+  /** Call once the contents of these versions are gone. One that nothing refers to needs no timestamp. */
+  #keepTimestamps(versions: readonly StrippedVersion[]): void {
     this.#live.flush();
     const dead = new Set(this.#live.deadAmong(versions.map(({ id }) => id)));
     this.#live.discard([...dead]);
-    this.#stamps.add(versions.filter(({ id }) => !dead.has(id)));
+    this.#timestamps.add(versions.filter(({ id }) => !dead.has(id)));
     this.#discardRuns(versions);
   }
 
@@ -402,7 +407,7 @@ export class VersionLog {
       .raw();
     let seen = { actor: -1, from: 0, to: 0 };
     for (const { actor, version } of gone) {
-      // A stamp that came by repair belongs to no version.
+      // A timestamp that came by repair belongs to no version.
       if (version === 0) continue;
       if (seen.actor === actor && version >= seen.from && version <= seen.to) continue;
       const run = runOf.get(actor, version) as [number, number, number] | undefined;

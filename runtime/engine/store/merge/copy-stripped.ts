@@ -1,6 +1,6 @@
 /**
  * Copies from another store's rows what cannot be replayed: the pieces of *stripped* versions, of which that store has only
- * the actor, the stamp and the number. Stamps that came by repair count as such. Only values are taken over, through the
+ * the actor, the timestamp and the number. Timestamps that came by repair count as such. Only values are taken over, through the
  * checks of any merge, so the other file need not be trusted for anything else.
  */
 import { assert } from "../../../../core/base/assert.ts";
@@ -10,7 +10,7 @@ import type { Row } from "../../../../core/crdt/row.ts";
 import { mergeSlots, slotsWrittenBy } from "../../../../core/crdt/row-exchange.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { schemaTable } from "../../../../core/schema/schema-rows.ts";
-import type { SlotState, Stamp } from "../../../../core/wire/row-state.ts";
+import type { SlotState, Timestamp } from "../../../../core/wire/row-state.ts";
 import { fromSqlExact } from "../../../base/sqlite/sql-value.ts";
 import type { Engine } from "../database/engine.ts";
 import { livePieces, LogOrigin } from "../log/log-origin.ts";
@@ -27,11 +27,11 @@ function groupOf({ schema }: TablePlan): TableGroup {
   return schema.regional === true ? "regional" : "shared";
 }
 
-/** It goes by the log id: a forged stamp may bear the number of a version that the store has, with its signature. */
-export function isStripped({ stamps, statements }: Engine, origin: Origin): boolean {
+/** It goes by the log id: a forged timestamp may bear the number of a version that the store has, with its signature. */
+export function isStripped({ timestamps, statements }: Engine, origin: Origin): boolean {
   assert(origin instanceof LogOrigin, "the origins of a file's rows have log ids");
-  const isStamp = statements.pluck("SELECT version = 0 FROM patina_log WHERE id = ?");
-  return stamps.find(origin.id) !== null || isStamp.get(origin.id) === 1;
+  const isTimestamp = statements.pluck("SELECT version = 0 FROM patina_log WHERE id = ?");
+  return timestamps.find(origin.id) !== null || isTimestamp.get(origin.id) === 1;
 }
 
 /**
@@ -54,7 +54,7 @@ export function copyStripped(
     return verdict;
   };
   const lacking = new Set<string>();
-  const stamps = new CopiedStamps(into, wallMs);
+  const timestamps = new CopiedTimestamps(into, wallMs);
   for (const source of from.plans.values()) {
     if (groupOf(source) !== group || into.gone.has(source.id)) continue;
     const plan = into.byId.get(source.id);
@@ -67,16 +67,18 @@ export function copyStripped(
         .filter(({ slots }) => slots.length > 0);
       if (states.length === 0) continue;
       if (plan === undefined || groupOf(plan) !== group) lacking.add(`no table ${source.id} here`);
-      else stamps.transact(() => mergeInto(into, plan, states, stamps, lacking));
+      else timestamps.transact(() => mergeInto(into, plan, states, timestamps, lacking));
     }
   }
   for (const { id, census } of group === "schema" ? [] : from.censuses.all) {
     const origin = from.origins.get(id);
     if (from.region.has(origin.actor) !== (group === "regional") || !isCopied(origin)) continue;
     if (census.isSpent(origin, from.purges.purged.stable)) continue;
-    stamps.transact(() => into.censuses.add(stamps.origin(origin), from.censuses.partsOf(id)));
+    timestamps.transact(() =>
+      into.censuses.add(timestamps.origin(origin), from.censuses.partsOf(id)),
+    );
   }
-  stamps.close();
+  timestamps.close();
   return [...lacking];
 }
 
@@ -84,7 +86,7 @@ function mergeInto(
   engine: Engine,
   plan: TablePlan,
   states: readonly { readonly row: Row; readonly slots: readonly SlotState[] }[],
-  stamps: CopiedStamps,
+  timestamps: CopiedTimestamps,
   lacking: Set<string>,
 ): void {
   const batch = new RowBatch(engine, plan);
@@ -93,8 +95,8 @@ function mergeInto(
     states.map(({ row }) => row.key),
     states.map(({ row }) => row.keyText),
   );
-  // The stamps of `slotsWrittenBy` are the origins themselves.
-  const originOf = (stamp: Stamp): Origin => stamps.origin(stamp as LogOrigin);
+  // The timestamps of `slotsWrittenBy` are the origins themselves.
+  const originOf = (timestamp: Timestamp): Origin => timestamps.origin(timestamp as LogOrigin);
   const find = (text: string, key: readonly Value[]): Row => batch.row(key, text);
   for (const { row, slots } of states) {
     if (slots.some(({ inserter }) => inserter !== undefined)) engine.beginNames();
@@ -138,7 +140,7 @@ function* inStoredOrder(engine: Engine, plan: TablePlan): Generator<readonly Row
 }
 
 /** Gives each stripped version one log row in the copy. There may be millions, so their log ids are kept in a table. */
-class CopiedStamps {
+class CopiedTimestamps {
   readonly #engine: Engine;
   readonly #wallMs: number;
   /** The origins of the current transaction, by the log ids of the source. */
@@ -176,7 +178,7 @@ class CopiedStamps {
       for (const [theirs, origin] of this.#used) {
         const pieces = live.get(origin.id) ?? 0;
         if (origin.id <= lastId || pieces === 0) continue;
-        engine.log.appendStamp(origin, engine.actors.findOrAdd(origin.actor), pieces);
+        engine.log.appendTimestamp(origin, engine.actors.findOrAdd(origin.actor), pieces);
         note.run(theirs, origin.id);
       }
       engine.indexes.mend();

@@ -28,7 +28,7 @@ export class DeadRows {
   /** The stable versions of the last era that all members are known to be in. */
   #stable = new VersionSet();
   readonly #scope = { maxRows: 1, isStable: (id) => this.#isStable(id) } satisfies PurgeScope;
-  /** For each tombstone's stamp that came by repair, its actor's last version when a pass first met it. */
+  /** For each tombstone's timestamp that came by repair, its actor's last version when a pass first met it. */
   readonly #repairedAt = new Map<number, number>();
   /** Why the last pass left its work to the next era; null if it did not. */
   whyUnfinished: string | null = null;

@@ -4,7 +4,7 @@
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { heldFor, heldPattern, isHeld, whyHeld } from "../../../../core/schema/canary.ts";
-import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { isCopyTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
 import type { Chunk, ReceiveOutcome, VersionOutcome } from "../../../../core/node/store.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import type { Engine } from "../database/engine.ts";
@@ -124,7 +124,7 @@ export function isSomeDue(engine: Engine): boolean {
 
 /**
  * Applies the quarantined versions that no longer need to wait.
- * @param wallMs null if the time is unknown; their stamps were already observed on arrival.
+ * @param wallMs null if the time is unknown; their timestamps were already observed on arrival.
  * @param only try only the versions that a canary table no longer holds back
  */
 export function releaseQuarantined(
@@ -177,7 +177,7 @@ function originsOf(engine: Engine, ids: readonly number[]): LogOrigin[] {
 /** Applies the rows copied for a schema change, inside the transaction that creates their tables. */
 export function releaseCopies(engine: Engine): VersionOutcome[] {
   const nowMs = engine.clock.last.ms;
-  const ids = waitingIds(engine).filter((id) => isCopyStamp(engine.origins.get(id).hlc, nowMs));
+  const ids = waitingIds(engine).filter((id) => isCopyTimestamp(engine.origins.get(id).hlc, nowMs));
   return ids.length === 0 ? [] : releaseSome(engine, null, ids);
 }
 

@@ -7,11 +7,11 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowState } from "../../../../core/node/store.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import type { Generation } from "../../../../core/wire/changes.ts";
-import { decodeSlots, type Stamp, stampsOf } from "../../../../core/wire/row-state.ts";
+import { decodeSlots, type Timestamp, timestampsOf } from "../../../../core/wire/row-state.ts";
 import { WireError } from "../../../../core/wire/wire-error.ts";
 import type { Engine } from "../database/engine.ts";
 import { livePieces, type LogOrigin } from "../log/log-origin.ts";
-import type { StrippedVersion } from "../log/stamp-log.ts";
+import type { StrippedVersion } from "../log/timestamp-log.ts";
 import { RowBatch } from "./row-batch.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
@@ -23,7 +23,7 @@ export function mergeRowStates(
 ): number {
   engine.begin();
   try {
-    const stamps = new Stamps(engine, wallMs, states);
+    const timestamps = new Timestamps(engine, wallMs, states);
     const sets = loadRows(engine, states);
     let changed = 0;
     for (const state of states) {
@@ -37,7 +37,7 @@ export function mergeRowStates(
         rows.makeWay(row, slot);
         return true;
       };
-      const originOf = (stamp: Stamp) => stamps.origin(stamp);
+      const originOf = (timestamp: Timestamp) => timestamps.origin(timestamp);
       if (!tryMerge(() => mergeRowState(plan.rules, state, find, originOf, plan.sum, admits)))
         continue;
       const key = decodeKey(state.key, plan.keyAffinities) as Value[];
@@ -48,7 +48,7 @@ export function mergeRowStates(
       rows.flush();
     }
     const { live } = engine.settle();
-    stamps.keep(livePieces(live));
+    timestamps.keep(livePieces(live));
     engine.commit(true);
     return changed;
   } catch (error) {
@@ -90,29 +90,30 @@ function loadRows(engine: Engine, states: readonly RowState[]): Map<string, RowB
   return sets;
 }
 
-/** Finds versions in the log by their stamps. */
-class Stamps {
+/** Finds versions in the log by their timestamps. */
+class Timestamps {
   readonly #engine: Engine;
   readonly #wallMs: number;
   readonly #ids = new Map<string, number>();
   readonly #found = new Map<string, LogOrigin>();
   readonly #made: LogOrigin[] = [];
 
-  /** Looks up all stamps in a single pass over the log. */
+  /** Looks up all timestamps in a single pass over the log. */
   constructor(engine: Engine, wallMs: number, states: readonly RowState[]) {
     this.#engine = engine;
     this.#wallMs = wallMs;
     const wanted = new Set<string>();
     for (const state of states) {
       tryMerge(() => {
-        for (const stamp of decodeSlots(state).flatMap(stampsOf)) wanted.add(nameOf(stamp));
+        for (const timestamp of decodeSlots(state).flatMap(timestampsOf))
+          wanted.add(nameOf(timestamp));
         return true;
       });
     }
     const rows = engine.db.prepare<[], Omit<StrippedVersion, "version">>(
       "SELECT id, actor, ms, counter FROM patina_log WHERE live IS NOT NULL",
     );
-    for (const versions of [rows.all(), engine.packs.all(), engine.stamps.all()]) {
+    for (const versions of [rows.all(), engine.packs.all(), engine.timestamps.all()]) {
       for (const { id, actor, ms, counter } of versions) {
         const name = nameOf({ actor: engine.actors.idOf(actor), hlc: { ms, counter } });
         if (wanted.has(name)) this.#ids.set(name, id);
@@ -120,33 +121,33 @@ class Stamps {
     }
   }
 
-  /** The local version with this stamp, or a new stamp-only origin if its content is gone. */
-  origin(stamp: Stamp): Origin {
-    const name = nameOf(stamp);
+  /** The local version with this timestamp, or a new timestamp-only origin if its content is gone. */
+  origin(timestamp: Timestamp): Origin {
+    const name = nameOf(timestamp);
     const known = this.#found.get(name);
     if (known !== undefined) return known;
     const engine = this.#engine;
-    engine.observe(this.#wallMs, stamp.hlc);
+    engine.observe(this.#wallMs, timestamp.hlc);
     const id = this.#ids.get(name);
     const origin =
       id === undefined
-        ? engine.origins.add(engine.nextId(), stamp.actor, stamp.hlc, 0)
+        ? engine.origins.add(engine.nextId(), timestamp.actor, timestamp.hlc, 0)
         : engine.origins.get(id);
     if (id === undefined) this.#made.push(origin);
     this.#found.set(name, origin);
     return origin;
   }
 
-  /** Logs the stamp-only origins that some row state refers to. */
+  /** Logs the timestamp-only origins that some row state refers to. */
   keep(live: ReadonlyMap<number, number>): void {
     for (const origin of this.#made) {
       const pieces = live.get(origin.id) ?? 0;
       if (pieces === 0) continue;
-      this.#engine.log.appendStamp(origin, this.#engine.actors.findOrAdd(origin.actor), pieces);
+      this.#engine.log.appendTimestamp(origin, this.#engine.actors.findOrAdd(origin.actor), pieces);
     }
   }
 }
 
-function nameOf({ actor, hlc }: Stamp): string {
+function nameOf({ actor, hlc }: Timestamp): string {
   return actor + formatHlc(hlc);
 }

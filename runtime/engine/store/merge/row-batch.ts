@@ -330,7 +330,7 @@ export class RowBatch {
     this.#clear();
   }
 
-  /** Tells listeners of the rows whose values change. A version may have given a row only new stamps. */
+  /** Tells listeners of the rows whose values change. A version may have given a row only new timestamps. */
   #report(): void {
     for (const held of this.#list) {
       const { dirty, shown, rowKey, key } = held;

@@ -12,7 +12,7 @@ export interface CellOrigin {
   readonly actorId: string;
   /** 0 if unknown, as for a value that came by repair. */
   readonly version: number;
-  /** The version's stamp, in ms since 1970. */
+  /** The version's timestamp, in ms since 1970. */
   readonly ms: number;
 }
 

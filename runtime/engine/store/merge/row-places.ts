@@ -4,7 +4,7 @@
  * everything computed from its values (generated columns, index entries, CHECKs), and if no row that ranks before it
  * has its unique values. Otherwise it stands aside until that changes: complete, alive, and merged like any other.
  *
- * Rows rank by the stamps of their unique cells, earliest first, so the row that had a value first keeps it. Keys break
+ * Rows rank by the timestamps of their unique cells, earliest first, so the row that had a value first keeps it. Keys break
  * ties.
  */
 import { type RowKey } from "../clocks/clock-index.ts";
@@ -404,7 +404,7 @@ export function placeFreed(engine: Engine, freed: readonly Freed[]): void {
   }
 }
 
-/** The latest stamp of a row's unique cells; null if none of them was written. */
+/** The latest timestamp of a row's unique cells; null if none of them was written. */
 function rankOf(plan: TablePlan, row: Row): Origin | null {
   let latest: Origin | null = null;
   for (const i of plan.uniqueColumns) {

@@ -48,7 +48,7 @@ export interface StoredRowState {
   readonly values: readonly ShownValue[];
   /** Why it stands aside. */
   readonly aside: "unique" | "refused" | null;
-  /** The versions that made it so, tombstones included, with their stamps in ms since 1970. */
+  /** The versions that made it so, tombstones included, with their timestamps in ms since 1970. */
   readonly origins: readonly (VersionName & { readonly ms: number })[];
   readonly unapplied: readonly UnappliedWrite[];
   readonly leftOut: readonly { readonly id: number; readonly reason: string }[];

@@ -3,7 +3,7 @@ import { originsOf } from "../../../../core/crdt/row.ts";
 import { exportRow } from "../../../../core/crdt/row-exchange.ts";
 import { slotsOf } from "../../../../core/crdt/slots.ts";
 import { changesIn } from "../../../../core/rejoin/slot-changes.ts";
-import { stampName } from "../../../../core/rejoin/unseen-versions.ts";
+import { timestampName } from "../../../../core/rejoin/unseen-versions.ts";
 import type { RowChange } from "../../../../core/wire/changes.ts";
 import { decodeSlots } from "../../../../core/wire/row-state.ts";
 import type { Engine } from "../database/engine.ts";
@@ -25,7 +25,7 @@ export function* strippedChanges(
         (one) => isWanted(one) && engine.purges.isStable(one) && isStripped(engine, one),
       ),
     );
-    const byStamp = new Map([...wanted].map((origin) => [stampName(origin), origin]));
+    const byTimestamp = new Map([...wanted].map((origin) => [timestampName(origin), origin]));
     for (const row of rows) {
       const slots = slotsOf(row).filter((slot) =>
         originsOf(slot).some((origin) => wanted.has(origin as LogOrigin)),
@@ -33,8 +33,8 @@ export function* strippedChanges(
       if (slots.length === 0) continue;
       const target = { table: plan.id, key: row.key };
       for (const slot of decodeSlots(exportRow(plan.rules, row, slots))) {
-        for (const [stamp, change] of changesIn(target, slot, plan.schema)) {
-          const origin = byStamp.get(stampName(stamp));
+        for (const [timestamp, change] of changesIn(target, slot, plan.schema)) {
+          const origin = byTimestamp.get(timestampName(timestamp));
           if (origin !== undefined) yield [origin, change];
         }
       }

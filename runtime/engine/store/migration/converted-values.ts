@@ -4,7 +4,7 @@
  * a saved copy.
  */
 import { normalise } from "../../../../core/crdt/affinity.ts";
-import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { isCopyTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
 import { nameOfGeneration } from "../../../../core/crdt/generation.ts";
 import { mainGenerationOf } from "../../../../core/crdt/main-generation.ts";
 import { generationsOf } from "../../../../core/crdt/slots.ts";
@@ -101,5 +101,5 @@ export function restoreConverted(
  */
 function mayLackOriginal({ clock, purges }: Engine, origin: Origin | null): boolean {
   if (origin === null || origin.version === 0) return true;
-  return purges.isStable(origin) || isCopyStamp(origin.hlc, clock.last.ms);
+  return purges.isStable(origin) || isCopyTimestamp(origin.hlc, clock.last.ms);
 }

@@ -7,7 +7,7 @@ import { assert } from "../../../../core/base/assert.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { compareHlc, type Hlc } from "../../../../core/clock/hlc.ts";
 import { normalise } from "../../../../core/crdt/affinity.ts";
-import { copyStamp, yieldingStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { copyTimestamp, yieldingTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
 import { encodeKeyText, normaliseKey } from "../../../../core/crdt/key.ts";
 import { generationBornIn, nameOfGeneration } from "../../../../core/crdt/generation.ts";
 import { isOlder, oldestWriteOf } from "../../../../core/crdt/main-generation.ts";
@@ -82,24 +82,24 @@ export class CopyWriter {
       (versions[at] ??= []).push(change);
     }
     for (const version of versions)
-      this.#add(this.#engine.actorOf({ schema: table }), copyStamp(this.tick(null)), version);
+      this.#add(this.#engine.actorOf({ schema: table }), copyTimestamp(this.tick(null)), version);
   }
 
-  /** Adds one version with the current stamp. Unlike a copy it replaces what clients have written. */
+  /** Adds one version with the current timestamp. Unlike a copy it replaces what clients have written. */
   overwrite(table: TableSchema, plan: TablePlan, changes: readonly RowChange[]): void {
     if (changes.length === 0) return;
-    const stamp = this.tick(this.#latestIn(plan, changes));
-    this.#add(this.#engine.actorOf({ schema: table }), stamp, changes);
+    const timestamp = this.tick(this.#latestIn(plan, changes));
+    this.#add(this.#engine.actorOf({ schema: table }), timestamp, changes);
   }
 
-  /** Adds one version that replaces values of this stamp, and no later ones. */
+  /** Adds one version that replaces values of this timestamp, and no later ones. */
   replace(table: TableSchema, changes: readonly RowChange[], replaced: Hlc): void {
-    this.writeAt(table, changes, yieldingStamp(replaced));
+    this.writeAt(table, changes, yieldingTimestamp(replaced));
   }
 
-  /** Adds one version with this stamp. */
-  writeAt(table: TableSchema, changes: readonly RowChange[], stamp: Hlc): void {
-    this.#add(this.#engine.actorOf({ schema: table }), stamp, changes);
+  /** Adds one version with this timestamp. */
+  writeAt(table: TableSchema, changes: readonly RowChange[], timestamp: Hlc): void {
+    this.#add(this.#engine.actorOf({ schema: table }), timestamp, changes);
   }
 
   /**
@@ -119,25 +119,25 @@ export class CopyWriter {
     const plan = this.#engine.plans.get(schemaTable) as TablePlan;
     const changes = ops.map(changeOfOp);
     const overwritten = this.#latestIn(plan, changes);
-    const stamp = isCutOff ? yieldingStamp(overwritten) : this.tick(overwritten);
-    this.#add(this.#engine.identity.actor, stamp, changes);
+    const timestamp = isCutOff ? yieldingTimestamp(overwritten) : this.tick(overwritten);
+    this.#add(this.#engine.identity.actor, timestamp, changes);
   }
 
-  /** The latest stamp in the rows that the changes write. */
+  /** The latest timestamp in the rows that the changes write. */
   #latestIn(plan: TablePlan, changes: readonly RowChange[]): Hlc | null {
     const keys = changes.map(({ key }) => key);
-    const stamps = readRows(this.#engine, plan, keys)
+    const timestamps = readRows(this.#engine, plan, keys)
       .flatMap(({ origins }) => origins)
       .flatMap((origin) => origin?.hlc ?? []);
-    return stamps.toSorted(compareHlc).at(-1) ?? null;
+    return timestamps.toSorted(compareHlc).at(-1) ?? null;
   }
 
-  /** The current stamp, or one after `overwritten` if that is later. */
+  /** The current timestamp, or one after `overwritten` if that is later. */
   tick(overwritten: Hlc | null): Hlc {
     this.#engine.followWallClock(this.#wallMs);
-    const stamp = this.#engine.clock.tick(this.#wallMs, overwritten);
-    assert(stamp !== null, "a stamp is available for the schema change");
-    return stamp;
+    const timestamp = this.#engine.clock.tick(this.#wallMs, overwritten);
+    assert(timestamp !== null, "a timestamp is available for the schema change");
+    return timestamp;
   }
 
   #add(actor: ActorId, hlc: Hlc, changes: readonly RowChange[]): void {
@@ -194,7 +194,7 @@ export function changeOf(
 
 /**
  * Writes the change's cells into each of a row's generations, since a delete may end some of them and not the others. The
- * oldest comes first, and `CopyWriter.copy` gives each a later stamp. So the main generation stays the same (CR38), and the
+ * oldest comes first, and `CopyWriter.copy` gives each a later timestamp. So the main generation stays the same (CR38), and the
  * base of a counter counts once (CR37).
  */
 export function intoGenerations(

@@ -3,7 +3,7 @@
  * writes with its undo data. If the node that undoes the change lacks them too, the writing node copies them back.
  */
 import { originsOf, type Row, siblingsOf } from "../../../../core/crdt/row.ts";
-import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { isCopyTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
 import {
   birthOf,
   endOf,
@@ -187,7 +187,7 @@ export function copiesOf(
 /** Whether the undo began the generation, or a node that has copied its late rows back. Otherwise a client did. */
 function isCopy(generation: Row, { steps, wallMs }: UndoTarget): boolean {
   if (generation.inserter === undefined || isRestored(steps, generation)) return true;
-  return originsOf(generation).some(({ hlc }) => isCopyStamp(hlc, wallMs));
+  return originsOf(generation).some(({ hlc }) => isCopyTimestamp(hlc, wallMs));
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Takes out of the list of left-out writes what an undo has restored, since applying that would write it twice (CT31). */
-import { isCopyStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { isCopyTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import {
@@ -50,7 +50,7 @@ export class RestoredWrites {
       this.#copied.add(cellName(plan.id, keyText, isDelete, ""));
       for (const { column } of cells) {
         const origin = origins[plan.rules.position(column) ?? -1];
-        if (!origin || isCopyStamp(origin.hlc, wallMs))
+        if (!origin || isCopyTimestamp(origin.hlc, wallMs))
           this.#copied.add(cellName(plan.id, keyText, isDelete, column));
       }
     }

@@ -75,7 +75,7 @@ export class SchemaChanges {
     const corrected = this.lateWrites.settle(wallMs);
     if (corrected?.type === "failed") return;
     if (corrected !== null) yield corrected;
-    // If a new key was undone, its maker copies the same rows. It merges them by their stamps, so its copy must be the later.
+    // If a new key was undone, its maker copies the same rows. It merges them by their timestamps, so its copy must be the later.
     if (this.lateRestore.isDue) yield* this.lateRestore.restore(wallMs);
     yield* this.late.carry(wallMs, () => this.#cluster.rows());
   }

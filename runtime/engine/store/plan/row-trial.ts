@@ -4,7 +4,7 @@
  */
 import Database from "better-sqlite3";
 import { normalise } from "../../../../core/crdt/affinity.ts";
-import { copyStamp } from "../../../../core/crdt/copy-stamp.ts";
+import { copyTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import { convertedValue } from "../../../../core/crdt/row-transfer.ts";
@@ -172,7 +172,7 @@ class RowTrial {
     const isAlwaysShown = shown.length === 1 && engine.rows(plan).asideCount === 0;
     const read = isAlwaysShown ? () => [1] : rowReader(engine, plan, plan.schema.name, shown);
     const hidden = shown.map(() => 0);
-    const copy = copyStamp({ ms: Date.now(), counter: 0 }).ms;
+    const copy = copyTimestamp({ ms: Date.now(), counter: 0 }).ms;
     let batch = 0;
     engine.flushNow();
     for (const rows of allRows(engine, plan, true)) {

@@ -1,4 +1,4 @@
-/** Notices writes whose history has gone with their host or its disk. No member can tell of those, but every store has their stamps. */
+/** Notices writes whose history has gone with their host or its disk. No member can tell of those, but every store has their timestamps. */
 import { nodePrefixOf } from "../../../../core/node/region.ts";
 import type { Engine } from "../database/engine.ts";
 import { type AccountedPeriod, RevertRefusedError } from "./jobs.ts";
@@ -11,9 +11,9 @@ export function checkAccounted(engine: Engine, { sinceMs, actors }: AccountedPer
   let lastMs = -Infinity;
   for (const { n, head } of others)
     lastMs = Math.max(lastMs, engine.log.highest(n, 1, head)?.hlc.ms ?? -Infinity);
-  // A purge leaves a stamp for each version of which some value remains.
+  // A purge leaves a timestamp for each version of which some value remains.
   const numbers = new Set(others.map(({ n }) => n));
-  for (const { actor, ms } of lastMs < sinceMs ? engine.stamps.all() : [])
+  for (const { actor, ms } of lastMs < sinceMs ? engine.timestamps.all() : [])
     if (numbers.has(actor)) lastMs = Math.max(lastMs, ms);
   if (lastMs < sinceMs) return;
   throw new RevertRefusedError(

@@ -12,7 +12,7 @@ import { type Row, tallyOf } from "../../../../core/crdt/row.ts";
 import { generationsOf } from "../../../../core/crdt/slots.ts";
 import { integerValue, isInt64, type Value } from "../../../../core/crdt/value.ts";
 import { count, sum } from "../../../../core/revert/former-values.ts";
-import { stampAfter } from "../../../../core/revert/row-writes.ts";
+import { timestampAfter } from "../../../../core/revert/row-writes.ts";
 import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import { type ActorsIncrement, RevertRefusedError } from "./jobs.ts";
@@ -90,7 +90,7 @@ export class OwnIncrements {
       const recorded = { key: row.key, before, values };
       return [{ table, row, changes, type: "update", recorded, reverts: increments }];
     });
-    versions.add(parts, stampAfter(replaced));
+    versions.add(parts, timestampAfter(replaced));
   }
 
   /** Call in the transaction that stores the versions. */

@@ -38,7 +38,7 @@ export function writtenRows(
   const tables = new Map<TablePlan, Map<string, WrittenRow>>();
   const converted = allowsIncomplete ? [] : conversionsOf(engine);
   const take = (page: HistoryPage, transaction: FoundTransaction, isAsked: boolean): void => {
-    const { actor, version, hlc: stamp } = transaction;
+    const { actor, version, hlc: timestamp } = transaction;
     const revert = earlierRevert(transaction);
     for (const [at, bytes] of transaction.rows) {
       const table = page.tables[at] as RecordedTable;
@@ -59,7 +59,17 @@ export function writtenRows(
         const found = isAsked ? getOrAdd(rows, text, () => ({ key, writes: [] })) : rows.get(text);
         const [before, after] = [today(row.before), today(row.after)];
         const resets = row.resets === null ? undefined : today(row.resets);
-        found?.writes.push({ actor, version, stamp, kind, before, after, resets, counted, revert });
+        found?.writes.push({
+          actor,
+          version,
+          timestamp,
+          kind,
+          before,
+          after,
+          resets,
+          counted,
+          revert,
+        });
       }
     }
   };

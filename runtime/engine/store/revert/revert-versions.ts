@@ -61,30 +61,30 @@ export class RevertVersions {
   }
 
   /**
-   * Writes a version for each stamp that the rows need.
+   * Writes a version for each timestamp that the rows need.
    * @param isFollowed whether increments follow, which peers are to apply together with the rows
    */
   restore(rows: readonly RowRevert[], isFollowed: boolean): void {
-    const groups = new Map<string, { stamp: Hlc; parts: RowPart[] }>();
-    const add = (stamp: Hlc, part: RowPart): void => {
-      const name = `${formatHlc(stamp)} ${this.#engine.actorOf(part.table)}`;
-      getOrAdd(groups, name, () => ({ stamp, parts: [] })).parts.push(part);
+    const groups = new Map<string, { timestamp: Hlc; parts: RowPart[] }>();
+    const add = (timestamp: Hlc, part: RowPart): void => {
+      const name = `${formatHlc(timestamp)} ${this.#engine.actorOf(part.table)}`;
+      getOrAdd(groups, name, () => ({ timestamp, parts: [] })).parts.push(part);
     };
-    // A delete wins whatever its stamp, so all can share one.
+    // A delete wins whatever its timestamp, so all can share one.
     let last: Hlc = { ms: 0, counter: 0 };
     for (const { plan } of rows)
-      if (plan.ends.length > 0 && compareHlc(plan.stamp, last) > 0) last = plan.stamp;
+      if (plan.ends.length > 0 && compareHlc(plan.timestamp, last) > 0) last = plan.timestamp;
     for (const row of rows) {
-      const { ends, insert, stamp, cells } = row.plan;
+      const { ends, insert, timestamp, cells } = row.plan;
       if (ends.length > 0) add(last, ending(row));
-      if (insert !== null) add(stamp, inserting(row, insert));
-      for (const some of Map.groupBy(cells, (cell) => formatHlc(cell.stamp)).values())
-        add(some[0]?.stamp as Hlc, updating(row, some));
+      if (insert !== null) add(timestamp, inserting(row, insert));
+      for (const some of Map.groupBy(cells, (cell) => formatHlc(cell.timestamp)).values())
+        add(some[0]?.timestamp as Hlc, updating(row, some));
     }
     if (groups.size > 1 || (groups.size > 0 && isFollowed)) this.#writer.beginWhole();
     for (const name of [...groups.keys()].sort()) {
-      const { stamp, parts } = groups.get(name) as { stamp: Hlc; parts: RowPart[] };
-      const chunk = this.#write(stamp, parts, false);
+      const { timestamp, parts } = groups.get(name) as { timestamp: Hlc; parts: RowPart[] };
+      const chunk = this.#write(timestamp, parts, false);
       for (const { type, row, recorded } of parts)
         if (type === "insert")
           this.#returned.set(row, {
@@ -101,15 +101,15 @@ export class RevertVersions {
     return this.#returned.get(row);
   }
 
-  /** @param replaced the latest stamp of the running totals that they replace */
+  /** @param replaced the latest timestamp of the running totals that they replace */
   add(parts: readonly RowPart[], replaced: Hlc): void {
     for (const some of Map.groupBy(parts, ({ table }) => this.#engine.actorOf(table)).values())
       this.#write(this.#writer.tick(replaced), some, true);
   }
 
-  #write(stamp: Hlc, parts: readonly RowPart[], adds: boolean): Chunk {
+  #write(timestamp: Hlc, parts: readonly RowPart[], adds: boolean): Chunk {
     const changes = parts.flatMap((part) => part.changes);
-    this.#writer.writeAt((parts[0] as RowPart).table.schema, changes, stamp);
+    this.#writer.writeAt((parts[0] as RowPart).table.schema, changes, timestamp);
     const chunk = this.#writer.chunks.at(-1) as Chunk;
     this.#versions.push({ chunk, parts, adds });
     return chunk;

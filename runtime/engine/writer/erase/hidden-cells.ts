@@ -126,10 +126,10 @@ export class HiddenCells {
     assert(batch !== null, "hidden cells are overwritten only when that is due");
     const writer = new CopyWriter(engine, wallMs);
     const overwrites = this.#read(batch).filter((one) => mayWrite(batch, one));
-    const versions = Map.groupBy(overwrites, ({ stamp }) => formatHlc(stamp as Hlc));
+    const versions = Map.groupBy(overwrites, ({ timestamp }) => formatHlc(timestamp as Hlc));
     for (const version of versions.values()) {
-      const [{ rules, stamp }] = version as [Overwrite];
-      writer.writeAt(rules.schema, version.flatMap(changesOf), stamp as Hlc);
+      const [{ rules, timestamp }] = version as [Overwrite];
+      writer.writeAt(rules.schema, version.flatMap(changesOf), timestamp as Hlc);
     }
     const outcome = schemaChanges.own.receiveWith(wallMs, writer.chunks, () => {});
     if (outcome.type === "committed") this.#due = null;
@@ -138,8 +138,8 @@ export class HiddenCells {
 }
 
 /** An absent member may have deleted only the generation that hides a cell, which would then show again. */
-function mayWrite({ collection }: Batch, { stamp }: Overwrite): boolean {
-  return collection.hasAbsentees !== true && stamp !== null;
+function mayWrite({ collection }: Batch, { timestamp }: Overwrite): boolean {
+  return collection.hasAbsentees !== true && timestamp !== null;
 }
 
 function changesOf({ rules, row, column, generations }: Overwrite): RowChange[] {

@@ -26,7 +26,7 @@ export function carryOut(
   { order, tables, first, after = null }: CanaryOrder,
 ): { readonly ops: readonly Op[]; readonly report: readonly string[] } {
   const running = new Map(schemaChanges.canaries().map((canary) => [canary.table, canary]));
-  // Later than every stamp that this node holds, and earlier than any write by a node that has seen the order.
+  // Later than every timestamp that this node holds, and earlier than any write by a node that has seen the order.
   const upTo = formatHlc(engine.clock.last);
   const ops = new Map<string, Op>();
   const report = new Set<string>();

@@ -93,7 +93,7 @@ export function takeFreshActor(store: SqliteStore, signing: SigningKey | null): 
 }
 
 /**
- * With equal stamps the larger actor wins. A larger actor makes rewritten changes replace the former actor's, so all
+ * With equal timestamps the larger actor wins. A larger actor makes rewritten changes replace the former actor's, so all
  * nodes end with the same rows. If a few draws find none, row repair fixes the difference.
  */
 function largerThan<T>(former: ActorId, draw: () => T, actorOfIt: (drawn: T) => string): T {

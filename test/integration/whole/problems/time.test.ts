@@ -49,7 +49,7 @@ test("HL10, HL11: both of two nodes take writes under a wrong clock, and the lat
 test("HL11: transactions that take tens of seconds make no node blame its clock", () =>
   onWholeNodes({ schema }, async (hosts, cluster) => {
     const beganMs = cluster.nowMs;
-    // A sync then takes 30 s, so each stamp is that old when the peers first see it.
+    // A sync then takes 30 s, so each timestamp is that old when the peers first see it.
     for (const { machine } of hosts) machine.disk.slowFactor = 60_000;
     const listed = new Set<string>();
     for (let round = 0; round < 3; round++) {

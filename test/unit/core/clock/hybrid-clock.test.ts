@@ -9,7 +9,7 @@ const noon = 1_700_000_000_000;
 const year = 365 * 86_400_000;
 
 describe("ticks", () => {
-  test("HL03: a stamp follows a wall clock that is ahead, whole milliseconds, counter 0", () => {
+  test("HL03: a timestamp follows a wall clock that is ahead, whole milliseconds, counter 0", () => {
     const clock = new HybridClock();
     expect(clock.tick(noon + 0.9, null)).toEqual({ ms: noon, counter: 0 });
     expect(clock.tick(noon + 7, null)).toEqual({ ms: noon + 7, counter: 0 });
@@ -23,13 +23,13 @@ describe("ticks", () => {
     expect(clock.tick(-5, null)).toEqual({ ms: noon, counter: 3 });
   });
 
-  test("HL03: the 32,769th stamp of a millisecond is of the next one", () => {
+  test("HL03: the 32,769th timestamp of a millisecond is of the next one", () => {
     const clock = new HybridClock({ ...initialClock, ms: noon, counter: 0x3ffe });
     expect(clock.tick(noon, null)).toEqual({ ms: noon, counter: 0x3fff });
     expect(clock.tick(noon, null)).toEqual({ ms: noon + 1, counter: 0 });
   });
 
-  test("HL01: a stamp is later than a near one observed, even one with a far counter", () => {
+  test("HL01: a timestamp is later than a near one observed, even one with a far counter", () => {
     const clock = new HybridClock();
     clock.tick(noon, null);
     expect(clock.observe(noon, { ms: noon + 500, counter: 3 })).toBe("near");
@@ -38,14 +38,14 @@ describe("ticks", () => {
     expect(clock.tick(noon + 1, null)).toEqual({ ms: noon + 501, counter: 1 });
   });
 
-  test("HL01: an observed stamp that is earlier changes nothing", () => {
+  test("HL01: an observed timestamp that is earlier changes nothing", () => {
     const clock = new HybridClock();
     clock.tick(noon, null);
     clock.observe(noon, { ms: noon - 1, counter: 77 });
     expect(clock.last).toEqual({ ms: noon, counter: 0 });
   });
 
-  test("HL02: a stamp is later than the near cell that it overwrites, though it was never observed", () => {
+  test("HL02: a timestamp is later than the near cell that it overwrites, though it was never observed", () => {
     const clock = new HybridClock();
     expect(clock.tick(noon, { ms: noon + 10, counter: 9 })).toEqual({ ms: noon + 10, counter: 10 });
     expect(clock.tick(noon, { ms: noon - 10, counter: 9 })).toEqual({ ms: noon + 10, counter: 11 });
@@ -53,7 +53,7 @@ describe("ticks", () => {
 });
 
 describe("the far future", () => {
-  test("HL04: at the drift bound a stamp is near, a millisecond past it far", () => {
+  test("HL04: at the drift bound a timestamp is near, a millisecond past it far", () => {
     const clock = new HybridClock(initialClock, 10_000);
     expect(clock.observe(noon, { ms: noon + 10_001, counter: 0 })).toBe("far");
     expect(clock.last).toEqual({ ms: 0, counter: 0 });
@@ -73,7 +73,7 @@ describe("the far future", () => {
     expect(clock.tick(noon, null)).toEqual({ ms: noon, counter: 1 });
   });
 
-  test("HL06: two transactions that overwrite cells with one far stamp take two stamps", () => {
+  test("HL06: two transactions that overwrite cells with one far timestamp take two timestamps", () => {
     const clock = new HybridClock();
     const cell = { ms: noon + year, counter: 4 };
     const first = clock.tick(noon, cell) as Hlc;
@@ -81,7 +81,7 @@ describe("the far future", () => {
     expect(compareHlc(second, first)).toBeGreaterThan(0);
   });
 
-  test("HL06: a far stamp from the node's former actor is not issued again", () => {
+  test("HL06: a far timestamp from the node's former actor is not issued again", () => {
     const clock = new HybridClock();
     const far = { ms: 1e12, counter: farCounter };
     expect(clock.observe(1000, { ms: 1e12, counter: farCounter + 3 }, true)).toBe("far");
@@ -97,7 +97,7 @@ describe("the far future", () => {
     });
   });
 
-  test("HL06: when time reaches a far stamp's millisecond, the normal stamp made then is another", () => {
+  test("HL06: when time reaches a far timestamp's millisecond, the normal timestamp made then is another", () => {
     const clock = new HybridClock();
     const far = clock.tick(noon, { ms: noon + year, counter: 0 }) as Hlc;
     const normal = clock.tick(noon + year, null) as Hlc;
@@ -143,7 +143,7 @@ describe("the far future", () => {
     }
   });
 
-  test("HL08: no stamp exists above the maximum, and the clock stays unchanged", () => {
+  test("HL08: no timestamp exists above the maximum, and the clock stays unchanged", () => {
     const clock = new HybridClock();
     clock.tick(noon, null);
     const before = clock.save();
@@ -160,7 +160,7 @@ describe("the far future", () => {
 });
 
 describe("state and order", () => {
-  test("HL07: a restored clock repeats neither normal nor far stamps", () => {
+  test("HL07: a restored clock repeats neither normal nor far timestamps", () => {
     const clock = new HybridClock();
     const cell = { ms: noon + year, counter: 4 };
     clock.tick(noon, null);
@@ -176,8 +176,8 @@ describe("state and order", () => {
     expect(() => new HybridClock().tick(Number.NaN, null)).toThrow(InvariantError);
   });
 
-  test("HL09: number, text and byte order of stamps agree", () => {
-    const stamps: Hlc[] = [
+  test("HL09: number, text and byte order of timestamps agree", () => {
+    const timestamps: Hlc[] = [
       { ms: 0, counter: 0 },
       { ms: 0, counter: 0xffff },
       { ms: 1, counter: 0 },
@@ -187,13 +187,13 @@ describe("state and order", () => {
       { ms: noon, counter: 0x8000 },
       { ms: 2 ** 48 - 1, counter: 0xffff },
     ];
-    const bytesOf = (stamp: Hlc) => {
+    const bytesOf = (timestamp: Hlc) => {
       const w = new Writer();
-      writeHlc(w, stamp);
+      writeHlc(w, timestamp);
       return Buffer.from(w.finish());
     };
-    for (let i = 1; i < stamps.length; i++) {
-      const [a, b] = [stamps[i - 1] as Hlc, stamps[i] as Hlc];
+    for (let i = 1; i < timestamps.length; i++) {
+      const [a, b] = [timestamps[i - 1] as Hlc, timestamps[i] as Hlc];
       expect(compareHlc(a, b)).toBeLessThan(0);
       expect(compareHlc(b, b)).toBe(0);
       expect(formatHlc(a) < formatHlc(b)).toBe(true);

@@ -40,29 +40,29 @@ describe("generations", () => {
 
 describe("writes of one cell", () => {
   test.each<[MergePolicy, Value, number, Value, number, boolean, string]>([
-    ["lww", 1, 2, 9, 1, true, "the later stamp wins whatever the values"],
-    ["lww", 9, 1, 1, 2, false, "the earlier stamp loses"],
+    ["lww", 1, 2, 9, 1, true, "the later timestamp wins whatever the values"],
+    ["lww", 9, 1, 1, 2, false, "the earlier timestamp loses"],
     ["lww", 1, 1, 1, 1, false, "a write does not win over itself"],
     ["counter", 1, 2, 9, 1, true, "of two beginnings the later wins"],
     ["counter", 9, 1, 1, 2, false, "of two beginnings the earlier loses"],
-    ["max", 9, 1, 1, 2, true, "the larger value wins with the earlier stamp"],
-    ["max", 1, 2, 9, 1, false, "the smaller value loses with the later stamp"],
-    ["max", 5, 2, 5, 1, true, "of equal values the later stamp wins"],
-    ["max", 5, 1, 5, 2, false, "of equal values the earlier stamp loses"],
+    ["max", 9, 1, 1, 2, true, "the larger value wins with the earlier timestamp"],
+    ["max", 1, 2, 9, 1, false, "the smaller value loses with the later timestamp"],
+    ["max", 5, 2, 5, 1, true, "of equal values the later timestamp wins"],
+    ["max", 5, 1, 5, 2, false, "of equal values the earlier timestamp loses"],
     ["max", null, 2, 5, 1, false, "NULL loses to a value"],
     ["max", -5, 1, null, 2, true, "any value wins over NULL"],
-    ["max", null, 2, null, 1, true, "of two NULLs the later stamp wins"],
+    ["max", null, 2, null, 1, true, "of two NULLs the later timestamp wins"],
     ["max", "a", 1, 9, 2, true, "text is larger than numbers"],
-    ["min", 1, 1, 9, 2, true, "the smaller value wins with the earlier stamp"],
-    ["min", 9, 2, 1, 1, false, "the larger value loses with the later stamp"],
-    ["min", 5, 2, 5, 1, true, "of equal values the later stamp wins, for min too"],
+    ["min", 1, 1, 9, 2, true, "the smaller value wins with the earlier timestamp"],
+    ["min", 9, 2, 1, 1, false, "the larger value loses with the later timestamp"],
+    ["min", 5, 2, 5, 1, true, "of equal values the later timestamp wins, for min too"],
     ["min", null, 2, 5, 1, false, "NULL is not the smallest value"],
     ["min", 5, 1, null, 2, true, "any value wins over NULL, for min too"],
   ])("CR13: %s %j@%i against %j@%i: %s: %s", (policy, value, ms, heldValue, heldMs, expected) => {
     expect(wins(policy, value, at(ms), heldValue, at(heldMs))).toBe(expected);
   });
 
-  test("CR06: stamps are ordered by milliseconds, then counter, then actor", () => {
+  test("CR06: timestamps are ordered by milliseconds, then counter, then actor", () => {
     const sorted = [at(1), at(1, bob), at(1, alice, 1), at(1, bob, 1), at(2), at(2, bob)];
     sorted.forEach((a, i) => {
       sorted.forEach((b, j) => expect(Math.sign(compareOrigins(a, b))).toBe(Math.sign(i - j)));

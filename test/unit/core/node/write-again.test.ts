@@ -24,7 +24,7 @@ const stores = {
 describe.each(["memory", "sqlite"] as const)("a %s store", (kind) => {
   const open = stores[kind];
 
-  test("AU05: rewrites its versions since that time, with the same stamps", () => {
+  test("AU05: rewrites its versions since that time, with the same timestamps", () => {
     const store = open(former);
     const write = (wallMs: number, ...ops: Op[]): void => void store.commit(wallMs, ops);
     for (let i = 0; i < 600; i++) write(1000 + i, ["insert", "kv", { k: `k${i}`, v: "1" }]);

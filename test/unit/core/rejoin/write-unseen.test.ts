@@ -137,7 +137,7 @@ describe.each(kinds)("a $kind store with $generations first rows", ({ kind, inse
     expect([...snapshot.rows("visits")]).toEqual([["a", 5, "y"]]);
   });
 
-  test("CT06: other actors' versions that no other node has are carried over, each with its own stamp", () => {
+  test("CT06: other actors' versions that no other node has are carried over, each with its own timestamp", () => {
     const { behind, snapshot } = parted();
     const friend = stores[kind](actorId("e".repeat(32)));
     sync(behind, friend);

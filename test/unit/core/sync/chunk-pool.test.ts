@@ -28,7 +28,7 @@ test.each<[string, Partial<Chunk>]>([
   ["of another version", { version: 8 }],
   ["of another place", { index: 1, count: 2 }],
   ["of another count", { count: 2 }],
-  ["with another stamp", { hlc: { ms: 1000, counter: 2 } }],
+  ["with another timestamp", { hlc: { ms: 1000, counter: 2 } }],
   ["with another payload", { payload: Uint8Array.of(1, 2, 4) }],
   ["with a longer payload", { payload: Uint8Array.of(1, 2, 3, 4) }],
   ["with a seal", { seal: Uint8Array.of(9) }],

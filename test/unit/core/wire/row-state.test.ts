@@ -6,44 +6,44 @@ import {
   encodeRowCells,
   readRowState,
   type RowCells,
-  type Stamp,
+  type Timestamp,
   writeRowState,
 } from "../../../../core/wire/row-state.ts";
 import { WireError } from "../../../../core/wire/wire-error.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
 
-const a: Stamp = { hlc: { ms: 1000, counter: 1 }, actor: actorId("a".repeat(32)) };
-const b: Stamp = { hlc: { ms: 1000, counter: 1 }, actor: actorId("b".repeat(32)) };
-const later: Stamp = { hlc: { ms: 2000, counter: 0 }, actor: a.actor };
+const a: Timestamp = { hlc: { ms: 1000, counter: 1 }, actor: actorId("a".repeat(32)) };
+const b: Timestamp = { hlc: { ms: 1000, counter: 1 }, actor: actorId("b".repeat(32)) };
+const later: Timestamp = { hlc: { ms: 2000, counter: 0 }, actor: a.actor };
 
 const example: RowCells = {
   sentinel: null,
   cells: [
-    { column: "state", base: { stamp: a, value: "up" }, totals: [] },
-    { column: "load", base: { stamp: b, value: 0.5 }, totals: [] },
-    { column: "note", base: { stamp: a, value: null }, totals: [] },
+    { column: "state", base: { timestamp: a, value: "up" }, totals: [] },
+    { column: "load", base: { timestamp: b, value: 0.5 }, totals: [] },
+    { column: "note", base: { timestamp: a, value: null }, totals: [] },
     {
       column: "hits",
       base: null,
       totals: [
-        { stamp: later, total: 3 },
-        { stamp: b, total: 2n ** 60n },
+        { timestamp: later, total: 3 },
+        { timestamp: b, total: 2n ** 60n },
       ],
     },
   ],
 };
 
 describe("row cells", () => {
-  test("WI14: cells, stamps and totals come back exactly", () => {
+  test("WI14: cells, timestamps and totals come back exactly", () => {
     expect(decodeRowCells(encodeRowCells(example))).toEqual(example);
     const tombstone: RowCells = { sentinel: b, cells: [] };
     expect(decodeRowCells(encodeRowCells(tombstone))).toEqual(tombstone);
   });
 
-  test("WI14: a stamp that many cells share is written once", () => {
+  test("WI14: a timestamp that many cells share is written once", () => {
     const cells = Array.from({ length: 10 }, (_, i) => ({
       column: `c${i}`,
-      base: { stamp: { ...a }, value: i },
+      base: { timestamp: { ...a }, value: i },
       totals: [],
     }));
     const bytes = encodeRowCells({ sentinel: a, cells });
@@ -51,14 +51,14 @@ describe("row cells", () => {
     expect(decodeRowCells(bytes)).toEqual({ sentinel: a, cells });
   });
 
-  test("WI14: stamps beyond the lookback are written again, and still round-trip", () => {
-    const stamps = Array.from(
+  test("WI14: timestamps beyond the lookback are written again, and still round-trip", () => {
+    const timestamps = Array.from(
       { length: 40 },
-      (_, i): Stamp => ({ ...a, hlc: { ms: i, counter: 0 } }),
+      (_, i): Timestamp => ({ ...a, hlc: { ms: i, counter: 0 } }),
     );
-    const cells = [...stamps, ...stamps].map((stamp, i) => ({
+    const cells = [...timestamps, ...timestamps].map((timestamp, i) => ({
       column: `c${i}`,
-      base: { stamp, value: i },
+      base: { timestamp, value: i },
       totals: [],
     }));
     expect(decodeRowCells(encodeRowCells({ sentinel: null, cells }))).toEqual({
@@ -79,7 +79,7 @@ describe("row cells", () => {
     expect(readRowState(new Reader(w.finish()))).toEqual(row);
   });
 
-  const stampBytes = (w: Writer, actor = a.actor) => {
+  const timestampBytes = (w: Writer, actor = a.actor) => {
     w.varint(0);
     w.raw(new Uint8Array(8));
     w.id(actor);
@@ -90,7 +90,7 @@ describe("row cells", () => {
     return w.finish();
   };
   const refused: readonly (readonly [name: string, bytes: Uint8Array])[] = [
-    ["a stamp that was not given", Uint8Array.of(1, 1, 0)],
+    ["a timestamp that was not given", Uint8Array.of(1, 1, 0)],
     ["a flag that is neither 0 nor 1", Uint8Array.of(2, 0)],
     ["more cells than the bytes can hold", Uint8Array.of(0, 9)],
     ["a column twice", written((w) => w.raw(Uint8Array.of(0, 2, 1, 0x63, 0, 0, 1, 0x63, 0, 0)))],
@@ -98,9 +98,9 @@ describe("row cells", () => {
       "totals out of order",
       written((w) => {
         w.raw(Uint8Array.of(0, 1, 1, 0x63, 0, 2));
-        stampBytes(w, b.actor);
+        timestampBytes(w, b.actor);
         w.u8(0);
-        stampBytes(w);
+        timestampBytes(w);
         w.u8(0);
       }),
     ],

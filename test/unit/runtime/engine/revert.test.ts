@@ -104,7 +104,7 @@ test.each([false, true])(
         erases: true,
       });
       while (a.store.forgetDead(1000));
-      expect(a.store.engine.stamps.isEmpty).toBe(false);
+      expect(a.store.engine.timestamps.isEmpty).toBe(false);
     }
     cluster.remove(b);
     await expect(a.revert({ token: "bad" })).rejects.toThrow(/incomplete: a node that was removed/);

@@ -226,7 +226,7 @@ function commitAfter(earlier: Chunk[], later: Chunk[], store: object | null = nu
 
 const inserted = version(actorA, 1, 100, [{ k: "x", cl: 1, cells: { v: "1", n: 1 } }]);
 
-test("SI20: a value that wins whatever its stamp may be stamped below what its node held", () => {
+test("SI20: a value that wins whatever its timestamp may be timestamped below what its node held", () => {
   const table = { name: "kv", columns: [{ name: "n", policy: "min" }] };
   const later = version(actorB, 1, 99, [{ k: "x", cl: 1, cells: { n: 0 } }]);
   expect(commitAfter(inserted, later, { tables: [table] })).toEqual([]);
@@ -235,11 +235,11 @@ test("SI20: a value that wins whatever its stamp may be stamped below what its n
 
 test.each([
   [
-    "is stamped below",
+    "is timestamped below",
     version(actorB, 1, 99, [{ k: "x", cl: 1, cells: { v: "2" } }]),
     "overwrites",
   ],
-  ["uses its own stamp again", version(actorA, 2, 100, [{ k: "y", cl: 1 }]), "used before"],
+  ["uses its own timestamp again", version(actorA, 2, 100, [{ k: "y", cl: 1 }]), "used before"],
   ["deletes below it", version(actorB, 1, 99, [{ k: "x", cl: 2 }]), null],
 ])("SI20: a write that %s what its node held", (_what, later, found) => {
   const reports = commitAfter(inserted, later);
@@ -262,7 +262,7 @@ test("SI20: two deletes with the same causal length in the wrong order are a vio
   expect(reports.join()).toContain("overwrites");
 });
 
-test("SI20: a later stamp passes, and so does another column and another row", () => {
+test("SI20: a later timestamp passes, and so does another column and another row", () => {
   const pass = (later: Chunk[]): void => expect(commitAfter(inserted, later)).toEqual([]);
   pass(version(actorB, 1, 101, [{ k: "x", cl: 1, cells: { v: "2" } }]));
   pass(version(actorB, 1, 100, [{ k: "x", cl: 1, cells: { v: "2" } }]));

@@ -169,7 +169,7 @@ test.each(["kept", "torn", "lost"] as const)(
   },
 );
 
-test("SI11: a clock that jumps moves stamps, and no timer", () => {
+test("SI11: a clock that jumps moves timestamps, and no timer", () => {
   const jump = { kind: "clock", atMs: 3000, node: 1, jumpMs: 60_000, untilMs: 5000 };
   const quiet = trace({});
   const jumped = trace({ faults: [jump] });
@@ -178,10 +178,10 @@ test("SI11: a clock that jumps moves stamps, and no timer", () => {
       .filter(({ k, t }) => k === "send" && t < 6_000_000)
       .map(({ t, n, to, msg }) => [t, n, to, msg]);
   expect(sends(jumped)).toEqual(sends(quiet));
-  const stamps = trace({ ...writes, faults: [jump] })
+  const timestamps = trace({ ...writes, faults: [jump] })
     .filter(({ k, n }) => k === "commit" && n === 1)
     .map(({ t, hlc }) => Number.parseInt((hlc as string).slice(0, 12), 16) - t / 1000);
-  const offsets = new Set(stamps.map((ms) => Math.round((ms - 1_767_225_600_000) / 10_000)));
+  const offsets = new Set(timestamps.map((ms) => Math.round((ms - 1_767_225_600_000) / 10_000)));
   expect([...offsets].sort((a, b) => a - b)).toEqual([0, 6]);
 });
 
@@ -194,7 +194,7 @@ test("SI11: skewed clocks are off by no more than the scenario says, each by its
     offsets.set(n as number, ms - 1_767_225_600_000 - t / 1000);
   }
   expect(offsets.size).toBe(5);
-  // Stamps follow the fastest clock that was heard of, so they may lie above a node's own.
+  // Timestamps follow the fastest clock that was heard of, so they may lie above a node's own.
   for (const ms of offsets.values()) expect(Math.abs(ms)).toBeLessThanOrEqual(1001);
   expect(Math.max(...offsets.values()) - Math.min(...offsets.values())).toBeGreaterThan(100);
 });

@@ -226,7 +226,7 @@ describe("rows", () => {
     ]);
     expect(told.sentences.at(-1)).toBe(
       "A delete ends only the inserts that its actor has seen, and none here has seen the insert n0:1. " +
-        "The 2 writes of ended generations no longer count, although one has a later stamp.",
+        "The 2 writes of ended generations no longer count, although one has a later timestamp.",
     );
   });
 

@@ -28,7 +28,7 @@ import type { Conversion } from "./conversions.ts";
 import { readWrites, type UnseenWrite, writesByRow } from "./unseen-writes.ts";
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import { rowNameOf } from "../../../../../core/rejoin/unseen-rows.ts";
-import { isCopyStamp, yieldingStamp } from "../../../../../core/crdt/copy-stamp.ts";
+import { isCopyTimestamp, yieldingTimestamp } from "../../../../../core/crdt/copy-timestamp.ts";
 import { copiedCell, readRows, storedIn } from "../copy-writer.ts";
 import type { Origin } from "../../../../../core/crdt/origin.ts";
 import { type Value, valuesEqual } from "../../../../../core/crdt/value.ts";
@@ -40,7 +40,7 @@ import { cellName } from "./recent-cells.ts";
 export interface Correction {
   readonly table: TableSchema;
   readonly change: RowChange;
-  /** The stamp of the value that it replaces; null if there is none. */
+  /** The timestamp of the value that it replaces; null if there is none. */
   readonly replaces: Hlc | null;
 }
 
@@ -112,7 +112,7 @@ export class Corrections {
       row.loss = "not converted";
     }
     const removed = present && !row.isDelete ? this.#correct(row, present, change, isInsert) : null;
-    const isByClient = row.late.some(({ logged }) => !isCopyStamp(logged.hlc, this.#wallMs));
+    const isByClient = row.late.some(({ logged }) => !isCopyTimestamp(logged.hlc, this.#wallMs));
     if (row.loss === null || !(isByClient || removed)) return;
     if (row.loss === schemaChanged && removed === null && row.written !== null)
       this.leftOut.push(...droppedWrites(row, row.written, isInsert));
@@ -229,12 +229,12 @@ export class Corrections {
   #isContested(origin: Origin | null, { mayBeOverwritten }: LateRow): boolean {
     if (origin === null) return false;
     if (this.#isMigrated(origin)) return mayBeOverwritten;
-    return this.#results.some(({ hlc }) => compareHlc(yieldingStamp(hlc), origin.hlc) === 0);
+    return this.#results.some(({ hlc }) => compareHlc(yieldingTimestamp(hlc), origin.hlc) === 0);
   }
 
   /** Any other write has won against the late one, as it would have without a migration. */
   #mayReplace(origin: Origin | null, { late }: LateRow): boolean {
-    if (origin === null || isCopyStamp(origin.hlc, this.#wallMs)) return true;
+    if (origin === null || isCopyTimestamp(origin.hlc, this.#wallMs)) return true;
     return isOf(late, origin) || this.#isMigrated(origin);
   }
 

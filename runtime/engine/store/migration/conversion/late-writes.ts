@@ -74,7 +74,7 @@ export class LateWrites {
       .filter((id) => !id.startsWith(engine.identity.actor) && !this.#isSettled(id))
       .flatMap((id) => readConversion(engine, id) ?? [])
       // A purge strips a record only after this has dealt with it.
-      .filter(({ logId }) => engine.stamps.find(logId) === null);
+      .filter(({ logId }) => engine.timestamps.find(logId) === null);
     const outcome = this.#correct(wallMs, conversions, null);
     // The disk may be full; retries after the next command.
     if (outcome?.type === "failed") return outcome;

@@ -1,5 +1,5 @@
 /**
- * A migration overwrites the stamps of the cells that it converts. So it records the latest ones, by which an absent
+ * A migration overwrites the timestamps of the cells that it converts. So it records the latest ones, by which an absent
  * member tells that its own write had lost before the migration.
  */
 import { hashText } from "../../../../../core/base/hash.ts";

@@ -58,7 +58,7 @@ function lastBefore(
   if (low < from || !engine.purges.purged.stable.has(actor, from)) return low;
   // The search does not see where stripped versions stand.
   let last = engine.log.highest(n, from, low)?.version ?? 0;
-  for (const one of engine.stamps.all(logId))
+  for (const one of engine.timestamps.all(logId))
     if (one.actor === n && one.version <= low) last = Math.max(last, one.version);
   return last;
 }

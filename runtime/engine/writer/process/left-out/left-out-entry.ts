@@ -20,7 +20,7 @@ import {
   type Counted,
   type Listed,
   type Remaining,
-  stampOf,
+  timestampOf,
 } from "../../../../../core/rejoin/applied-writes.ts";
 import { stepsIn } from "../../../../../core/schema/schema-history.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
@@ -101,12 +101,18 @@ export class LeftOutEntry {
       const id = formerColumns.includes(one.name) ? `former ${one.name}` : idOf(one);
       return [one.name, id] as const;
     });
-    const stamp = formatHlc({ ms: Date.parse(at ?? "") || 0, counter: 0xffff });
+    const timestamp = formatHlc({ ms: Date.parse(at ?? "") || 0, counter: 0xffff });
     const increments = (action === "add" ? [...this.#values] : []).map(([name, value]) => {
       const [column, amount] = [idIn({ columns }, name), String(countOf(value))];
-      return { column, actor: "", life: "", after: null, upTo: stamp, amount, total: amount };
+      return { column, actor: "", life: "", after: null, upTo: timestamp, amount, total: amount };
     });
-    return { table: own?.id ?? `former ${table}`, columns, stamp, cells: [], increments };
+    return {
+      table: own?.id ?? `former ${table}`,
+      columns,
+      stamp: timestamp,
+      cells: [],
+      increments,
+    };
   }
 
   get #table(): string {
@@ -280,8 +286,8 @@ export class LeftOutEntry {
   #later(values: NamedValues, row: Row, applied: AppliedWrites): string | null {
     const { action, source } = this.listed;
     const { reason } = this.#stored;
-    const isAfter = (origins: readonly (Origin | null | undefined)[], stamp: string): boolean =>
-      origins.some((one) => one && applied.firstWritten(formatHlc(one.hlc)) > stamp);
+    const isAfter = (origins: readonly (Origin | null | undefined)[], timestamp: string): boolean =>
+      origins.some((one) => one && applied.firstWritten(formatHlc(one.hlc)) > timestamp);
     const originsAt = (at: number) => [
       row.origins[at],
       // Increments commute, so only a reset or another insert matters to them.
@@ -291,7 +297,7 @@ export class LeftOutEntry {
     if (reason === "deleted" || (!row.alive && isAfter(sentinels, source.stamp)))
       return "the row was deleted or replaced";
     if (!row.alive) return null;
-    // An undo restores values without their stamps.
+    // An undo restores values without their timestamps.
     const undone = "was restored by an undo, and may have been written later";
     if (action === "delete") {
       const all = [...sentinels, ...row.origins.flatMap((_, at) => originsAt(at))];
@@ -302,7 +308,7 @@ export class LeftOutEntry {
       const [id, column] = [idIn(source, name), this.#columnFor(name)];
       const at = this.#own?.rules.dataColumns.findIndex((one) => one.name === column) ?? -1;
       if (action === "write" && valuesEqual(value, row.values[at] ?? null)) continue;
-      if (isAfter(originsAt(at), stampOf(source, id)))
+      if (isAfter(originsAt(at), timestampOf(source, id)))
         return `${this.#table}.${column} was written later`;
       if (action === "write" && this.#restored.has(id)) return `${this.#table}.${column} ${undone}`;
     }

@@ -31,8 +31,8 @@ const incrementsAtOnce = 200;
 
 export class LeftOutWrites {
   readonly #store: SqliteStore;
-  /** The stamps of the versions that applied entries, by the number of their note. */
-  readonly #stamps = new Map<number, string>();
+  /** The timestamps of the versions that applied entries, by the number of their note. */
+  readonly #timestamps = new Map<number, string>();
   /** The numbers of records and of entries when they were last compared. */
   #compared = "";
   /** Only a rebuild lists them, and the writer starts anew after it. */
@@ -97,7 +97,7 @@ export class LeftOutWrites {
     if (outcome.type === "failed") return outcome;
     const [chunk] = outcome.chunks;
     const as = chunk && formatHlc(chunk.hlc);
-    if (as !== undefined) this.#stamps.set(note, as);
+    if (as !== undefined) this.#timestamps.set(note, as);
     applied.add({ ...remaining.record, as });
     return outcome;
   }
@@ -158,14 +158,14 @@ export class LeftOutWrites {
       engine.statements.get("DELETE FROM patina_left_out_applied").run();
     });
     if (outcome.type === "failed") return [];
-    this.#stamps.clear();
+    this.#timestamps.clear();
     return versionsOf(outcome);
   }
 
   #notes(): Applied[] {
     const all = this.#store.engine.statements.get("SELECT * FROM patina_left_out_applied").all();
     return (all as { n: number; record: string }[]).map(({ n, record }) => {
-      return { ...(JSON.parse(record) as Applied), as: this.#stamps.get(n) };
+      return { ...(JSON.parse(record) as Applied), as: this.#timestamps.get(n) };
     });
   }
 

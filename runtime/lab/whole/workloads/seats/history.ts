@@ -93,12 +93,12 @@ export class SeatHistory {
   #possibleRows(sight: Sight): unknown[][] {
     const generations = this.#generations(sight);
     const shown = (latest: ReadonlyMap<string, ClientWrite | undefined>): unknown[] => {
-      const stamp = (entry: Entry): Entry => {
+      const timestamp = (entry: Entry): Entry => {
         const ms = Number(latest.get(entry.column) === entry.by);
         return { ...entry, by: { actor: "", hlc: { ms, counter: 0 } } };
       };
-      const stamped = generations.map((generation) => generation.map(stamp));
-      return visibleRow(this.#table, [sight.seat], stamped) as unknown[];
+      const timestamped = generations.map((generation) => generation.map(timestamp));
+      return visibleRow(this.#table, [sight.seat], timestamped) as unknown[];
     };
     const sets = Map.groupBy(
       generations.flat().filter(({ how }) => how === "set"),

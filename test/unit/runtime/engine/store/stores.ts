@@ -22,7 +22,7 @@ export interface StoreMaker {
 /** To be called inside `describe`; closes what it opened after each test. */
 export function storeMaker(): StoreMaker {
   let stores: SqliteStore[] = [];
-  // Test files share this module, and a clock that others have advanced would give far stamps.
+  // Test files share this module, and a clock that others have advanced would give far timestamps.
   beforeEach(() => {
     wallMs = t0;
   });

@@ -124,7 +124,7 @@ describe("events", () => {
     expect(rows.tables).toEqual([{ name: "kv", columns: ["v", "n"] }]);
   });
 
-  test("versions rank by stamp, then by actor", () => {
+  test("versions rank by timestamp, then by actor", () => {
     const { versions } = traceOf(
       commit(1, 2, 1, { ms: 5 }),
       commit(2, 1, 1, { ms: 5 }),
@@ -218,7 +218,7 @@ describe("truncated and damaged files", () => {
       '{"t":99999999,"k":"send","n":0,"to":1,"plane":"swim","msg":"ping","bytes":1}',
     ],
     [
-      "a commit without a stamp",
+      "a commit without a timestamp",
       `{"t":99999999,"k":"commit","n":0,"actor":"${actors[0]}","version":1,"changes":[]}`,
     ],
     [

@@ -1,6 +1,6 @@
 /**
  * Explanations against the rules of the merge, written down here once more and from the text alone:
- * the candidates of random histories, with equal stamps, unseen writes and every policy among them.
+ * the candidates of random histories, with equal timestamps, unseen writes and every policy among them.
  */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -42,7 +42,7 @@ const drawn = fc.record({
   reaches: fc.tuple(fc.boolean(), fc.boolean(), fc.boolean()),
 });
 
-/** Stamps of one actor rise, as those of real ones do; those of different actors may be equal. */
+/** Timestamps of one actor rise, as those of real ones do; those of different actors may be equal. */
 function history(draws: readonly (typeof drawn extends fc.Arbitrary<infer T> ? T : never)[]): {
   readonly text: string;
   readonly writes: readonly Write[];
@@ -57,8 +57,8 @@ function history(draws: readonly (typeof drawn extends fc.Arbitrary<infer T> ? T
     const { node } = draw;
     const version = (versions[node] ?? 0) + 1;
     versions[node] = version;
-    const stamp = Math.max((last[node] ?? 0) + 1, draw.ms * 2 + draw.counter);
-    last[node] = stamp;
+    const timestamp = Math.max((last[node] ?? 0) + 1, draw.ms * 2 + draw.counter);
+    last[node] = timestamp;
     // Nobody goes back to a generation that he knows to be over, or deletes what he knows as deleted.
     const known = Math.max(0, ...(seen[node] ?? []).map((one) => one.cl));
     const cl = Math.max(known + (known > 0 && known % 2 === 0 ? 1 : 0), draw.generation + 1);
@@ -71,7 +71,7 @@ function history(draws: readonly (typeof drawn extends fc.Arbitrary<infer T> ? T
     if (all) cells.c = 10;
     else if (cl % 2 === 1 && (draw.has[3] || Object.keys(cells).length === 0))
       cells.c = { add: draw.add };
-    const write = { node, version, ms: stamp >> 1, counter: stamp & 1, cl, cells };
+    const write = { node, version, ms: timestamp >> 1, counter: timestamp & 1, cl, cells };
     writes.push(write);
     seen[node]?.push(write);
     const { ms, counter } = write;
@@ -95,7 +95,7 @@ function later(a: Write, b: Write): boolean {
 const latest = (list: readonly Write[]): Write | undefined =>
   list.find((one) => list.every((other) => other === one || later(one, other)));
 
-/** Rule 7: further out wins; NULL is no value; equal values are told apart by (stamp, actor). */
+/** Rule 7: further out wins; NULL is no value; equal values are told apart by (timestamp, actor). */
 function furthest(list: readonly Write[], column: "hi" | "lo"): Write | undefined {
   const sign = column === "hi" ? 1 : -1;
   const extreme = (one: Write): number => {
@@ -135,7 +135,7 @@ function expected(all: readonly Write[], seen: readonly Write[], column: Column)
       generation % 2 === 1 &&
       (column === "hi" || column === "lo") &&
       one.cells[column] !== winner?.cells[column];
-    verdicts.set(idOf(one), one === winner ? "wins" : lesser ? "lesser value" : "older stamp");
+    verdicts.set(idOf(one), one === winner ? "wins" : lesser ? "lesser value" : "older timestamp");
   }
   if (generation === 0) return { value: "no such row", verdicts };
   if (generation % 2 === 0) return { value: "deleted", verdicts };
@@ -197,7 +197,7 @@ function wordsAreTrue(sentences: readonly string[], candidates: readonly Candida
   };
   const winner = candidates.find(({ verdict }) => verdict === "wins");
   for (const sentence of sentences) {
-    const older = /^(\S+) wrote .+ stamp is (\S+) ms older/.exec(sentence);
+    const older = /^(\S+) wrote .+ timestamp is (\S+) ms older/.exec(sentence);
     if (older !== null) expect((winner?.ms ?? 0) - of(older[1]).ms).toBe(Number(older[2]));
     const counter = /^(\S+) wrote .+ with counter (\d+); (\S+) has (\d+)/.exec(sentence);
     if (counter !== null) {

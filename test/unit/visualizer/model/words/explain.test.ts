@@ -30,7 +30,7 @@ describe("explanations", () => {
     ]);
   });
 
-  test("the later stamp wins, and the margin is shown", () => {
+  test("the later timestamp wins, and the margin is shown", () => {
     const trace = traceOf(
       commit(1, 0, 1, { ms: 1000, cells: [["v", "x"]] }),
       commit(2, 1, 1, { ms: 1412, cells: [["v", "y"]] }),
@@ -38,9 +38,9 @@ describe("explanations", () => {
     const told = ask(trace, 0);
     expect(told.value).toBe("'y'");
     expect(told.sentences[1]).toBe(
-      "n0:1 wrote 'x', but its stamp is 412 ms older, and the later stamp wins.",
+      "n0:1 wrote 'x', but its timestamp is 412 ms older, and the later timestamp wins.",
     );
-    expect(verdicts(told)).toEqual(["n1:1 wins", "n0:1 older stamp"]);
+    expect(verdicts(told)).toEqual(["n1:1 wins", "n0:1 older timestamp"]);
   });
 
   test("a winner that was written earlier had its clock ahead", () => {
@@ -59,7 +59,7 @@ describe("explanations", () => {
     expect(ask(trace, 0).sentences[1]).toContain("n1:1 has 2, and the larger counter wins");
   });
 
-  test("equal stamps are decided by the actor id", () => {
+  test("equal timestamps are decided by the actor id", () => {
     const trace = traceOf(
       commit(1, 0, 1, { ms: 5, cells: [["v", "x"]] }),
       commit(2, 1, 1, { ms: 5, cells: [["v", "y"]] }),
@@ -83,7 +83,7 @@ describe("explanations", () => {
     expect(verdicts(told)).toEqual(["n1:1 wins", "n0:2 older generation", "n0:1 older generation"]);
   });
 
-  test("a reinserted row ignores writes from before its deletion, whatever their stamps", () => {
+  test("a reinserted row ignores writes from before its deletion, whatever their timestamps", () => {
     const trace = traceOf(
       commit(1, 0, 1, { ms: 1 }),
       commit(2, 1, 1, { ms: 2, cl: 2, cells: [] }),
@@ -93,7 +93,7 @@ describe("explanations", () => {
     const told = ask(trace, 0);
     expect(told.value).toBe("'born again'");
     expect(told.sentences.at(-1)).toBe(
-      "The row was deleted and inserted again, so its causal length is 3: the 3 writes from before the delete no longer count, although one of them has a later stamp.",
+      "The row was deleted and inserted again, so its causal length is 3: the 3 writes from before the delete no longer count, although one of them has a later timestamp.",
     );
     expect(ask(trace, -1).sentences[0]).toBe(
       "The merge has the row, inserted for the 2nd time (causal length 3); last written by n1:2.",
@@ -190,7 +190,7 @@ describe("explanations", () => {
     const highest = ask(trace, 1);
     expect(highest.value).toBe("7");
     expect(highest.sentences).toContain(
-      "The column keeps the largest value, so n2:1 (5) loses regardless of its stamp.",
+      "The column keeps the largest value, so n2:1 (5) loses regardless of its timestamp.",
     );
   });
 });

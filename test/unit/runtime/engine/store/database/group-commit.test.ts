@@ -29,8 +29,8 @@ describe("transactions committed together", () => {
     );
     expect(versions).toEqual([[1], [2], [], [3]]);
     expect(outcomes.at(-1)).toMatchObject({ summary: store.summary() });
-    const stamps = store.serve([{ actor: store.actor, from: 1, to: 3 }], 1e6).chunks;
-    expect(new Set(stamps.map(({ hlc }) => `${hlc.ms} ${hlc.counter}`)).size).toBe(3);
+    const timestamps = store.serve([{ actor: store.actor, from: 1, to: 3 }], 1e6).chunks;
+    expect(new Set(timestamps.map(({ hlc }) => `${hlc.ms} ${hlc.counter}`)).size).toBe(3);
     expect(store.check()).toEqual([]);
   });
 

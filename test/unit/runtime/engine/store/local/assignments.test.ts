@@ -98,7 +98,7 @@ test("CR19: assigning the default of a MAX column that nobody has written beats 
 });
 
 test.each([table(), table("/* patina: whole rows */"), tables["a key of another type"]])(
-  "CR26: in %s, listeners hear nothing of a row that only gets new stamps",
+  "CR26: in %s, listeners hear nothing of a row that only gets new timestamps",
   (definition) => {
     const [a, b] = [open("a", [definition]), open("b", [definition])];
     sql(a, "INSERT INTO t VALUES (1, 'on', 1, 1), (2, 'on', 2, 2)");

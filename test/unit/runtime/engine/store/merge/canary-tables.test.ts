@@ -121,7 +121,7 @@ describe("canary tables", () => {
     expect(rows(b, "kv")).toEqual([]);
   });
 
-  test("CN04: a version stamped far in the future is not held back until then", () => {
+  test("CN04: a version timestamped far in the future is not held back until then", () => {
     const [a, b] = [open("a"), open("b")];
     b.receive(t0, order(a, "start", ["a"]), []);
     for (const [k, ms] of [

@@ -189,7 +189,7 @@ describe("a merged row that SQLite does not take into its table", () => {
     expect(again.check()).toEqual([]);
   });
 
-  test("CR10: is reinserted despite a far-future stamp", () => {
+  test("CR10: is reinserted despite a far-future timestamp", () => {
     const schema = ["CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT UNIQUE)"];
     const [a, b] = [open("a", schema), open("b", schema)];
     sql(a, "INSERT INTO p VALUES (1, 'ann')");

@@ -316,7 +316,7 @@ test("CT06: a key change by a node that was left behind is left out, and reverts
   sql(a.sqlite, "DELETE FROM t WHERE id = 2", "UPDATE t SET v = 'new'");
   a.sqlite.renew(actorId("c".repeat(32)));
   const { leftOut } = writeUnseen(findUnseen(b.sqlite, a.sqlite, Date.now()));
-  // They are listed by stamp, and `sql` writes in the past, as if the clock had been set back.
+  // They are listed by timestamp, and `sql` writes in the past, as if the clock had been set back.
   expect(leftOut.toSorted((x, y) => x.action.localeCompare(y.action))).toMatchObject([
     { action: "schema" },
     { table: "t", key: new Map([["k", "c"]]), action: "write", reason: "schema changed" },

@@ -146,7 +146,7 @@ test("CT46: the cells stay for an absent member, and go in a round that lacks no
   expect(erase(stores[0])).toEqual({ written: 1, kept: [] });
 });
 
-test("CR41: a cell stays if only a stamp that clients can still get would replace it", () => {
+test("CR41: a cell stays if only a timestamp that clients can still get would replace it", () => {
   const stores = cluster(plain);
   const aheadMs = Date.now() + 86_400_000;
   stores.forEach((store, i) => run(store, aheadMs, `INSERT INTO t VALUES ('k', 'old ${i}')`));
@@ -190,7 +190,7 @@ test.each(Array.from({ length: 4 * depth }, (_, i) => i))(
         update,
         rare,
       ]);
-      // Many stamps are equal, or in one millisecond.
+      // Many timestamps are equal, or in one millisecond.
       const outcome = store.commitSql((wallMs += pick(rng, [0, 0, 0, 1, 5])), [text]);
       if (outcome.type === "committed") given.push(outcome.chunks);
     };

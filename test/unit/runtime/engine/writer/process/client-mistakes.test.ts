@@ -139,7 +139,7 @@ describe("a client's mistake", () => {
 describe("an invalid counter value", () => {
   const open = storeMaker();
 
-  test("is a mistake also where a stamp from the far future has the whole transaction looked at beforehand", () => {
+  test("is a mistake also where a timestamp from the far future has the whole transaction looked at beforehand", () => {
     const [ahead, store] = [open("a", schema), open("b", schema)];
     ahead.transact(t0 + 86_400_000, (transaction) => {
       transaction.run("INSERT INTO hits VALUES ('home', 3)", []);

@@ -10,7 +10,7 @@ import { testFolder } from "../../../../../support/folders.ts";
 import { assert } from "../../../../../../core/base/assert.ts";
 import { stemOf } from "../../../../../../core/base/ids.ts";
 
-/** One clock for all, so that a later write has the later stamp. */
+/** One clock for all, so that a later write has the later timestamp. */
 let nowMs = Date.now();
 
 export class FileNode {

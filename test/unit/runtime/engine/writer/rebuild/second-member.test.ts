@@ -205,7 +205,7 @@ test("CT10: a total that is changed in another actor's name is found", async () 
   });
 });
 
-test("CT10: a forged stamp is not proven by a signed version of the same number", async () => {
+test("CT10: a forged timestamp is not proven by a signed version of the same number", async () => {
   const world = new World();
   world.write("b", "UPDATE kv SET v = 'signed' WHERE k = 'k1'");
   const none = new Uint8Array(0);

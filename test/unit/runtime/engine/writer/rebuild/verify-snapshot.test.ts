@@ -11,7 +11,15 @@ import {
   verifySnapshot,
   type Trust,
 } from "../../../../../../runtime/engine/writer/rebuild/verify-snapshot.ts";
-import { commit, kv, kvChange, rows, stamp, t0, version } from "../../../../../contract/actors.ts";
+import {
+  commit,
+  kv,
+  kvChange,
+  rows,
+  timestamp,
+  t0,
+  version,
+} from "../../../../../contract/actors.ts";
 import { testFolder } from "../../../../../support/folders.ts";
 import {
   clusterId,
@@ -232,7 +240,9 @@ describe("a snapshot from an untrusted sender", () => {
 
   test("CT10: is refused for a version that its actor has not signed", async () => {
     const folder = testFolder();
-    const forged = version(other.actor, 1, stamp(9), [kvChange("a", 1, { n: 666 })])[0] as Chunk;
+    const forged = version(other.actor, 1, timestamp(9), [
+      kvChange("a", 1, { n: 666 }),
+    ])[0] as Chunk;
     const snapshot = snapshotIn(folder, (store) => {
       store.receive(t0, [sealed(giver.signer, forged)], []);
       const { keyId, bytes } = other.credential;

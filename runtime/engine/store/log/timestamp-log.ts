@@ -1,5 +1,5 @@
 /**
- * `patina_stripped`: what is left of stripped versions while clocks refer to them. Each keeps its actor, number and stamp,
+ * `patina_stripped`: what is left of stripped versions while clocks refer to them. Each keeps its actor, number and timestamp,
  * in a few bytes. A row lists neighbouring log ids, in the form of a pack's head (`version-pack.ts`).
  */
 import type { StatementCache } from "../../../base/sqlite/db.ts";
@@ -13,9 +13,9 @@ export type StrippedVersion = Pick<PackedVersion, "id" | "actor" | "version" | "
 const tableSql =
   "CREATE TABLE IF NOT EXISTS patina_stripped (id INTEGER PRIMARY KEY, last INTEGER NOT NULL, head BLOB NOT NULL)";
 
-type StampRow = readonly [first: number, last: number, head: Uint8Array];
+type TimestampRow = readonly [first: number, last: number, head: Uint8Array];
 
-export class StampLog {
+export class TimestampLog {
   readonly #statements: StatementCache;
   readonly #heads: PackIndex;
   /** No later log row is stripped; 0 if none is, and the table may not exist. */
@@ -107,14 +107,14 @@ export class StampLog {
     }
   }
 
-  /** A row that has become short is joined with the one before, so that the number of rows follows that of the stamps. */
+  /** A row that has become short is joined with the one before, so that the number of rows follows that of the timestamps. */
   #replace(old: PackEntry | null, versions: readonly StrippedVersion[]): void {
-    const most = this.#statements.thresholds.stampsInRow;
+    const most = this.#statements.thresholds.timestampsInRow;
     let all = versions;
     if (old !== null) this.#delete(old);
     const before = old !== null && all.length < most / 2 ? this.#headAt(old.first - 1) : null;
     if (before !== null && all.length > 0) {
-      mark("stamps: joined");
+      mark("timestamps: joined");
       all = [...before.versions(), ...all];
       this.#delete(before);
     }
@@ -136,15 +136,15 @@ export class StampLog {
     return this.#heads.findOrRead(id, () => this.#rowAt(id) ?? null, nameOfRow);
   }
 
-  #rowAt(id: number): StampRow | undefined {
+  #rowAt(id: number): TimestampRow | undefined {
     const sql = "SELECT id, last, head FROM patina_stripped WHERE id <= ? ORDER BY id DESC LIMIT 1";
-    return this.#statements.get(sql).raw().get(id) as StampRow | undefined;
+    return this.#statements.get(sql).raw().get(id) as TimestampRow | undefined;
   }
 
-  #rowAfter(id: number): StampRow | undefined {
+  #rowAfter(id: number): TimestampRow | undefined {
     if (id >= this.#last) return undefined;
     const sql = "SELECT id, last, head FROM patina_stripped WHERE id > ? ORDER BY id LIMIT 1";
-    return this.#statements.get(sql).raw().get(id) as StampRow | undefined;
+    return this.#statements.get(sql).raw().get(id) as TimestampRow | undefined;
   }
 }
 
@@ -153,5 +153,5 @@ function withoutContent({ id, actor, version, ms, counter }: StrippedVersion): P
 }
 
 function nameOfRow(first: number): string {
-  return `the stamps from log row ${first} onward`;
+  return `the timestamps from log row ${first} onward`;
 }
