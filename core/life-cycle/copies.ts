@@ -1,7 +1,7 @@
 /** Finds the versions that no other member is known to hold (RD11), among the shared tables or the region's. */
 import type { ActorId } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
-import type { Member } from "../swim/roster.ts";
+import type { Member } from "../swim/member-list.ts";
 import type { PeerHoldings } from "../sync/peer-holdings.ts";
 import type { VersionSet } from "../sync/version-set.ts";
 

@@ -6,7 +6,7 @@ import type { Address } from "../base/ids.ts";
 import type { AbsentMember, Event, MemberNotice, Now } from "../node/event.ts";
 import { protocolOf } from "../swim/identity.ts";
 import type { Membership } from "../swim/membership.ts";
-import type { Member } from "../swim/roster.ts";
+import type { Member } from "../swim/member-list.ts";
 import { isDisplaced, lastAddressOf, placeholderOf, Whereabouts } from "../swim/whereabouts.ts";
 import type { KnownMember } from "../wire/known-members.ts";
 import type { HandedAbsence } from "../wire/record-messages.ts";

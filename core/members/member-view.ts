@@ -10,7 +10,7 @@ import type { AbsentMember, MemberState, Silence } from "../node/event.ts";
 import type { AllocatorView } from "../sequence/peers.ts";
 import type { StallOf } from "../stall/stall.ts";
 import type { Membership } from "../swim/membership.ts";
-import type { Member } from "../swim/roster.ts";
+import type { Member } from "../swim/member-list.ts";
 import {
   lastAddressOf,
   placeholderOf,
@@ -45,7 +45,7 @@ export interface MemberDescription
   readonly silence: Silence | null;
 }
 
-/** The latest ends keep their members from entering the roster through another node's. Others are struck a step later. */
+/** The latest ends keep their members from entering the member list through another node's. Others are struck a step later. */
 const latestEnds = 256;
 /** For this long a node takes over the absences of its peers (MR04), so it may not have seen them begin. */
 const startingMs = 60_000;

@@ -12,7 +12,7 @@
 import type { ActorId, Address } from "../base/ids.ts";
 import { defaultDriftMs } from "../clock/hybrid-clock.ts";
 import type { Identity } from "../swim/identity.ts";
-import type { Member } from "../swim/roster.ts";
+import type { Member } from "../swim/member-list.ts";
 import { lastAddressOf } from "../swim/whereabouts.ts";
 import type { VersionTracker } from "../sync/version-tracker.ts";
 import type { HoldingsEntry } from "../wire/sync-messages.ts";

@@ -5,7 +5,7 @@
 import { type Address, stemOf } from "../base/ids.ts";
 import type { Known } from "../members/record.ts";
 import type { Replica } from "../node/replica.ts";
-import type { Member } from "../swim/roster.ts";
+import type { Member } from "../swim/member-list.ts";
 import { lastAddressOf } from "../swim/whereabouts.ts";
 import type { PurgeMessage, PurgeProgress } from "./wire.ts";
 import { canErase } from "./older-members.ts";

@@ -8,7 +8,7 @@ import { isOfRegion, markOf } from "../node/region.ts";
 import type { Replica } from "../node/replica.ts";
 import type { VersionRange } from "../node/store.ts";
 import { Reconciler } from "../reconcile/reconciler.ts";
-import type { Member } from "../swim/roster.ts";
+import type { Member } from "../swim/member-list.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import {
   encodeStatement,

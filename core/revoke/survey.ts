@@ -5,7 +5,7 @@
 import { assert } from "../base/assert.ts";
 import type { Now } from "../node/event.ts";
 import { isOfRegion, markOf } from "../node/region.ts";
-import type { Member } from "../swim/roster.ts";
+import type { Member } from "../swim/member-list.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import type { Statement } from "../wire/revocation-messages.ts";
 import type { Revocations } from "./revocations.ts";

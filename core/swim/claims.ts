@@ -49,7 +49,7 @@ export class Claims {
    * hearsay. Returns the member's slot, −1 for a short record of an unknown member, or −2 for a refused record.
    */
   judge(now: Now, batch: RecordBatch, index: number, exchanged: boolean, out: Effect[]): number {
-    const { directory, roster, counters } = this.#context;
+    const { directory, memberList, counters } = this.#context;
     let entry = directory.entryByTag(batch.tagHi[index] as number, batch.tagLo[index] as number);
     if (entry < 0) {
       const body = batch.bodies[index];
@@ -61,7 +61,7 @@ export class Claims {
       if (entry < 0) return -2;
     } else {
       // A short record cannot introduce a member, even if other nodes in this process know its tag.
-      if (!batch.bodies[index] && roster.entryAt(directory.slotOfEntry(entry)) !== entry) {
+      if (!batch.bodies[index] && memberList.entryAt(directory.slotOfEntry(entry)) !== entry) {
         if (!this.#heldAbove(entry)) {
           counters.unknownTags++;
           return -1;
@@ -70,7 +70,7 @@ export class Claims {
       directory.retain(entry);
     }
     const slot = directory.slotOfEntry(entry);
-    if (slot === roster.selfSlot) this.#judgeSelf(now, batch, index, entry, out);
+    if (slot === memberList.selfSlot) this.#judgeSelf(now, batch, index, entry, out);
     else this.#judgeOther(now, batch, index, entry, slot, exchanged, out);
     directory.release(entry);
     return slot;
@@ -83,19 +83,27 @@ export class Claims {
 
   /** This node's own probe failed: raises a suspicion or confirms an existing one. */
   accuse(now: Now, slot: number, out: Effect[]): void {
-    const { roster, counters, selfTag } = this.#context;
-    assert(roster.isPeer(slot), "an accused member is alive or suspect");
-    if (roster.stateAt(slot) === "alive") {
+    const { memberList, counters, selfTag } = this.#context;
+    assert(memberList.isPeer(slot), "an accused member is alive or suspect");
+    if (memberList.stateAt(slot) === "alive") {
       counters.suspicionsRaised++;
-      this.#suspect(now, slot, roster.entryAt(slot), roster.incarnationAt(slot), out);
+      this.#suspect(now, slot, memberList.entryAt(slot), memberList.incarnationAt(slot), out);
     }
     this.#addAccuser(now, slot, selfTag, out);
   }
 
   /** Announces for a member that is down that it has left. If it lives, it refutes that. */
   dismiss(now: Now, slot: number, out: Effect[]): void {
-    const { roster } = this.#context;
-    this.#become(now, slot, roster.entryAt(slot), "left", roster.incarnationAt(slot), 0, out);
+    const { memberList } = this.#context;
+    this.#become(
+      now,
+      slot,
+      memberList.entryAt(slot),
+      "left",
+      memberList.incarnationAt(slot),
+      0,
+      out,
+    );
     this.#tell(slot, false);
   }
 
@@ -132,8 +140,8 @@ export class Claims {
 
   /** Leaves a suspect alone for at least a period. */
   #adjourn(now: Now, slot: number): void {
-    const { roster, suspicions, config } = this.#context;
-    const index = roster.noteAt(slot);
+    const { memberList, suspicions, config } = this.#context;
+    const index = memberList.noteAt(slot);
     suspicions.setDeadline(
       index,
       Math.max(suspicions.deadlineAt(index), now.monoMs + config.periodMs),
@@ -143,9 +151,17 @@ export class Claims {
 
   /** No pinged suspect answered: declares them all down at the same moment. */
   #declareDown(now: Now, out: Effect[]): void {
-    const { roster } = this.#context;
+    const { memberList } = this.#context;
     for (const slot of this.#lastWords.asked()) {
-      this.#become(now, slot, roster.entryAt(slot), "down", roster.incarnationAt(slot), 0, out);
+      this.#become(
+        now,
+        slot,
+        memberList.entryAt(slot),
+        "down",
+        memberList.incarnationAt(slot),
+        0,
+        out,
+      );
       this.#tell(slot, false);
     }
   }
@@ -155,10 +171,10 @@ export class Claims {
    * time.
    */
   signOfLife(now: Now, slot: number, out: Effect[]): void {
-    const { roster, suspicions, config } = this.#context;
+    const { memberList, suspicions, config } = this.#context;
     if (!this.#lastWords.has(slot)) return;
     for (const other of this.#lastWords.asked()) {
-      const index = roster.noteAt(other);
+      const index = memberList.noteAt(other);
       // A member that can send but not receive must not delay the decision on the others for ever.
       if (other !== slot && suspicions.sparedAt(index) >= maxSpared) continue;
       suspicions.spare(index, now.monoMs + config.periodMs);
@@ -170,8 +186,8 @@ export class Claims {
 
   /** Others hear this suspect again, so its refutation is on the way: the suspicion begins anew. */
   reprieve(now: Now, slot: number, out: Effect[]): void {
-    const { roster, suspicions } = this.#context;
-    suspicions.restart(roster.noteAt(slot), now.monoMs, this.#minMs());
+    const { memberList, suspicions } = this.#context;
+    suspicions.restart(memberList.noteAt(slot), now.monoMs, this.#minMs());
     this.#lastWords.release(slot);
     this.#armSuspicion(now, 0, out);
   }
@@ -200,8 +216,8 @@ export class Claims {
 
   /** Whether this list holds a larger identity at the address of `entry`, so that a short record is stale. */
   #heldAbove(entry: number): boolean {
-    const { directory, roster } = this.#context;
-    const held = roster.entryAt(directory.slotOfEntry(entry));
+    const { directory, memberList } = this.#context;
+    const held = memberList.entryAt(directory.slotOfEntry(entry));
     return (
       held >= 0 && compareIdentity(directory.identityOf(held), directory.identityOf(entry)) > 0
     );
@@ -225,8 +241,8 @@ export class Claims {
     exchanged: boolean,
     out: Effect[],
   ): void {
-    const { directory, roster } = this.#context;
-    const held = roster.entryAt(slot);
+    const { directory, memberList } = this.#context;
+    const held = memberList.entryAt(slot);
     const state = batch.stateAt(index);
     if (held < 0) {
       this.#admit(now, batch, index, entry, slot, exchanged, out);
@@ -241,8 +257,8 @@ export class Claims {
       return;
     }
     const incarnation = batch.incarnations[index] as number;
-    const heldState = roster.stateAt(slot);
-    const heldIncarnation = roster.incarnationAt(slot);
+    const heldState = memberList.stateAt(slot);
+    const heldIncarnation = memberList.incarnationAt(slot);
     if (!beats(state, incarnation, heldState, heldIncarnation)) {
       if (state === heldState && incarnation === heldIncarnation) {
         this.#hearAgain(now, batch, index, slot, out);
@@ -263,7 +279,7 @@ export class Claims {
     exchanged: boolean,
     out: Effect[],
   ): void {
-    const { roster, suspicions, config } = this.#context;
+    const { memberList, suspicions, config } = this.#context;
     const state = batch.stateAt(index);
     const incarnation = batch.incarnations[index] as number;
     const ageSec = batch.agesSec[index] as number;
@@ -272,11 +288,11 @@ export class Claims {
       this.#addAccusers(now, batch, index, slot, out);
     } else if (
       state === "down" &&
-      roster.isPeer(slot) &&
+      memberList.isPeer(slot) &&
       !this.#credible(now, slot, incarnation, exchanged)
     ) {
       // This node has not seen the member fail, so the member gets a chance to refute the claim first.
-      if (roster.stateAt(slot) === "alive" || incarnation > roster.incarnationAt(slot)) {
+      if (memberList.stateAt(slot) === "alive" || incarnation > memberList.incarnationAt(slot)) {
         this.#suspect(now, slot, entry, incarnation, out);
       }
       this.#addAccuser(now, slot, hearsay, out);
@@ -284,9 +300,9 @@ export class Claims {
       // merge.
       this.#context.fresh = true;
       this.#context.probeSoon(slot);
-    } else if (state === "down" && roster.isPeer(slot) && config.lastWordMs > 0) {
+    } else if (state === "down" && memberList.isPeer(slot) && config.lastWordMs > 0) {
       // The node that declared the member down could not reach it, but this node may be able to by now.
-      const note = roster.noteAt(slot);
+      const note = memberList.noteAt(slot);
       if (suspicions.sparedAt(note) === 0) {
         suspicions.setDeadline(note, now.monoMs);
         this.#armSuspicion(now, 0, out);
@@ -303,28 +319,28 @@ export class Claims {
    * timeout.
    */
   #credible(now: Now, slot: number, incarnation: number, exchanged: boolean): boolean {
-    const { roster, suspicions, config } = this.#context;
+    const { memberList, suspicions, config } = this.#context;
     if (!config.weighDeaths) return true;
-    if (exchanged || roster.stateAt(slot) !== "suspect") return false;
-    if (incarnation !== roster.incarnationAt(slot)) return false;
-    const index = roster.noteAt(slot);
+    if (exchanged || memberList.stateAt(slot) !== "suspect") return false;
+    if (incarnation !== memberList.incarnationAt(slot)) return false;
+    const index = memberList.noteAt(slot);
     if (now.monoMs - suspicions.startedAt(index) < this.#minMs() / 2) return false;
     return suspicions.accusersAt(index) > 1 || suspicions.accuserAt(index, 0) !== hearsay;
   }
 
   #minMs(): number {
-    const { roster, config } = this.#context;
-    return minSuspicionMs(config.suspicionFactor, roster.size, config.periodMs);
+    const { memberList, config } = this.#context;
+    return minSuspicionMs(config.suspicionFactor, memberList.size, config.periodMs);
   }
 
   /** Handles a repeated claim: counts it as spread and merges its accusers. */
   #hearAgain(now: Now, batch: RecordBatch, index: number, slot: number, out: Effect[]): void {
-    const { roster, rumors, suspicions, config } = this.#context;
-    if (roster.stateAt(slot) === "suspect") {
+    const { memberList, rumors, suspicions, config } = this.#context;
+    if (memberList.stateAt(slot) === "suspect") {
       this.#addAccusers(now, batch, index, slot, out);
       // A record that lacks an accuser known here does not count as a repeat of this node's rumor.
       const told = batch.accuserCounts[index] as number;
-      if (told < suspicions.accusersAt(roster.noteAt(slot))) return;
+      if (told < suspicions.accusersAt(memberList.noteAt(slot))) return;
     }
     // The last round is never skipped: it reaches the few members that the initial burst missed.
     const most = this.#context.retransmitLimit(now) - config.gossipFanout;
@@ -385,15 +401,17 @@ export class Claims {
 
   /** If `entry` takes the address from another member, lists that one at a placeholder (SW38). */
   #keepDisplaced(now: Now, slot: number, entry: number, out: Effect[]): void {
-    const { directory, roster, config } = this.#context;
-    const { state, incarnation, ...held } = roster.memberAt(slot);
-    if (!isDisplaced(held, directory.identityOf(entry)) || roster.known >= config.maxMembers)
+    const { directory, memberList, config } = this.#context;
+    const { state, incarnation, ...held } = memberList.memberAt(slot);
+    if (!isDisplaced(held, directory.identityOf(entry)) || memberList.known >= config.maxMembers)
       return;
-    if (this.#laterSlots(roster.entryAt(slot)).length > 0) return;
+    if (this.#laterSlots(memberList.entryAt(slot)).length > 0) return;
     const kept = directory.intern({ ...held, address: placeholderOf(held.address, held.name) });
     const to = directory.slotOfEntry(kept);
-    if (roster.entryAt(to) !== kept && !this.#heldAbove(kept)) {
-      const ageSec = roster.isPeer(slot) ? 0 : this.#context.clockSec(now) - roster.noteAt(slot);
+    if (memberList.entryAt(to) !== kept && !this.#heldAbove(kept)) {
+      const ageSec = memberList.isPeer(slot)
+        ? 0
+        : this.#context.clockSec(now) - memberList.noteAt(slot);
       this.#become(now, to, kept, state === "left" ? state : "down", incarnation, ageSec, out);
       this.#tell(to, true);
     }
@@ -402,23 +420,23 @@ export class Claims {
 
   /** A member that is down at one address and has since started at another has left the first (SW39). */
   #dismissMoved(now: Now, entries: readonly number[], out: Effect[]): void {
-    const { directory, roster } = this.#context;
-    const isUp = (slot: number): boolean => slot === roster.selfSlot || roster.isPeer(slot);
+    const { directory, memberList } = this.#context;
+    const isUp = (slot: number): boolean => slot === memberList.selfSlot || memberList.isPeer(slot);
     for (const entry of entries) {
       const slot = directory.slotOfEntry(entry);
-      const isDown = roster.entryAt(slot) === entry && roster.stateAt(slot) === "down";
+      const isDown = memberList.entryAt(slot) === entry && memberList.stateAt(slot) === "down";
       if (isDown && this.#laterSlots(entry).some(isUp)) this.dismiss(now, slot, out);
     }
   }
 
   /** Where this list has later identities of the same member. */
   #laterSlots(entry: number): number[] {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const known = directory.identityOf(entry);
     return directory.entriesOf(known.nodeId).flatMap((other) => {
       const [identity, slot] = [directory.identityOf(other), directory.slotOfEntry(other)];
       const isLater = identity.epoch > known.epoch && isSameMember(known, identity);
-      return isLater && roster.entryAt(slot) === other ? slot : [];
+      return isLater && memberList.entryAt(slot) === other ? slot : [];
     });
   }
 
@@ -431,38 +449,38 @@ export class Claims {
     ageSec: number,
     out: Effect[],
   ): void {
-    const { roster, probeRng } = this.#context;
-    assert(slot !== roster.selfSlot, "only this node changes its own state");
+    const { memberList, probeRng } = this.#context;
+    assert(slot !== memberList.selfSlot, "only this node changes its own state");
     this.#closeSuspicion(slot);
-    roster.set(slot, entry, state, incarnation, probeRng);
+    memberList.set(slot, entry, state, incarnation, probeRng);
     if (state === "down" || state === "left") {
       const since = Math.max(0, this.#context.clockSec(now) - ageSec);
-      roster.setNote(slot, since);
+      memberList.setNote(slot, since);
       this.#retention.note(state, since);
     }
     this.#changed(now, slot, out);
   }
 
   #suspect(now: Now, slot: number, entry: number, incarnation: number, out: Effect[]): void {
-    const { roster, suspicions, probeRng } = this.#context;
-    assert(slot !== roster.selfSlot, "no node suspects itself");
+    const { memberList, suspicions, probeRng } = this.#context;
+    assert(slot !== memberList.selfSlot, "no node suspects itself");
     this.#closeSuspicion(slot);
-    roster.set(slot, entry, "suspect", incarnation, probeRng);
-    roster.setNote(slot, suspicions.open(slot, now.monoMs));
+    memberList.set(slot, entry, "suspect", incarnation, probeRng);
+    memberList.setNote(slot, suspicions.open(slot, now.monoMs));
     this.#changed(now, slot, out);
   }
 
   #changed(now: Now, slot: number, out: Effect[]): void {
-    const { roster, directory } = this.#context;
+    const { memberList, directory } = this.#context;
     this.#context.changedMs = now.monoMs;
-    const { address, nodeId, epoch } = directory.identityOf(roster.entryAt(slot));
+    const { address, nodeId, epoch } = directory.identityOf(memberList.entryAt(slot));
     notify(
       {
         type: "member",
         about: address,
         nodeId,
-        state: roster.stateAt(slot),
-        incarnation: roster.incarnationAt(slot),
+        state: memberList.stateAt(slot),
+        incarnation: memberList.incarnationAt(slot),
         epoch,
       },
       out,
@@ -477,12 +495,12 @@ export class Claims {
   }
 
   #closeSuspicion(slot: number): void {
-    const { roster, suspicions } = this.#context;
-    if (roster.entryAt(slot) < 0 || roster.stateAt(slot) !== "suspect") return;
+    const { memberList, suspicions } = this.#context;
+    if (memberList.entryAt(slot) < 0 || memberList.stateAt(slot) !== "suspect") return;
     this.#lastWords.release(slot);
-    const index = roster.noteAt(slot);
+    const index = memberList.noteAt(slot);
     const moved = suspicions.close(index);
-    if (moved >= 0) roster.setNote(moved, index);
+    if (moved >= 0) memberList.setNote(moved, index);
   }
 
   #addAccusers(now: Now, batch: RecordBatch, index: number, slot: number, out: Effect[]): void {
@@ -493,10 +511,10 @@ export class Claims {
 
   /** Adds an accuser, recomputes the deadline and gossips the change. */
   #addAccuser(now: Now, slot: number, accuser: number, out: Effect[]): void {
-    const { roster, suspicions, config } = this.#context;
-    const index = roster.noteAt(slot);
+    const { memberList, suspicions, config } = this.#context;
+    const index = memberList.noteAt(slot);
     if (!suspicions.accuse(index, accuser)) return;
-    const size = roster.size;
+    const size = memberList.size;
     const min = this.#minMs();
     // A small cluster may have too few other members to confirm.
     const wanted = Math.min(config.suspicionConfirmations, Math.max(0, size - 2));

@@ -14,7 +14,7 @@ import type { Directory } from "./directory.ts";
 import type { Identity } from "./identity.ts";
 import { GossipPartners } from "./gossip-partners.ts";
 import { Pace } from "./pace.ts";
-import { Roster } from "./roster.ts";
+import { MemberList } from "./member-list.ts";
 import { Rumors } from "./rumors.ts";
 import { areFew, retransmitLimit } from "./scale.ts";
 import { Suspicions } from "./suspicions.ts";
@@ -75,7 +75,7 @@ export interface Counters {
 export class Context {
   readonly config: SwimConfig;
   readonly directory: Directory;
-  readonly roster: Roster;
+  readonly memberList: MemberList;
   readonly suspicions = new Suspicions();
   readonly rumors: Rumors;
   readonly partners = new GossipPartners();
@@ -117,7 +117,7 @@ export class Context {
   /** Members whose record was already sent as an answer in this period: once each is enough. */
   readonly told = new Set<number>();
 
-  /** The value of `roster.selfChanges` for which the two cached fields below are valid. */
+  /** The value of `memberList.selfChanges` for which the two cached fields below are valid. */
   #selfChanges = -1;
   #self: Identity;
   #selfTag = 0;
@@ -136,9 +136,9 @@ export class Context {
     this.config = config;
     this.directory = directory;
     this.#self = self;
-    this.roster = new Roster(directory, directory.intern(self));
+    this.memberList = new MemberList(directory, directory.intern(self));
     this.pace = new Pace(config);
-    this.rumors = new Rumors(this.roster);
+    this.rumors = new Rumors(this.memberList);
     for (let timer = 0; timer < timerCount; timer++) this.#timers.push(0);
     for (let timer = 0; timer < timerCount; timer++) this.#timers.push(Infinity);
     this.probeRng = rng.fork("probe");
@@ -147,21 +147,21 @@ export class Context {
   }
 
   get selfEntry(): number {
-    return this.roster.selfEntry;
+    return this.memberList.selfEntry;
   }
 
   get self(): Identity {
-    if (this.#selfChanges !== this.roster.selfChanges) this.#lookUpSelf();
+    if (this.#selfChanges !== this.memberList.selfChanges) this.#lookUpSelf();
     return this.#self;
   }
 
   get selfTag(): number {
-    if (this.#selfChanges !== this.roster.selfChanges) this.#lookUpSelf();
+    if (this.#selfChanges !== this.memberList.selfChanges) this.#lookUpSelf();
     return this.#selfTag;
   }
 
   #lookUpSelf(): void {
-    this.#selfChanges = this.roster.selfChanges;
+    this.#selfChanges = this.memberList.selfChanges;
     this.#self = this.directory.identityOf(this.selfEntry);
     this.#selfTag = this.directory.tagLo(this.selfEntry);
   }
@@ -173,7 +173,7 @@ export class Context {
   /** The size of this node's list, or a larger size that a peer reported recently. */
   clusterSize(now: Now): number {
     const fresh = now.monoMs - this.#heardMs <= heardSizeMs;
-    return fresh ? Math.max(this.roster.size, this.#heardSize) : this.roster.size;
+    return fresh ? Math.max(this.memberList.size, this.#heardSize) : this.memberList.size;
   }
 
   hearSize(now: Now, size: number): void {
@@ -185,13 +185,13 @@ export class Context {
 
   /** Whether suspects and down members get as few messages as possible (SW35). */
   get sparesSilent(): boolean {
-    const { suspects, downs, size } = this.roster;
+    const { suspects, downs, size } = this.memberList;
     return this.config.paceMax > 1 && areFew(suspects + downs, size);
   }
 
   /** Whether the cluster is too large for every member to stay connected to all others (SW36, SW37). */
   get isLarge(): boolean {
-    return this.config.paceMax > 1 && this.roster.size > 64;
+    return this.config.paceMax > 1 && this.memberList.size > 64;
   }
 
   /** How many times this member sends one rumor. */
@@ -259,7 +259,7 @@ export class Context {
 
   /** Lifeguard's buddy system: if this member is suspected, the next message to it includes the suspicion. */
   warn(slot: number): void {
-    if (this.config.tellAccused && this.roster.rankAt(slot) !== 0) this.force(slot, false);
+    if (this.config.tellAccused && this.memberList.rankAt(slot) !== 0) this.force(slot, false);
   }
 
   /** Queues an early probe of a member whose death another node has reported. */
@@ -296,20 +296,20 @@ export class Context {
 
   /** Writes one record about a known member. */
   writeMember(w: Writer, slot: number, full: boolean, now: Now): void {
-    const roster = this.roster;
-    const entry = roster.entryAt(slot);
+    const memberList = this.memberList;
+    const entry = memberList.entryAt(slot);
     assert(entry >= 0, "an update is about a known member");
-    const rank = roster.rankAt(slot);
-    const suspicion = rank === 1 ? roster.noteAt(slot) : -1;
+    const rank = memberList.rankAt(slot);
+    const suspicion = rank === 1 ? memberList.noteAt(slot) : -1;
     writeRecord(
       w,
       this.directory.tagHi(entry),
       this.directory.tagLo(entry),
       rank,
-      roster.incarnationAt(slot),
+      memberList.incarnationAt(slot),
       this.suspicions,
       suspicion,
-      rank >= 2 ? Math.max(0, this.clockSec(now) - roster.noteAt(slot)) : 0,
+      rank >= 2 ? Math.max(0, this.clockSec(now) - memberList.noteAt(slot)) : 0,
       full ? this.directory.bodyOf(entry) : null,
     );
   }

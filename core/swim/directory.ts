@@ -10,7 +10,7 @@ import { type Address, compareIds, type NodeId, stemOf } from "../base/ids.ts";
 import { Writer } from "../wire/writer.ts";
 import { AliveViews } from "./alive-views.ts";
 import { MemberViews } from "./member-views.ts";
-import type { SeededList } from "./roster.ts";
+import type { SeededList } from "./member-list.ts";
 import { type Identity, type Tag, tagOf, writeIdentity } from "./identity.ts";
 
 const initialCapacity = 64;

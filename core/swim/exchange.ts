@@ -10,7 +10,7 @@ import { beginMemberDigest, beginMemberGroups, type SwimMessage } from "../wire/
 import { Writer } from "../wire/writer.ts";
 import type { Claims } from "./claims.ts";
 import type { Context } from "./context.ts";
-import { digestGroups } from "./roster.ts";
+import { digestGroups } from "./member-list.ts";
 import { beats } from "./precedence.ts";
 
 /** The sizes in bytes of a short record and, below, of a group's digest. */
@@ -43,7 +43,7 @@ export class Exchange {
   /** Handles the digest of a peer's whole member list, which came with a ping or an ack. */
   compare(now: Now, peer: Address, root: number, out: Effect[]): void {
     const context = this.#context;
-    if (root === context.roster.root) {
+    if (root === context.memberList.root) {
       context.agreedMs = now.monoMs;
       return;
     }
@@ -56,29 +56,29 @@ export class Exchange {
   }
 
   begin(now: Now, peer: Address, out: Effect[]): void {
-    const { roster, writer, selfTag, counters } = this.#context;
+    const { memberList, writer, selfTag, counters } = this.#context;
     this.#begunMs = now.monoMs;
     counters.exchanges++;
-    const depth = depthFor(roster.known);
+    const depth = depthFor(memberList.known);
     const groups = 1 << depth;
     beginMemberDigest(writer, selfTag, depth);
-    for (let group = 0; group < groups; group++) writer.u32(roster.groupDigest(group, groups));
+    for (let group = 0; group < groups; group++) writer.u32(memberList.groupDigest(group, groups));
     this.#context.send(peer, "memberDigest", false, out);
   }
 
   /** Answers group digests with all members of the groups that differ. */
   digest(now: Now, peer: Address, m: SwimMessage, out: Effect[]): void {
-    const { roster, directory, writer, selfTag } = this.#context;
+    const { memberList, directory, writer, selfTag } = this.#context;
     const groups = 1 << m.depth;
     let differing = 0;
     for (let group = 0; group < groups; group++) {
-      m.listed[group] = m.digests[group] === roster.groupDigest(group, groups) ? 0 : 1;
+      m.listed[group] = m.digests[group] === memberList.groupDigest(group, groups) ? 0 : 1;
       differing += m.listed[group] as number;
     }
     if (differing === 0) return;
     replies.length = 0;
-    for (let slot = 0; slot < roster.capacity && replies.length < maxTold; slot++) {
-      if (roster.entryAt(slot) < 0) continue;
+    for (let slot = 0; slot < memberList.capacity && replies.length < maxTold; slot++) {
+      if (memberList.entryAt(slot) < 0) continue;
       if (m.listed[directory.groupOf(slot) & (groups - 1)] === 1) this.#owe(slot, false);
     }
     beginMemberGroups(writer, selfTag, m.depth, m.listed);
@@ -89,7 +89,7 @@ export class Exchange {
 
   /** Handles the peer's members of some groups (`listing`), or its answer to such a list. */
   groups(now: Now, peer: Address, m: SwimMessage, listing: boolean, out: Effect[]): void {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const batch = m.records;
     replies.length = 0;
     wants.length = 0;
@@ -98,7 +98,7 @@ export class Exchange {
       const slot = this.#claims.judge(now, batch, i, true, out);
       if (slot === -1 && listing) wants.push(batch.tagHi[i] as number, batch.tagLo[i] as number);
       if (slot < 0 || !listing) continue;
-      if (roster.entryAt(slot) < 0) continue;
+      if (memberList.entryAt(slot) < 0) continue;
       directory.mark(slot);
       const same = this.#sameIdentity(slot, m, i);
       if (!same || this.#knowsBetter(slot, m, i)) this.#owe(slot, !same);
@@ -115,17 +115,17 @@ export class Exchange {
   }
 
   #sameIdentity(slot: number, m: SwimMessage, i: number): boolean {
-    const { directory, roster } = this.#context;
-    const entry = roster.entryAt(slot);
+    const { directory, memberList } = this.#context;
+    const entry = memberList.entryAt(slot);
     const { tagLo, tagHi } = m.records;
     return directory.tagLo(entry) === tagLo[i] && directory.tagHi(entry) === tagHi[i];
   }
 
   #knowsBetter(slot: number, m: SwimMessage, i: number): boolean {
-    const { roster } = this.#context;
+    const { memberList } = this.#context;
     return beats(
-      roster.stateAt(slot),
-      roster.incarnationAt(slot),
+      memberList.stateAt(slot),
+      memberList.incarnationAt(slot),
       m.records.stateAt(i),
       m.records.incarnations[i] as number,
     );
@@ -133,21 +133,21 @@ export class Exchange {
 
   /** Queues the members of the listed groups that the peer left out, and so does not know. */
   #collectUnlisted(m: SwimMessage): void {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const mask = (1 << m.depth) - 1;
-    for (let slot = 0; slot < roster.capacity && replies.length < maxTold; slot++) {
-      if (roster.entryAt(slot) < 0 || directory.isMarked(slot)) continue;
+    for (let slot = 0; slot < memberList.capacity && replies.length < maxTold; slot++) {
+      if (memberList.entryAt(slot) < 0 || directory.isMarked(slot)) continue;
       if (m.listed[directory.groupOf(slot) & mask] === 1) this.#owe(slot, true);
     }
   }
 
   #collectWanted(m: SwimMessage): void {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     for (let i = 0; i + 1 < m.wants.length && replies.length < maxTold; i += 2) {
       const entry = directory.entryByTag(m.wants[i] as number, m.wants[i + 1] as number);
       if (entry < 0) continue;
       const slot = directory.slotOfEntry(entry);
-      if (roster.entryAt(slot) === entry) this.#owe(slot, true);
+      if (memberList.entryAt(slot) === entry) this.#owe(slot, true);
     }
   }
 
@@ -165,10 +165,11 @@ export class Exchange {
 
   /** Sends this node's records to a peer whose news was stale. The peer treats them as second-hand reports. */
   answer(now: Now, peer: Address, out: Effect[]): void {
-    const { answers, told, roster, writer, selfTag } = this.#context;
+    const { answers, told, memberList, writer, selfTag } = this.#context;
     replies.length = 0;
     for (const slot of answers) {
-      if (told.has(slot) || told.size >= maxAnswersAPeriod || roster.entryAt(slot) < 0) continue;
+      if (told.has(slot) || told.size >= maxAnswersAPeriod || memberList.entryAt(slot) < 0)
+        continue;
       told.add(slot);
       this.#owe(slot, true);
     }

@@ -83,10 +83,10 @@ export class FinalProbes {
   /** Appends the slots to ping now to `out`. */
   questions(now: Now, out: number[]): void {
     if (now.monoMs < this.#nextMs - 0.001) return;
-    const { isLarge, sparesSilent, roster, probeRng } = this.#context;
+    const { isLarge, sparesSilent, memberList, probeRng } = this.#context;
     for (let i = 0; i < this.#perRound && this.open; i++) {
       const slot = this.#slots[this.#turn++ % this.#slots.length] as number;
-      if (!(isLarge && sparesSilent) || probeRng.below(roster.size) < askers) out.push(slot);
+      if (!(isLarge && sparesSilent) || probeRng.below(memberList.size) < askers) out.push(slot);
     }
     this.#nextMs = now.monoMs + this.#gapMs;
   }

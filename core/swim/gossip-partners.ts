@@ -4,7 +4,7 @@
  * and connected. It also follows that a member that has just started is sent gossip only by degrees.
  */
 import type { Rng } from "../base/rng.ts";
-import type { Roster } from "./roster.ts";
+import type { MemberList } from "./member-list.ts";
 
 /** The number of times that a rumor is told among 10,000 members, so that each telling goes to another partner. */
 const partners = 20;
@@ -21,16 +21,17 @@ export class GossipPartners {
   }
 
   /** The next partner in turn. One that is gone, or among `taken`, is replaced by a random peer. */
-  next(roster: Roster, rng: Rng, taken: readonly number[]): number {
+  next(memberList: MemberList, rng: Rng, taken: readonly number[]): number {
     // After a mass join or a partition, too many members would be nobody's partner.
-    if (roster.peers > this.#drawnAmong * 1.125) {
+    if (memberList.peers > this.#drawnAmong * 1.125) {
       this.#slots.fill(-1);
-      this.#drawnAmong = roster.peers;
+      this.#drawnAmong = memberList.peers;
     }
-    this.#drawnAmong = Math.min(this.#drawnAmong, roster.peers);
+    this.#drawnAmong = Math.min(this.#drawnAmong, memberList.peers);
     const at = this.#turn++ % partners;
     const slot = this.#slots[at] as number;
-    if (roster.entryAt(slot) >= 0 && roster.isPeer(slot) && !taken.includes(slot)) return slot;
-    return (this.#slots[at] = roster.peerAt(rng.below(roster.peers)));
+    if (memberList.entryAt(slot) >= 0 && memberList.isPeer(slot) && !taken.includes(slot))
+      return slot;
+    return (this.#slots[at] = memberList.peerAt(rng.below(memberList.peers)));
   }
 }

@@ -21,7 +21,7 @@ export class Gossiper {
 
   /** Gossips news as soon as the allowance permits. `from`: the slot of its sender, which is skipped, or −1. */
   soon(now: Now, from: number, out: Effect[]): void {
-    if (this.#context.roster.peers === 0 || this.#isShed) return;
+    if (this.#context.memberList.peers === 0 || this.#isShed) return;
     const { gossipIntervalMs, gossipFanout } = this.#context.config;
     this.#earn(now);
     if (this.#allowance >= gossipFanout) {
@@ -36,8 +36,8 @@ export class Gossiper {
 
   /** Schedules a round for rumors that are not urgent. */
   later(now: Now, out: Effect[]): void {
-    const { rumors, roster, config } = this.#context;
-    if (rumors.size === 0 || roster.peers === 0 || this.#isShed) return;
+    const { rumors, memberList, config } = this.#context;
+    if (rumors.size === 0 || memberList.peers === 0 || this.#isShed) return;
     if (this.#context.dueMs(timerGossip) < Infinity) return;
     this.#context.arm(timerGossip, now, config.gossipIntervalMs, out);
   }
@@ -73,9 +73,9 @@ export class Gossiper {
 
   /** Whether the member may be overloaded. It then hears rumors, and its accusation, from pings and acks alone. */
   #isSpared(now: Now, slot: number): boolean {
-    const { roster, pace, config, leaving } = this.#context;
+    const { memberList, pace, config, leaving } = this.#context;
     if (leaving || !config.tellAccused) return false;
-    const isSuspect = roster.stateAt(slot) === "suspect";
+    const isSuspect = memberList.stateAt(slot) === "suspect";
     return pace.isSlow(now, slot) || (isSuspect && this.#context.sparesSilent);
   }
 
@@ -88,21 +88,21 @@ export class Gossiper {
 
   /** Picks distinct peers. */
   #pickTargets(count: number, except: number): void {
-    const { roster, gossipRng, partners, isLarge } = this.#context;
+    const { memberList, gossipRng, partners, isLarge } = this.#context;
     const targets = this.#targets;
     targets.length = 0;
-    const peers = roster.peers;
+    const peers = memberList.peers;
     if (peers <= count + 1) {
       for (let i = 0; i < peers && targets.length < count; i++) {
-        const slot = roster.peerAt(i);
+        const slot = memberList.peerAt(i);
         if (slot !== except) targets.push(slot);
       }
       return;
     }
     while (targets.length < count) {
       const slot = isLarge
-        ? partners.next(roster, gossipRng, targets)
-        : roster.peerAt(gossipRng.below(peers));
+        ? partners.next(memberList, gossipRng, targets)
+        : memberList.peerAt(gossipRng.below(peers));
       if (slot !== except && !targets.includes(slot)) targets.push(slot);
     }
   }

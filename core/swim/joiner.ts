@@ -79,12 +79,12 @@ export class Joiner {
   reseed(now: Now, bootstrapNodes: readonly Address[], out: Effect[]): void {
     const before = new Set(this.#bootstrapNodes);
     this.#bootstrapNodes = this.#usable(bootstrapNodes);
-    const { roster, leaving } = this.#context;
+    const { memberList, leaving } = this.#context;
     if (this.#bootstrapNodes.length + this.#known.length === 0) this.#joining = false;
     // A node that already has peers reaches new bootstrap nodes with its reconnect pings.
     if (
       this.#bootstrapNodes.every((bootstrapNode) => before.has(bootstrapNode)) ||
-      roster.peers > 0 ||
+      memberList.peers > 0 ||
       leaving
     )
       return;
@@ -107,17 +107,19 @@ export class Joiner {
   /** Asks the bootstrap nodes, and again later while none has answered. */
   ask(now: Now, out: Effect[]): void {
     if (!this.#joining) return;
-    const { timingRng, writer, roster } = this.#context;
+    const { timingRng, writer, memberList } = this.#context;
     const chosen = [...this.#some(this.#bootstrapNodes), ...this.#some(this.#known)];
     // A bootstrap node that has left never answers. The members that brought that news are of its cluster.
     if (
-      roster.peers > 0 &&
+      memberList.peers > 0 &&
       (this.trustsPeers || chosen.some((bootstrapNode) => this.#hasLeft(bootstrapNode)))
     )
-      chosen.push(this.#context.directory.addressOf(roster.peerAt(timingRng.below(roster.peers))));
+      chosen.push(
+        this.#context.directory.addressOf(memberList.peerAt(timingRng.below(memberList.peers))),
+      );
     chosen.push(...this.#some(this.#moved()));
     beginMessage(writer, "join");
-    this.#context.force(roster.selfSlot, true);
+    this.#context.force(memberList.selfSlot, true);
     this.#context.writeUpdates(now, 1);
     const bytes = writer.finish();
     for (const bootstrapNode of chosen)
@@ -128,9 +130,11 @@ export class Joiner {
 
   /** Members of the last run that have found this node from new addresses. Any other peer may be a newcomer. */
   #moved(): Address[] {
-    const { roster } = this.#context;
+    const { memberList } = this.#context;
     const asked = new Set([...this.#bootstrapNodes, ...this.#known]);
-    return Array.from({ length: roster.peers }, (_, i) => roster.memberAt(roster.peerAt(i)))
+    return Array.from({ length: memberList.peers }, (_, i) =>
+      memberList.memberAt(memberList.peerAt(i)),
+    )
       .filter(({ address, nodeId }) => !asked.has(address) && this.#former.has(stemOf(nodeId)))
       .map(({ address }) => address);
   }
@@ -145,7 +149,7 @@ export class Joiner {
 
   /** Answers a joiner with the whole list, while the budget lasts. */
   reply(now: Now, joiner: Address, out: Effect[]): void {
-    const { config, roster, writer, selfTag, gossipRng } = this.#context;
+    const { config, memberList, writer, selfTag, gossipRng } = this.#context;
     const since = now.monoMs - this.#replyBudgetMs;
     const earned = (since * config.joinReplyBytesPerSec) / 1000;
     this.#replyBudget = Math.min(config.joinReplyBytesPerSec, this.#replyBudget + earned);
@@ -157,11 +161,12 @@ export class Joiner {
       count++;
     };
     if (this.#replyBudget > 0) {
-      for (let slot = 0; slot < roster.capacity; slot++) if (roster.entryAt(slot) >= 0) tell(slot);
+      for (let slot = 0; slot < memberList.capacity; slot++)
+        if (memberList.entryAt(slot) >= 0) tell(slot);
     } else {
-      tell(roster.selfSlot);
-      for (let i = 0; i < sampleMembers && roster.peers > 0; i++) {
-        tell(roster.peerAt(gossipRng.below(roster.peers)));
+      tell(memberList.selfSlot);
+      for (let i = 0; i < sampleMembers && memberList.peers > 0; i++) {
+        tell(memberList.peerAt(gossipRng.below(memberList.peers)));
       }
     }
     beginNews(writer, "joinReply", 0, selfTag);
@@ -175,39 +180,39 @@ export class Joiner {
   /** Handles a bootstrap node's member list. */
   replied(now: Now, m: SwimMessage, out: Effect[]): void {
     for (let i = 0; i < m.records.length; i++) this.#claims.judge(now, m.records, i, true, out);
-    if (this.#context.roster.peers > 0) this.#joining = false;
+    if (this.#context.memberList.peers > 0) this.#joining = false;
   }
 
   /** Sets the timer for the next ping of a member that is down or a bootstrap node that is away, if there is any. */
   ensureReconnect(now: Now, out: Effect[]): void {
-    const { roster, timingRng } = this.#context;
-    if (roster.downs === 0 && this.#bootstrapNodes.length + this.#known.length === 0) return;
+    const { memberList, timingRng } = this.#context;
+    if (memberList.downs === 0 && this.#bootstrapNodes.length + this.#known.length === 0) return;
     if (this.#context.dueMs(timerReconnect) < Infinity || this.#context.leaving) return;
-    if (roster.downs === 0 && (this.#joining || !this.#anyAway(now))) return;
+    if (memberList.downs === 0 && (this.#joining || !this.#anyAway(now))) return;
     const gapMs = Math.min(this.#meanReconnectMs, maxReconnectGapMs);
     this.#context.arm(timerReconnect, now, gapMs * (0.5 + timingRng.unit()), out);
   }
 
   /** The mean time between this node's pings, for its share of the cluster's rate. */
   get #meanReconnectMs(): number {
-    const { roster, config, sparesSilent } = this.#context;
-    const most = roster.downs > 0 && sparesSilent ? roster.downs : Infinity;
-    return (1000 * roster.size) / Math.min(most, config.reconnectsPerSec);
+    const { memberList, config, sparesSilent } = this.#context;
+    const most = memberList.downs > 0 && sparesSilent ? memberList.downs : Infinity;
+    return (1000 * memberList.size) / Math.min(most, config.reconnectsPerSec);
   }
 
   /** Pings one down member or absent bootstrap node, picked at random. */
   reconnect(now: Now, out: Effect[]): void {
-    const { roster, timingRng, pace } = this.#context;
+    const { memberList, timingRng, pace } = this.#context;
     const chance = maxReconnectGapMs / this.#meanReconnectMs;
     if (chance < 1 && timingRng.unit() >= chance) return;
     const bootstrapNodes = this.#joining ? [] : this.#away(now);
-    const candidates = roster.downs + bootstrapNodes.length;
+    const candidates = memberList.downs + bootstrapNodes.length;
     if (candidates === 0 || !pace.allows("reconnect")) return;
     const choice = timingRng.below(candidates);
-    if (choice >= roster.downs)
-      this.#pingBootstrapNode(now, bootstrapNodes[choice - roster.downs] as Address, out);
-    else if (!pace.isSlow(now, roster.downAt(choice)))
-      this.#prober.pingOnce(now, roster.downAt(choice), out);
+    if (choice >= memberList.downs)
+      this.#pingBootstrapNode(now, bootstrapNodes[choice - memberList.downs] as Address, out);
+    else if (!pace.isSlow(now, memberList.downAt(choice)))
+      this.#prober.pingOnce(now, memberList.downAt(choice), out);
   }
 
   #anyAway(now: Now): boolean {
@@ -226,32 +231,32 @@ export class Joiner {
 
   /** Whether the bootstrap node was never met or has left. It may be back with no bootstrap nodes of its own. */
   #isAway(bootstrapNode: Address): boolean {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const slot = directory.slotOf(bootstrapNode);
-    return roster.entryAt(slot) < 0 || roster.stateAt(slot) === "left";
+    return memberList.entryAt(slot) < 0 || memberList.stateAt(slot) === "left";
   }
 
   #hasLeft(bootstrapNode: Address): boolean {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const slot = directory.slotOf(bootstrapNode);
-    return roster.entryAt(slot) >= 0 && roster.stateAt(slot) === "left";
+    return memberList.entryAt(slot) >= 0 && memberList.stateAt(slot) === "left";
   }
 
   #discardMet(now: Now): void {
     if (this.#known.length === 0) return;
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     if (now.monoMs >= this.#knownUntilMs) this.#known = [];
-    else this.#known = this.#known.filter((at) => roster.entryAt(directory.slotOf(at)) < 0);
+    else this.#known = this.#known.filter((at) => memberList.entryAt(directory.slotOf(at)) < 0);
   }
 
   /** The identity at this address is unknown, so the ping carries no valid tag. The answer will carry the identity. */
   #pingBootstrapNode(now: Now, bootstrapNode: Address, out: Effect[]): void {
-    const { writer, roster, selfTag } = this.#context;
+    const { writer, memberList, selfTag } = this.#context;
     assert(bootstrapNode !== this.#context.self.address, "no node pings itself");
     const seq = this.#prober.nextSeq();
     this.#context.pace.pinged(now, seq);
-    beginPing(writer, 0, seq, selfTag, 0, roster.root);
-    this.#context.force(roster.selfSlot, true);
+    beginPing(writer, 0, seq, selfTag, 0, memberList.root);
+    this.#context.force(memberList.selfSlot, true);
     this.#context.writeUpdates(now, 1);
     this.#context.send(bootstrapNode, "ping", false, out);
   }

@@ -35,7 +35,7 @@ import { Prober } from "./prober.ts";
 import type { MemberKey } from "./whereabouts.ts";
 import { maxRelays, Relays } from "./relay.ts";
 import { Retention } from "./retention.ts";
-import type { Member } from "./roster.ts";
+import type { Member } from "./member-list.ts";
 import { aliveByRegion, type ByRegion } from "./by-region.ts";
 import type { ViewDefinition } from "./member-views.ts";
 
@@ -131,7 +131,7 @@ export class Membership {
     const context = this.#context;
     this.#phase = "running";
     context.changedMs = now.monoMs;
-    context.rumors.add(context.roster.selfSlot, true);
+    context.rumors.add(context.memberList.selfSlot, true);
     // A random offset, so that nodes started together do not probe at the same moment.
     context.arm(timerPeriod, now, context.timingRng.unit() * context.config.periodMs, out);
     this.#detector?.start(now, out);
@@ -148,10 +148,10 @@ export class Membership {
 
   /** A warm start: takes these members as alive at incarnation 0 without any message. */
   seedMembers(now: Now, identities: readonly Identity[], out: Effect[]): void {
-    const { directory, roster } = this.#context;
-    this.#context.rumors.remove(roster.selfSlot);
+    const { directory, memberList } = this.#context;
+    this.#context.rumors.remove(memberList.selfSlot);
     const entries = directory.internAll(identities);
-    roster.seedAll(entries);
+    memberList.seedAll(entries);
     for (const entry of entries) directory.release(entry);
     this.#context.changedMs = now.monoMs;
     this.#settle(now, out);
@@ -233,16 +233,16 @@ export class Membership {
   leave(now: Now, out: Effect[]): void {
     if (this.#phase !== "running") return;
     const context = this.#context;
-    const { roster } = context;
+    const { memberList } = context;
     this.#phase = "leaving";
     context.leaving = true;
-    const slot = roster.selfSlot;
-    const incarnation = roster.incarnationAt(slot);
-    roster.set(slot, context.selfEntry, "left", incarnation, context.probeRng);
-    roster.setNote(slot, context.clockSec(now));
+    const slot = memberList.selfSlot;
+    const incarnation = memberList.incarnationAt(slot);
+    memberList.set(slot, context.selfEntry, "left", incarnation, context.probeRng);
+    memberList.setNote(slot, context.clockSec(now));
     context.rumors.add(slot, false);
     context.fresh = true;
-    context.arm(timerLeave, now, roster.peers > 0 ? context.config.leaveLingerMs : 0, out);
+    context.arm(timerLeave, now, memberList.peers > 0 ? context.config.leaveLingerMs : 0, out);
     this.#settle(now, out);
   }
 
@@ -274,17 +274,17 @@ export class Membership {
 
   /** This node's incarnation. */
   get incarnation(): number {
-    return this.#context.roster.incarnationAt(this.#context.roster.selfSlot);
+    return this.#context.memberList.incarnationAt(this.#context.memberList.selfSlot);
   }
 
   /** Digest of the whole list: two members with equal lists have equal digests. */
   get digest(): number {
-    return this.#context.roster.root;
+    return this.#context.memberList.root;
   }
 
   /** Members alive or suspect, this node included. */
   get size(): number {
-    return this.#context.roster.size;
+    return this.#context.memberList.size;
   }
 
   /** How many times slower than configured this node runs, because timers or answers are late. Normally 1. */
@@ -329,9 +329,9 @@ export class Membership {
   }
 
   stateOf(address: Address): MemberState | undefined {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const slot = directory.slotOf(address);
-    return roster.entryAt(slot) < 0 ? undefined : roster.stateAt(slot);
+    return memberList.entryAt(slot) < 0 ? undefined : memberList.stateAt(slot);
   }
 
   /** Whether another member at this address is alive or suspect. */
@@ -342,16 +342,17 @@ export class Membership {
 
   /** The other members that are alive or suspect, in no order. A new array at each call. */
   peerAddresses(): Address[] {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const addresses: Address[] = [];
-    for (let i = 0; i < roster.peers; i++) addresses.push(directory.addressOf(roster.peerAt(i)));
+    for (let i = 0; i < memberList.peers; i++)
+      addresses.push(directory.addressOf(memberList.peerAt(i)));
     return addresses;
   }
 
   /** The identity known at an address, in any state. */
   identityOf(address: Address): Identity | undefined {
-    const { directory, roster } = this.#context;
-    const entry = roster.entryAt(directory.slotOf(address));
+    const { directory, memberList } = this.#context;
+    const entry = memberList.entryAt(directory.slotOf(address));
     return entry < 0 ? undefined : directory.identityOf(entry);
   }
 
@@ -361,24 +362,24 @@ export class Membership {
   }
 
   memberOf(address: Address): Member | undefined {
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const slot = directory.slotOf(address);
-    return roster.entryAt(slot) < 0 ? undefined : roster.memberAt(slot);
+    return memberList.entryAt(slot) < 0 ? undefined : memberList.memberAt(slot);
   }
 
   /** How many other members are alive. */
   get aliveCount(): number {
-    return this.#context.roster.aliveCount;
+    return this.#context.memberList.aliveCount;
   }
 
   /** The other alive member at `index`, in code unit order. */
   aliveAt(index: number): Address {
-    return this.#context.roster.aliveAt(index);
+    return this.#context.memberList.aliveAt(index);
   }
 
   /** The other alive members, in code unit order. Returns the same array until they change, and never modifies it. */
   aliveAddresses(): readonly Address[] {
-    return this.#context.roster.aliveAddresses();
+    return this.#context.memberList.aliveAddresses();
   }
 
   /** The alive members, this node included. Returns the same object until they change. */
@@ -389,33 +390,33 @@ export class Membership {
 
   /** Returns a function that gives the current view: the same object until its members change. */
   view<View extends object>(definition: ViewDefinition<View>): () => View {
-    return this.#context.roster.view(definition);
+    return this.#context.memberList.view(definition);
   }
 
   /** All known members, this node included, by address in code unit order. A new array at each call. */
   members(): Member[] {
-    const { roster } = this.#context;
+    const { memberList } = this.#context;
     const members: Member[] = [];
-    for (let slot = 0; slot < roster.capacity; slot++) {
-      if (roster.entryAt(slot) >= 0) members.push(roster.memberAt(slot));
+    for (let slot = 0; slot < memberList.capacity; slot++) {
+      if (memberList.entryAt(slot) >= 0) members.push(memberList.memberAt(slot));
     }
     return members.sort((a, b) => (a.address < b.address ? -1 : a.address > b.address ? 1 : 0));
   }
 
   stats(): MembershipStats {
-    const { roster, suspicions, rumors, config, health, counters } = this.#context;
+    const { memberList, suspicions, rumors, config, health, counters } = this.#context;
     const max = config.maxMembers;
     return {
       queues: [
-        { name: "members", size: roster.known, max },
+        { name: "members", size: memberList.known, max },
         { name: "rumors", size: rumors.size, max },
         { name: "suspicions", size: suspicions.size, max },
         { name: "relays", size: this.#relays.size, max: maxRelays },
       ],
-      alive: roster.size - roster.suspects,
-      suspect: roster.suspects,
-      down: roster.downs,
-      left: roster.lefts,
+      alive: memberList.size - memberList.suspects,
+      suspect: memberList.suspects,
+      down: memberList.downs,
+      left: memberList.lefts,
       health,
       counters: { ...counters },
     };
@@ -424,7 +425,7 @@ export class Membership {
   /** Releases this member list's identities in the directory. For hosts that keep running after they stop a replica. */
   dispose(): void {
     this.#phase = "left";
-    this.#context.roster.dispose();
+    this.#context.memberList.dispose();
   }
 
   #due(now: Now, timer: number, out: Effect[]): void {
@@ -480,9 +481,10 @@ export class Membership {
   }
 
   #ask(now: Now, out: Effect[]): void {
-    const { questions, roster } = this.#context;
+    const { questions, memberList } = this.#context;
     for (const slot of questions)
-      if (roster.entryAt(slot) >= 0 && roster.isPeer(slot)) this.#prober.pingOnce(now, slot, out);
+      if (memberList.entryAt(slot) >= 0 && memberList.isPeer(slot))
+        this.#prober.pingOnce(now, slot, out);
     questions.length = 0;
   }
 

@@ -91,7 +91,7 @@ export class MessageHandler {
   #ping(now: Now, from: Address, m: SwimMessage, out: Effect[]): void {
     const { seq, source, target, root, flags } = m;
     const context = this.#context;
-    const { roster, directory, writer } = context;
+    const { memberList, directory, writer } = context;
     const { claims, own, exchange } = this.#parts;
     claims.hear(now, m.records, out);
     const slot = directory.slotOf(from);
@@ -99,20 +99,20 @@ export class MessageHandler {
     const selfTag = context.selfTag;
     const misled = target !== selfTag;
     const reliable = (flags & flagReliable) !== 0;
-    beginAck(writer, known ? 0 : flagIntroduce, seq, selfTag, roster.root);
+    beginAck(writer, known ? 0 : flagIntroduce, seq, selfTag, memberList.root);
     if (misled || own.owed !== "nothing") {
-      context.force(roster.selfSlot, misled || own.owed === "identity");
+      context.force(memberList.selfSlot, misled || own.owed === "identity");
     }
     // An accused member learns of the accusation from any node it talks to.
     if (known) context.warn(slot);
     context.writeUpdates(now, 1);
     context.send(from, "ack", reliable, out);
-    if (known && roster.isPeer(slot)) exchange.compare(now, from, root, out);
+    if (known && memberList.isPeer(slot)) exchange.compare(now, from, root, out);
   }
 
   #ack(now: Now, from: Address, m: SwimMessage, out: Effect[]): void {
     const { seq, source, root, flags } = m;
-    const { directory, roster } = this.#context;
+    const { directory, memberList } = this.#context;
     const { claims, prober, relays, exchange } = this.#parts;
     const relayed = (flags & flagRelayed) !== 0;
     // Handle the ack before the records, which may replace the very identity that was probed.
@@ -124,7 +124,7 @@ export class MessageHandler {
     const slot = directory.slotOf(from);
     if (!this.#isKnown(slot, source)) return;
     this.#context.pace.acked(now, slot, seq);
-    if (roster.isPeer(slot)) exchange.compare(now, from, root, out);
+    if (memberList.isPeer(slot)) exchange.compare(now, from, root, out);
   }
 
   #news(now: Now, from: Address, m: SwimMessage, out: Effect[]): void {
@@ -136,16 +136,16 @@ export class MessageHandler {
   #introduceSelf(now: Now, to: Address, asked: boolean, out: Effect[]): void {
     const { owed } = this.#parts.own;
     if (!asked && owed === "nothing") return;
-    const { writer, selfTag, roster } = this.#context;
+    const { writer, selfTag, memberList } = this.#context;
     beginNews(writer, "gossip", 0, selfTag);
-    this.#context.force(roster.selfSlot, asked || owed === "identity");
+    this.#context.force(memberList.selfSlot, asked || owed === "identity");
     this.#context.writeUpdates(now, 1);
     this.#context.send(to, "gossip", false, out);
   }
 
   /** Whether the identity held at the slot has the sender's tag. */
   #isKnown(slot: number, tag: number): boolean {
-    const entry = this.#context.roster.entryAt(slot);
+    const entry = this.#context.memberList.entryAt(slot);
     return entry >= 0 && this.#context.directory.tagLo(entry) === tag;
   }
 }

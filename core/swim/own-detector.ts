@@ -110,7 +110,7 @@ export class OwnDetector {
 
   #api(): DetectorNode {
     const context = this.#context;
-    const { roster, directory, config } = context;
+    const { memberList, directory, config } = context;
     const slotOf = (member: string): number => {
       if (typeof member === "string") return directory.slotOf(member as Address);
       throw new Error(`a member is named by its address, not by ${String(member)}`);
@@ -123,7 +123,7 @@ export class OwnDetector {
         throw new Error("only tick, heard and message may ping, send or suspect");
       const slot = slotOf(member);
       this.#actions.push((now, out) => {
-        if (roster.entryAt(slot) >= 0 && roster.isPeer(slot)) act(now, slot, out);
+        if (memberList.entryAt(slot) >= 0 && memberList.isPeer(slot)) act(now, slot, out);
       });
     };
     const nowMs = (): number => this.#nowMs;
@@ -133,15 +133,15 @@ export class OwnDetector {
       params: this.#setup.params ?? {},
       rng: context.probeRng.fork("detector"),
       get peers() {
-        // A copy, because the broadcast shares the roster's array.
-        return roster.aliveAddresses().slice();
+        // A copy, because the broadcast shares the member list's array.
+        return memberList.aliveAddresses().slice();
       },
       get monotonicMs() {
         return nowMs();
       },
       stateOf(member) {
         const slot = slotOf(member);
-        return roster.entryAt(slot) < 0 ? undefined : roster.stateAt(slot);
+        return memberList.entryAt(slot) < 0 ? undefined : memberList.stateAt(slot);
       },
       ping: (member) =>
         towards(member, (now, slot, out) => {

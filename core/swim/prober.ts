@@ -76,9 +76,9 @@ export class Prober {
   }
 
   #relaxes(now: Now): boolean {
-    const { config, roster, rumors, changedMs } = this.#context;
+    const { config, memberList, rumors, changedMs } = this.#context;
     if (!this.isWatched || this.#slot >= 0 || this.#stretch() > 1) return false;
-    if (roster.suspects > 0 || rumors.size > 0) return false;
+    if (memberList.suspects > 0 || rumors.size > 0) return false;
     if (now.monoMs - changedMs < alertPeriods * config.periodMs) return false;
     return (this.#relaxedPeriods + 1) * config.periodMs < relaxedPeriodMs;
   }
@@ -90,10 +90,10 @@ export class Prober {
 
   /** Lets a period pass without a probe. */
   skip(now: Now, pings: boolean, out: Effect[]): void {
-    const { roster, config, probeRng, pace } = this.#context;
+    const { memberList, config, probeRng, pace } = this.#context;
     this.#context.arm(timerPeriod, now, config.periodMs, out);
-    if (pings && roster.peers > 0 && !pace.sheds)
-      this.pingOnce(now, roster.peerAt(probeRng.below(roster.peers)), out);
+    if (pings && memberList.peers > 0 && !pace.sheds)
+      this.pingOnce(now, memberList.peerAt(probeRng.below(memberList.peers)), out);
   }
 
   /** How many periods a probe takes. */
@@ -111,13 +111,13 @@ export class Prober {
 
   /** Call when the direct ping was not answered in time. */
   timeout(now: Now, out: Effect[]): void {
-    const { roster, directory, config, probeRng, selfTag, writer, pace } = this.#context;
+    const { memberList, directory, config, probeRng, selfTag, writer, pace } = this.#context;
     if (this.#slot < 0) {
       // One suspect makes more failures likely. This probe is decided, so start the next period early.
-      if (roster.suspects > 0 && this.#stretch() === 1) this.#period(now, out);
+      if (memberList.suspects > 0 && this.#stretch() === 1) this.#period(now, out);
       return;
     }
-    if (roster.entryAt(this.#slot) !== this.#entry || !roster.isPeer(this.#slot)) {
+    if (memberList.entryAt(this.#slot) !== this.#entry || !memberList.isPeer(this.#slot)) {
       this.#slot = -1;
       return;
     }
@@ -132,13 +132,13 @@ export class Prober {
     const hi = directory.tagHi(this.#entry);
     const lo = directory.tagLo(this.#entry);
     // Helpers are neighbours in the probe order, which is shuffled continually. A few may be unusable.
-    const { peers } = roster;
+    const { peers } = memberList;
     const first = probeRng.below(peers);
     const tries = Math.min(peers, config.indirectProbes * 4);
     for (let i = 0; i < tries && this.#helpers.length < config.indirectProbes; i++) {
-      const slot = roster.peerAt((first + i) % peers);
+      const slot = memberList.peerAt((first + i) % peers);
       const helper = directory.addressOf(slot);
-      if (slot === this.#slot || roster.stateAt(slot) !== "alive" || pace.isSlow(now, slot))
+      if (slot === this.#slot || memberList.stateAt(slot) !== "alive" || pace.isSlow(now, slot))
         continue;
       this.#helpers.push(helper);
       writePingReq(writer, this.#probeSeq, selfTag, hi, lo);
@@ -154,10 +154,10 @@ export class Prober {
 
   /** Whether the member is one of a few suspects, and a further accuser would change nothing. */
   #isConfirmed(slot: number): boolean {
-    const { roster, suspicions, config } = this.#context;
-    if (roster.stateAt(slot) !== "suspect" || !this.#context.sparesSilent) return false;
+    const { memberList, suspicions, config } = this.#context;
+    if (memberList.stateAt(slot) !== "suspect" || !this.#context.sparesSilent) return false;
     const wanted = config.suspicionConfirmations;
-    return suspicions.confirmations(roster.noteAt(slot), wanted) >= wanted;
+    return suspicions.confirmations(memberList.noteAt(slot), wanted) >= wanted;
   }
 
   /** Handles an ack with this sequence number and identity tag. Returns whether the current probe awaited it. */
@@ -194,28 +194,35 @@ export class Prober {
 
   /** A ping that is likely to be lost or late: it spends no rumors, and is not timed. */
   pingBare(now: Now, slot: number, out: Effect[]): void {
-    const { roster, directory, writer, selfTag } = this.#context;
-    beginPing(writer, 0, untimedSeq, selfTag, directory.tagLo(roster.entryAt(slot)), roster.root);
+    const { memberList, directory, writer, selfTag } = this.#context;
+    beginPing(
+      writer,
+      0,
+      untimedSeq,
+      selfTag,
+      directory.tagLo(memberList.entryAt(slot)),
+      memberList.root,
+    );
     this.#context.warn(slot);
     this.#context.writeUpdates(now, 0);
     this.#context.send(directory.addressOf(slot), "ping", false, out);
   }
 
   #begin(now: Now, out: Effect[]): void {
-    const { roster, config, probeRng, urgent, pace } = this.#context;
+    const { memberList, config, probeRng, urgent, pace } = this.#context;
     assert(this.#slot < 0, "one probe at a time");
     const missed = this.#missed;
-    let slot = roster.entryAt(missed) >= 0 && roster.isPeer(missed) ? missed : -1;
+    let slot = memberList.entryAt(missed) >= 0 && memberList.isPeer(missed) ? missed : -1;
     this.#missed = -1;
     while (slot < 0 && urgent.length > 0) {
       const next = urgent.shift() as number;
-      const isSuspect = roster.entryAt(next) >= 0 && roster.stateAt(next) === "suspect";
+      const isSuspect = memberList.entryAt(next) >= 0 && memberList.stateAt(next) === "suspect";
       if (isSuspect && !pace.isSlow(now, next) && !this.#isConfirmed(next)) slot = next;
     }
-    if (slot < 0) slot = roster.nextProbe(probeRng);
+    if (slot < 0) slot = memberList.nextProbe(probeRng);
     if (slot < 0) return;
     this.#slot = slot;
-    this.#entry = roster.entryAt(slot);
+    this.#entry = memberList.entryAt(slot);
     this.#probeSeq = this.nextSeq();
     this.#begunMs = now.monoMs;
     this.#helpers.length = 0;
@@ -225,9 +232,9 @@ export class Prober {
   }
 
   #ping(now: Now, slot: number, seq: number, reliable: boolean, out: Effect[]): void {
-    const { roster, directory, writer, selfTag } = this.#context;
-    const target = directory.tagLo(roster.entryAt(slot));
-    beginPing(writer, reliable ? flagReliable : 0, seq, selfTag, target, roster.root);
+    const { memberList, directory, writer, selfTag } = this.#context;
+    const target = directory.tagLo(memberList.entryAt(slot));
+    beginPing(writer, reliable ? flagReliable : 0, seq, selfTag, target, memberList.root);
     this.#context.pace.pinged(now, seq);
     this.#context.warn(slot);
     this.#context.writeUpdates(now, 1);
@@ -235,7 +242,7 @@ export class Prober {
   }
 
   #fail(now: Now, out: Effect[]): void {
-    const { roster, counters, pace } = this.#context;
+    const { memberList, counters, pace } = this.#context;
     const slot = this.#slot;
     const silent = this.#helpers.length;
     const asked = this.#asked;
@@ -245,7 +252,7 @@ export class Prober {
     counters.probeFailures++;
     // Helpers that did not even send a nack: the fault may be on this side.
     this.#worsen(asked > 0 ? silent : 1);
-    if (roster.entryAt(slot) === this.#entry && roster.isPeer(slot)) {
+    if (memberList.entryAt(slot) === this.#entry && memberList.isPeer(slot)) {
       this.#claims.accuse(now, slot, out);
     }
   }

@@ -40,8 +40,8 @@ export class Refutation {
 
   /** Handles a peer's claim of `state` at `incarnation` about this node's current identity. */
   hear(now: Now, state: MemberState, incarnation: number, out: Effect[]): void {
-    const { roster } = this.#context;
-    const own = roster.incarnationAt(roster.selfSlot);
+    const { memberList } = this.#context;
+    const own = memberList.incarnationAt(memberList.selfSlot);
     if (this.#context.leaving) {
       // A leaving node refutes nothing, but its own claim must keep the highest incarnation.
       if (incarnation > own) this.#raise(now, incarnation, out);
@@ -111,12 +111,12 @@ export class Refutation {
     out: Effect[],
     actor: ActorId = this.#context.self.actor,
   ): void {
-    const { directory, roster, rumors, self, probeRng } = this.#context;
+    const { directory, memberList, rumors, self, probeRng } = this.#context;
     assert(epoch > self.epoch, "an epoch only grows");
     const entry = directory.intern({ ...self, epoch, actor, region: this.region });
-    roster.set(roster.selfSlot, entry, "alive", 0, probeRng);
+    memberList.set(memberList.selfSlot, entry, "alive", 0, probeRng);
     directory.release(entry);
-    rumors.add(roster.selfSlot, true);
+    rumors.add(memberList.selfSlot, true);
     this.#context.fresh = true;
     this.#context.changedMs = now.monoMs;
     this.#context.counters.renewals++;
@@ -129,15 +129,15 @@ export class Refutation {
 
   /** Sets this node's incarnation and gossips it. Every change of incarnation must go through here. */
   #raise(now: Now, incarnation: number, out: Effect[]): void {
-    const { roster, rumors, self, probeRng } = this.#context;
+    const { memberList, rumors, self, probeRng } = this.#context;
     if (incarnation >= incarnationCeiling) {
       // Incarnations are used up, by corruption or malice. A new epoch counts from 0 again.
       if (!this.#context.leaving) this.#renew(now, self.epoch + 1, "incarnations used up", out);
       return;
     }
-    const slot = roster.selfSlot;
-    assert(incarnation >= roster.incarnationAt(slot), "an incarnation only grows");
-    roster.set(slot, this.#context.selfEntry, roster.stateAt(slot), incarnation, probeRng);
+    const slot = memberList.selfSlot;
+    assert(incarnation >= memberList.incarnationAt(slot), "an incarnation only grows");
+    memberList.set(slot, this.#context.selfEntry, memberList.stateAt(slot), incarnation, probeRng);
     rumors.add(slot, false);
     this.#context.fresh = true;
     this.#context.changedMs = now.monoMs;

@@ -40,13 +40,13 @@ export class Relays {
     targetLo: number,
     out: Effect[],
   ): void {
-    const { directory, roster, config, writer, selfTag, pace } = this.#context;
+    const { directory, memberList, config, writer, selfTag, pace } = this.#context;
     // Without even a nack, the requester doubts its own health and slows down too.
     if (pace.sheds) return;
     const entry = directory.entryByTag(targetHi, targetLo);
     const slot = entry < 0 ? -1 : directory.slotOfEntry(entry);
     // The target is unknown, replaced, or an earlier identity of this node, so it cannot be pinged.
-    if (slot < 0 || slot === roster.selfSlot || roster.entryAt(slot) !== entry) {
+    if (slot < 0 || slot === memberList.selfSlot || memberList.entryAt(slot) !== entry) {
       writeNack(writer, originSeq);
       this.#context.send(origin, "nack", false, out);
       return;
@@ -55,7 +55,7 @@ export class Relays {
     const seq = this.#prober.nextSeq();
     const nackAtMs = now.monoMs + config.nackTimeoutMs;
     this.#relays.push({ origin, originSeq, seq, tag: targetLo, nackAtMs, nacked: false });
-    beginPing(writer, 0, seq, selfTag, targetLo, roster.root);
+    beginPing(writer, 0, seq, selfTag, targetLo, memberList.root);
     pace.pinged(now, seq);
     this.#context.warn(slot);
     this.#context.writeUpdates(now, 1);
@@ -70,8 +70,8 @@ export class Relays {
     if (index < 0) return;
     const { origin, originSeq } = this.#relays[index] as Relay;
     this.#relays.splice(index, 1);
-    const { writer, roster } = this.#context;
-    beginAck(writer, flagRelayed, originSeq, tag, roster.root);
+    const { writer, memberList } = this.#context;
+    beginAck(writer, flagRelayed, originSeq, tag, memberList.root);
     this.#context.writeUpdates(now, 1);
     this.#context.send(origin, "ack", false, out);
   }

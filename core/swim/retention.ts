@@ -19,13 +19,13 @@ export class Retention {
 
   /** Discards the members whose retention time is over. */
   sweep(now: Now, out: Effect[]): void {
-    const { roster } = this.#context;
-    if (roster.downs === 0 && roster.lefts === 0) return;
+    const { memberList } = this.#context;
+    if (memberList.downs === 0 && memberList.lefts === 0) return;
     const sec = this.#context.clockSec(now);
     if (sec < this.#nextSec) return;
     this.#nextSec = Infinity;
-    for (let i = roster.lefts - 1; i >= 0; i--) this.#sweepOne(roster.leftAt(i), sec, out);
-    for (let i = roster.downs - 1; i >= 0; i--) this.#sweepOne(roster.downAt(i), sec, out);
+    for (let i = memberList.lefts - 1; i >= 0; i--) this.#sweepOne(memberList.leftAt(i), sec, out);
+    for (let i = memberList.downs - 1; i >= 0; i--) this.#sweepOne(memberList.downAt(i), sec, out);
   }
 
   /** Schedules the sweep for a member that has been gone since `sinceSec`. */
@@ -40,13 +40,13 @@ export class Retention {
 
   /** Makes space for one more member by discarding the one gone longest. Returns false if the list stays full. */
   makeRoom(state: MemberState, out: Effect[]): boolean {
-    const { roster, config } = this.#context;
-    if (roster.known < config.maxMembers) return true;
+    const { memberList, config } = this.#context;
+    if (memberList.known < config.maxMembers) return true;
     // A member that is already gone is not worth evicting another for.
     if (state === "down" || state === "left") return false;
     let oldest = -1;
-    for (let i = 0; i < roster.lefts; i++) oldest = this.#older(oldest, roster.leftAt(i));
-    for (let i = 0; i < roster.downs; i++) oldest = this.#older(oldest, roster.downAt(i));
+    for (let i = 0; i < memberList.lefts; i++) oldest = this.#older(oldest, memberList.leftAt(i));
+    for (let i = 0; i < memberList.downs; i++) oldest = this.#older(oldest, memberList.downAt(i));
     notify({ type: "overflow", queue: "members", count: 1 }, out);
     if (oldest < 0) return false;
     this.#discard(oldest, out);
@@ -54,19 +54,19 @@ export class Retention {
   }
 
   #sweepOne(slot: number, sec: number, out: Effect[]): void {
-    const { roster } = this.#context;
-    const state = roster.stateAt(slot);
-    const since = roster.noteAt(slot);
+    const { memberList } = this.#context;
+    const state = memberList.stateAt(slot);
+    const since = memberList.noteAt(slot);
     if (this.isPast(state, sec - since)) this.#discard(slot, out);
     else this.note(state, since);
   }
 
   #discard(slot: number, out: Effect[]): void {
-    const { roster, rumors, directory } = this.#context;
-    assert(!roster.isPeer(slot), "a discarded member is down or has left");
+    const { memberList, rumors, directory } = this.#context;
+    assert(!memberList.isPeer(slot), "a discarded member is down or has left");
     const about = directory.addressOf(slot);
     rumors.remove(slot);
-    roster.discard(slot);
+    memberList.discard(slot);
     notify({ type: "forgotten", about }, out);
   }
 
@@ -76,7 +76,7 @@ export class Retention {
   }
 
   #older(a: number, b: number): number {
-    const { roster } = this.#context;
-    return a < 0 || roster.noteAt(b) < roster.noteAt(a) ? b : a;
+    const { memberList } = this.#context;
+    return a < 0 || memberList.noteAt(b) < memberList.noteAt(a) ? b : a;
   }
 }

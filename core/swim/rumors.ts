@@ -4,10 +4,10 @@
  * automatically, and the queue is bounded by the number of members.
  */
 import { assert } from "../base/assert.ts";
-import type { Roster } from "./roster.ts";
+import type { MemberList } from "./member-list.ts";
 import { SlotList } from "./slot-list.ts";
 
-// A member's rumor word in the roster is its queue position · 256 + the told bit + the full bit + times sent; 0 if it
+// A member's rumor word in the member list is its queue position · 256 + the told bit + the full bit + times sent; 0 if it
 // has no rumor.
 const placeUnit = 256;
 const toldBit = 0x80;
@@ -22,13 +22,13 @@ const maxSent = 0x3f;
 const counts = new Int32Array(maxSent + 2);
 
 export class Rumors {
-  readonly #roster: Roster;
+  readonly #memberList: MemberList;
   readonly #queue = new SlotList();
   /** Cached length of the queue, which every event checks. */
   #size = 0;
 
-  constructor(roster: Roster) {
-    this.#roster = roster;
+  constructor(memberList: MemberList) {
+    this.#memberList = memberList;
   }
 
   get size(): number {
@@ -36,47 +36,47 @@ export class Rumors {
   }
 
   has(slot: number): boolean {
-    return this.#roster.rumorAt(slot) !== 0;
+    return this.#memberList.rumorAt(slot) !== 0;
   }
 
   isFull(slot: number): boolean {
-    return (this.#roster.rumorAt(slot) & fullBit) !== 0;
+    return (this.#memberList.rumorAt(slot) & fullBit) !== 0;
   }
 
   /** How many times the rumor was sent so far. */
   sent(slot: number): number {
-    return this.#roster.rumorAt(slot) & sentBits;
+    return this.#memberList.rumorAt(slot) & sentBits;
   }
 
   /** Starts a rumor, or resets its count. Once set, `full` stays until the rumor ends. */
   add(slot: number, full: boolean): void {
-    const held = this.#roster.rumorAt(slot);
+    const held = this.#memberList.rumorAt(slot);
     const place = held === 0 ? this.#queue.push(slot) : Math.floor(held / placeUnit);
     this.#size = this.#queue.length;
     const flag = full ? fullBit : held & fullBit;
-    this.#roster.setRumor(slot, place * placeUnit + toldBit + flag);
+    this.#memberList.setRumor(slot, place * placeUnit + toldBit + flag);
   }
 
   remove(slot: number): void {
-    const held = this.#roster.rumorAt(slot);
+    const held = this.#memberList.rumorAt(slot);
     if (held === 0) return;
     const place = Math.floor(held / placeUnit);
     assert(this.#queue.at(place) === slot, "a rumor is at its recorded position");
-    this.#roster.setRumor(slot, 0);
+    this.#memberList.setRumor(slot, 0);
     const moved = this.#queue.removeAt(place);
     this.#size = this.#queue.length;
     if (moved < 0) return;
-    const word = this.#roster.rumorAt(moved);
-    this.#roster.setRumor(moved, place * placeUnit + (word & (placeUnit - 1)));
+    const word = this.#memberList.rumorAt(moved);
+    this.#memberList.setRumor(moved, place * placeUnit + (word & (placeUnit - 1)));
   }
 
   /** Counts `copies` more of a rumor as sent; at `limit` it ends. */
   advance(slot: number, copies: number, limit: number): void {
-    const held = this.#roster.rumorAt(slot);
+    const held = this.#memberList.rumorAt(slot);
     assert(held !== 0 && copies > 0, "an advanced rumor is in the queue");
     const sent = (held & sentBits) + copies;
     if (sent >= limit || sent > maxSent) this.remove(slot);
-    else this.#roster.setRumor(slot, held + copies);
+    else this.#memberList.setRumor(slot, held + copies);
   }
 
   /** Writes the slots into `into`, fewest-sent first, at most `max`; returns how many. */
@@ -88,7 +88,7 @@ export class Rumors {
     }
     counts.fill(0);
     for (let i = 0; i < size; i++) {
-      const sent = this.#roster.rumorAt(this.#queue.at(i)) & sentBits;
+      const sent = this.#memberList.rumorAt(this.#queue.at(i)) & sentBits;
       counts[sent + 1] = (counts[sent + 1] as number) + 1;
     }
     for (let i = 1; i < counts.length; i++) {
@@ -96,7 +96,7 @@ export class Rumors {
     }
     for (let i = 0; i < size; i++) {
       const slot = this.#queue.at(i);
-      const sent = this.#roster.rumorAt(slot) & sentBits;
+      const sent = this.#memberList.rumorAt(slot) & sentBits;
       const at = counts[sent] as number;
       counts[sent] = at + 1;
       if (at < max) into[at] = slot;

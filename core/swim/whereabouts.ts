@@ -5,7 +5,7 @@
 import { type Address, type NodeId, stemOf } from "../base/ids.ts";
 import { utf8Length } from "../base/utf8.ts";
 import { maxAddressBytes } from "../wire/limits.ts";
-import type { Member } from "./roster.ts";
+import type { Member } from "./member-list.ts";
 
 /** What a member keeps when it moves. The files of earlier releases may lack either part. */
 export interface MemberKey {

@@ -199,7 +199,7 @@ export const swimMutants: readonly Mutant[] = [
   {
     name: "swim-closes-the-wrong-suspicion",
     file: "core/swim/claims.ts",
-    find: "    if (moved >= 0) roster.setNote(moved, index);\n",
+    find: "    if (moved >= 0) memberList.setNote(moved, index);\n",
     replace: "",
     fault: "when one suspicion ends, another member's loses its place",
     sim: members,
@@ -217,7 +217,7 @@ export const swimMutants: readonly Mutant[] = [
   {
     name: "swim-never-knocks-again",
     file: "core/swim/joiner.ts",
-    find: "if (roster.downs === 0 && (this.#joining || !this.#anyAway(now))) return;",
+    find: "if (memberList.downs === 0 && (this.#joining || !this.#anyAway(now))) return;",
     replace: "if (this.#joining || !this.#anyAway(now)) return;",
     fault: "the sides of a long partition never find each other again",
     sim: cut,
@@ -253,8 +253,8 @@ export const swimMutants: readonly Mutant[] = [
   {
     name: "swim-believes-hearsay",
     file: "core/swim/claims.ts",
-    find: 'if (exchanged || roster.stateAt(slot) !== "suspect") return false;',
-    replace: 'if (exchanged && roster.stateAt(slot) !== "suspect") return true;',
+    find: 'if (exchanged || memberList.stateAt(slot) !== "suspect") return false;',
+    replace: 'if (exchanged && memberList.stateAt(slot) !== "suspect") return true;',
     fault: "a death heard of in a state exchange is believed with no time for the member to speak",
     sim: [],
     tests: testsOf("judging", "pitfalls-healing"),

@@ -9,7 +9,7 @@ import {
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Effect, Now } from "../../../../core/node/event.ts";
 import type { Identity } from "../../../../core/swim/identity.ts";
-import type { Member } from "../../../../core/swim/roster.ts";
+import type { Member } from "../../../../core/swim/member-list.ts";
 import { VersionTracker } from "../../../../core/sync/version-tracker.ts";
 import { identity } from "../swim/solo.ts";
 

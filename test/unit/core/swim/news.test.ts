@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Directory } from "../../../../core/swim/directory.ts";
-import { Roster } from "../../../../core/swim/roster.ts";
+import { MemberList } from "../../../../core/swim/member-list.ts";
 import { Rumors } from "../../../../core/swim/rumors.ts";
 import { hearsay, Suspicions } from "../../../../core/swim/suspicions.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
@@ -9,13 +9,13 @@ import { identity } from "./solo.ts";
 
 function rumors(members: number): Rumors {
   const directory = new Directory();
-  const roster = new Roster(directory, directory.intern(identity("self")));
+  const memberList = new MemberList(directory, directory.intern(identity("self")));
   const rng = createRng("rumors");
   for (let i = 0; i < members; i++) {
     const entry = directory.intern(identity(`n${i}`));
-    roster.set(directory.slotOfEntry(entry), entry, "alive", 0, rng);
+    memberList.set(directory.slotOfEntry(entry), entry, "alive", 0, rng);
   }
-  return new Rumors(roster);
+  return new Rumors(memberList);
 }
 
 function picked(of: Rumors, max = 100): number[] {

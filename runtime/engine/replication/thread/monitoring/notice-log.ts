@@ -1,7 +1,7 @@
 /** Logs the protocol's notices. */
 import type { Notice, Silence } from "../../../../../core/node/event.ts";
 import type { Reports } from "../reports.ts";
-import type { Member } from "../../../../../core/swim/roster.ts";
+import type { Member } from "../../../../../core/swim/member-list.ts";
 
 /** @param listed the members that were logged before; kept up to date here */
 export function logNotice(notice: Notice, reports: Reports, listed: Set<string>): void {

@@ -5,7 +5,7 @@ import type { Address } from "../../../../../core/base/ids.ts";
 import { Decrees } from "../../../../../core/decree/decrees.ts";
 import { endable, isSuperseded } from "../../../../../core/members/exclusions.ts";
 import type { Absence } from "../../../../../core/members/record.ts";
-import type { Member } from "../../../../../core/swim/roster.ts";
+import type { Member } from "../../../../../core/swim/member-list.ts";
 import { withoutFormerAddresses } from "../../../../../core/swim/whereabouts.ts";
 import {
   type Decree,

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import type { MemberState } from "../../../../core/node/event.ts";
 import { Directory } from "../../../../core/swim/directory.ts";
 import type { Identity } from "../../../../core/swim/identity.ts";
-import { Roster } from "../../../../core/swim/roster.ts";
+import { MemberList } from "../../../../core/swim/member-list.ts";
 import { createRng } from "../../../../sim/kernel/rng.ts";
 import { identity } from "./solo.ts";
 
@@ -12,22 +12,22 @@ const states: readonly MemberState[] = ["alive", "suspect", "down", "left"];
 class Fixture {
   readonly directory = new Directory();
   readonly rng = createRng("roster");
-  readonly roster = new Roster(this.directory, this.directory.intern(identity("self")));
+  readonly memberList = new MemberList(this.directory, this.directory.intern(identity("self")));
 
   set(name: string, state: MemberState = "alive", incarnation = 0, epoch = 1): number {
     const entry = this.directory.intern(identity(name, { epoch }));
     const slot = this.directory.slotOfEntry(entry);
-    this.roster.set(slot, entry, state, incarnation, this.rng);
+    this.memberList.set(slot, entry, state, incarnation, this.rng);
     this.directory.release(entry);
     return slot;
   }
 
   discard(name: string): void {
-    this.roster.discard(this.directory.slotOf(identity(name).address));
+    this.memberList.discard(this.directory.slotOf(identity(name).address));
   }
 
   pass(): number[] {
-    return Array.from({ length: this.roster.peers }, () => this.roster.nextProbe(this.rng));
+    return Array.from({ length: this.memberList.peers }, () => this.memberList.nextProbe(this.rng));
   }
 }
 
@@ -46,11 +46,11 @@ describe("order of probing", () => {
     const f = new Fixture();
     const slots = Array.from({ length: 40 }, (_, i) => f.set(`n${i}`));
     const seen: number[] = [];
-    for (let i = 0; i < 10; i++) seen.push(f.roster.nextProbe(f.rng));
+    for (let i = 0; i < 10; i++) seen.push(f.memberList.nextProbe(f.rng));
     for (let i = 0; i < 40; i += 3) f.set(`n${i}`, i % 2 === 0 ? "down" : "left");
-    const rest = f.roster.peers - seen.filter((slot) => f.roster.isPeer(slot)).length;
-    for (let i = 0; i < rest; i++) seen.push(f.roster.nextProbe(f.rng));
-    const living = slots.filter((slot) => f.roster.isPeer(slot));
+    const rest = f.memberList.peers - seen.filter((slot) => f.memberList.isPeer(slot)).length;
+    for (let i = 0; i < rest; i++) seen.push(f.memberList.nextProbe(f.rng));
+    const living = slots.filter((slot) => f.memberList.isPeer(slot));
     for (const slot of living) expect(seen.filter((other) => other === slot)).toHaveLength(1);
   });
 
@@ -60,10 +60,10 @@ describe("order of probing", () => {
       const f = new Fixture();
       for (let i = 0; i < 20; i++) f.set(`n${i}`);
       for (let i = 0; i < run % 3; i++) f.rng.uint32();
-      for (let i = 0; i < 10; i++) f.roster.nextProbe(f.rng);
+      for (let i = 0; i < 10; i++) f.memberList.nextProbe(f.rng);
       for (let i = 0; i < run; i++) f.rng.uint32();
       const slot = f.set("new");
-      for (let i = 0; i < 10; i++) if (f.roster.nextProbe(f.rng) === slot) inThisPass++;
+      for (let i = 0; i < 10; i++) if (f.memberList.nextProbe(f.rng) === slot) inThisPass++;
     }
     expect(inThisPass).toBeGreaterThan(60);
     expect(inThisPass).toBeLessThan(140);
@@ -71,9 +71,9 @@ describe("order of probing", () => {
 
   test("SW04: without peers there is nothing to probe", () => {
     const f = new Fixture();
-    expect(f.roster.nextProbe(f.rng)).toBe(-1);
+    expect(f.memberList.nextProbe(f.rng)).toBe(-1);
     f.set("a", "down");
-    expect(f.roster.nextProbe(f.rng)).toBe(-1);
+    expect(f.memberList.nextProbe(f.rng)).toBe(-1);
   });
 });
 
@@ -92,14 +92,16 @@ describe("digests", () => {
         for (const [n, [state, incarnation]] of [...last].toReversed()) {
           other.set(`n${n}`, state, incarnation);
         }
-        expect(one.roster.root).toBe(other.roster.root);
+        expect(one.memberList.root).toBe(other.memberList.root);
         for (const groups of [1, 4, 64, 256]) {
           let sum = 0;
           for (let g = 0; g < groups; g++) {
-            expect(one.roster.groupDigest(g, groups)).toBe(other.roster.groupDigest(g, groups));
-            sum = (sum + one.roster.groupDigest(g, groups)) >>> 0;
+            expect(one.memberList.groupDigest(g, groups)).toBe(
+              other.memberList.groupDigest(g, groups),
+            );
+            sum = (sum + one.memberList.groupDigest(g, groups)) >>> 0;
           }
-          expect(sum).toBe(one.roster.root);
+          expect(sum).toBe(one.memberList.root);
         }
       }),
     );
@@ -120,7 +122,7 @@ describe("digests", () => {
     for (const variant of variants) {
       const f = new Fixture();
       variant(f);
-      roots.add(f.roster.root);
+      roots.add(f.memberList.root);
     }
     expect(roots.size).toBe(variants.length);
   });
@@ -128,10 +130,10 @@ describe("digests", () => {
   test("SW17: a forgotten member leaves no trace in the digest", () => {
     const f = new Fixture();
     f.set("a");
-    const before = f.roster.root;
+    const before = f.memberList.root;
     f.set("b", "down", 3);
     f.discard("b");
-    expect(f.roster.root).toBe(before);
+    expect(f.memberList.root).toBe(before);
   });
 });
 
@@ -139,17 +141,17 @@ describe("living addresses", () => {
   test("SW28: they are in code unit order, and the same array until they change", () => {
     const f = new Fixture();
     for (const name of ["n10", "n9", "N1", "é"]) f.set(name);
-    const first = f.roster.aliveAddresses();
+    const first = f.memberList.aliveAddresses();
     expect(first).toEqual(["N1", "n10", "n9", "é"]);
-    expect(f.roster.aliveAddresses()).toBe(first);
+    expect(f.memberList.aliveAddresses()).toBe(first);
     f.set("n10", "suspect");
     expect(first).toEqual(["N1", "n10", "n9", "é"]);
-    expect(f.roster.aliveAddresses()).toEqual(["N1", "n9", "é"]);
+    expect(f.memberList.aliveAddresses()).toEqual(["N1", "n9", "é"]);
   });
 
   test("SW28: lists in one process report only the members that each knows itself", () => {
     const one = new Fixture();
-    const two = new Roster(one.directory, one.directory.intern(identity("two")));
+    const two = new MemberList(one.directory, one.directory.intern(identity("two")));
     one.set("a");
     one.set("b");
     expect(two.aliveAddresses()).toEqual([]);
@@ -157,8 +159,8 @@ describe("living addresses", () => {
     const entry = one.directory.intern(identity("b"));
     two.set(one.directory.slotOfEntry(entry), entry, "alive", 0, one.rng);
     expect(two.aliveAddresses()).toEqual(["b"]);
-    expect(one.roster.aliveAddresses()).toEqual(["a", "b"]);
-    expect([one.roster.aliveAt(0), one.roster.aliveAt(1)]).toEqual(["a", "b"]);
+    expect(one.memberList.aliveAddresses()).toEqual(["a", "b"]);
+    expect([one.memberList.aliveAt(0), one.memberList.aliveAt(1)]).toEqual(["a", "b"]);
   });
 
   test("SW28: whatever happens, they are the others that are alive", () => {
@@ -179,17 +181,17 @@ describe("living addresses", () => {
           } else if (alive.delete(name)) f.discard(name);
           if (!look) continue;
           const expected = [...alive].filter(([, held]) => held === "alive").map(([key]) => key);
-          expect(f.roster.aliveAddresses()).toEqual(expected.toSorted());
-          expect(f.roster.aliveCount).toBe(expected.length);
-          expect(expected.map((_, i) => f.roster.aliveAt(i))).toEqual(expected.toSorted());
+          expect(f.memberList.aliveAddresses()).toEqual(expected.toSorted());
+          expect(f.memberList.aliveCount).toBe(expected.length);
+          expect(expected.map((_, i) => f.memberList.aliveAt(i))).toEqual(expected.toSorted());
         }
         const count = (state: MemberState): number =>
           [...alive.values()].filter((held) => held === state).length;
-        expect(f.roster.suspects).toBe(count("suspect"));
-        expect(f.roster.downs).toBe(count("down"));
-        expect(f.roster.lefts).toBe(count("left"));
-        expect(f.roster.size).toBe(1 + count("alive") + count("suspect"));
-        expect(f.roster.known).toBe(1 + alive.size);
+        expect(f.memberList.suspects).toBe(count("suspect"));
+        expect(f.memberList.downs).toBe(count("down"));
+        expect(f.memberList.lefts).toBe(count("left"));
+        expect(f.memberList.size).toBe(1 + count("alive") + count("suspect"));
+        expect(f.memberList.known).toBe(1 + alive.size);
       }),
     );
   });
@@ -199,7 +201,7 @@ describe("living addresses", () => {
     for (let i = 0; i < 30; i++) f.set(`n${i}`, states[i % 4] as MemberState);
     f.set("n3", "alive", 0, 2);
     expect(f.directory.size).toBe(31);
-    f.roster.dispose();
+    f.memberList.dispose();
     expect(f.directory.size).toBe(0);
   });
 });
@@ -214,9 +216,9 @@ describe.each(["alive", "peers"] as const)("views of the set %s", (of) => {
     const directory = new Directory();
     const entries = directory.internAll(names.map((name) => identity(name)));
     return names.slice(0, 2).map((name) => {
-      const roster = new Roster(directory, directory.intern(identity(name)));
-      roster.seedAll(entries);
-      return { name, roster, view: roster.view(definition) };
+      const memberList = new MemberList(directory, directory.intern(identity(name)));
+      memberList.seedAll(entries);
+      return { name, memberList, view: memberList.view(definition) };
     });
   }
 
@@ -236,16 +238,17 @@ describe.each(["alive", "peers"] as const)("views of the set %s", (of) => {
         const lists = seededLists();
         const rng = createRng("views");
         for (const { at, about, state, region } of changes) {
-          const { roster, view } = lists.find(({ name }) => name === at) ?? expect.unreachable();
-          const { directory, selfSlot } = roster;
+          const { memberList, view } =
+            lists.find(({ name }) => name === at) ?? expect.unreachable();
+          const { directory, selfSlot } = memberList;
           const entry = directory.intern(identity(about, { region }));
           const slot = directory.slotOfEntry(entry);
-          if (state !== "forget") roster.set(slot, entry, state, 0, rng);
-          else if (slot !== selfSlot && roster.entryAt(slot) >= 0) roster.discard(slot);
+          if (state !== "forget") memberList.set(slot, entry, state, 0, rng);
+          else if (slot !== selfSlot && memberList.entryAt(slot) >= 0) memberList.discard(slot);
           const expected = [...directory.sortedSlots()]
-            .filter((one) => roster.entryAt(one) >= 0)
-            .filter((one) => one === selfSlot || included.includes(roster.stateAt(one)))
-            .map((one) => directory.identityOf(roster.entryAt(one)));
+            .filter((one) => memberList.entryAt(one) >= 0)
+            .filter((one) => one === selfSlot || included.includes(memberList.stateAt(one)))
+            .map((one) => directory.identityOf(memberList.entryAt(one)));
           expect(view()).toEqual(expected);
         }
       }),

@@ -60,7 +60,7 @@ export interface SeededList {
   readonly room: Arena;
 }
 
-export class Roster {
+export class MemberList {
   readonly directory: Directory;
   readonly selfSlot: number;
   /** How many times this node has changed its identity. */
