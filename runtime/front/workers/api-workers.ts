@@ -331,12 +331,8 @@ export class ApiWorkers {
         const others = there.filter((other) => other !== worker).map(({ counts }) => counts);
         const counts = sumOf([api.limits.own, ...others]);
         const news = { counts, readers: readers - worker.use.readers };
-        const sinkEvent = this.#lastSent.get(worker) ?? null;
-        if (
-          sinkEvent !== null &&
-          sinkEvent.readers === news.readers &&
-          areSame(counts, sinkEvent.counts)
-        )
+        const last = this.#lastSent.get(worker) ?? null;
+        if (last !== null && last.readers === news.readers && areSame(counts, last.counts))
           continue;
         this.#lastSent.set(worker, news);
         worker.send({ type: "elsewhere", ...news, maxReaders });

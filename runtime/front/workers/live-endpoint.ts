@@ -108,9 +108,9 @@ export class LiveEndpoint {
 
   #flush(): void {
     if (this.#batch.size === 0) return;
-    const sinkEvent = [...this.#batch];
+    const events = [...this.#batch];
     this.#batch = new Map();
-    this.#send({ type: "deliver", frame: ++this.#frame, events: sinkEvent });
+    this.#send({ type: "deliver", frame: ++this.#frame, events });
   }
 
   #end(sink: SinkNumber, why: ServiceError): void {

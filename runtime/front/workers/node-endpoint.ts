@@ -31,7 +31,7 @@ export class NodeEndpoint {
   readonly #traces = new Map<SinkNumber, () => void>();
   /** Requests that wait for agreement, by id. */
   readonly #questions = new Map<number, AbortController>();
-  readonly #discard: readonly (() => void)[];
+  readonly #stopListening: readonly (() => void)[];
 
   constructor({ node, metrics, send }: NodeEndpointOptions) {
     this.#node = node;
@@ -62,7 +62,7 @@ export class NodeEndpoint {
     };
     send({ type: "schema", schema: node.schema() });
     send({ type: "facts", facts: factsOf(node) });
-    this.#discard = [
+    this.#stopListening = [
       node.onSchema(() => send({ type: "schema", schema: node.schema() })),
       node.onReadable?.(() => send({ type: "facts", facts: factsOf(node) })) ?? (() => {}),
       node.onMember((member) => send({ type: "member", member })),
@@ -133,7 +133,7 @@ export class NodeEndpoint {
 
   /** Call when the worker has exited. Work that its clients started continues, as it does when they disconnect. */
   close(): void {
-    for (const discard of this.#discard) discard();
+    for (const stop of this.#stopListening) stop();
     for (const stop of this.#traces.values()) stop();
     this.#traces.clear();
     for (const question of this.#questions.values()) question.abort();

@@ -199,9 +199,9 @@ export class RemoteNode implements NodeService {
     const { result, actorId } = await answered;
     // The returned version belongs to this actor, which may have changed.
     this.actorId = actorId;
-    const onLine = resultOf(result);
-    if (onLine.type === "failed") this.#schema.learnFrom(onLine.error);
-    return onLine;
+    const outcome = resultOf(result);
+    if (outcome.type === "failed") this.#schema.learnFrom(outcome.error);
+    return outcome;
   }
 
   async renew(): Promise<void> {

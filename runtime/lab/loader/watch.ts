@@ -202,7 +202,7 @@ function hasChanged(watched: Watched): boolean {
 
 function isAwaited(observer: Watched): boolean {
   const { variable } = observer;
-  return !hasChanged(observer) && (variable.isAssigned || isNothingPurged(variable.read()));
+  return !hasChanged(observer) && (variable.isAssigned || isEmptyCollection(variable.read()));
 }
 
 /** Notes whether each side has changed its variable. @returns the work done, at most */
@@ -223,7 +223,7 @@ function isClass(object: object): object is Function {
   return typeof object === "function" && Object(object.prototype) === object.prototype;
 }
 
-function isNothingPurged(value: unknown): boolean {
+function isEmptyCollection(value: unknown): boolean {
   if (value instanceof Set || value instanceof Map) return value.size === 0;
   return Array.isArray(value) && value.length === 0 && !Object.isFrozen(value);
 }

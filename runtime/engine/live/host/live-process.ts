@@ -86,8 +86,8 @@ export class LiveProcess implements LiveQueries {
   changes = 0;
   #lastId = 0;
   readonly #reports: WriteReports;
-  #discardOverlay: (() => void) | undefined;
-  #discardSchema: (() => void) | null = null;
+  #stopWatchingOverlay: (() => void) | undefined;
+  #stopWatchingSchema: (() => void) | null = null;
   readonly #expired = new ExpiredSubscriptions();
   readonly #stuckQueries = new StuckQueries();
   /** Whether the process is being killed for a stuck query that has been identified. */
@@ -362,8 +362,8 @@ export class LiveProcess implements LiveQueries {
     const past = { slow, awaited, wasTooLarge: this.#wasTooLarge } as const;
     this.#wasTooLarge = false;
     host.send({ type: "open", options: { path, logPath, keepMs, logBytes, room, ...past } });
-    this.#discardSchema = node.onSchema(() => this.#host?.send({ type: "schema" }));
-    this.#discardOverlay = this.#options.overlay?.follow((overlay) =>
+    this.#stopWatchingSchema = node.onSchema(() => this.#host?.send({ type: "schema" }));
+    this.#stopWatchingOverlay = this.#options.overlay?.follow((overlay) =>
       host.send({ type: "overlay", overlay }),
     );
     this.#pinging = setInterval(() => this.#checkStuck(), pingMs);
@@ -376,9 +376,9 @@ export class LiveProcess implements LiveQueries {
     this.#hasAnswered = false;
     this.subscriptions = 0;
     this.#reports.stop();
-    this.#discardOverlay?.();
-    this.#discardSchema?.();
-    this.#discardSchema = null;
+    this.#stopWatchingOverlay?.();
+    this.#stopWatchingSchema?.();
+    this.#stopWatchingSchema = null;
     if (this.#pinging !== null) clearInterval(this.#pinging);
     if (this.#idleTimer !== null) clearTimeout(this.#idleTimer);
     this.#ping = null;
