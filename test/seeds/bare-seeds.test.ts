@@ -1,5 +1,5 @@
 /**
- * BootstrapNodes that once failed, but now pass even if their mend is undone. They show only that the run succeeds. Each belongs
+ * Seeds that once failed, but now pass even if their mend is undone. They show only that the run succeeds. Each belongs
  * in `regressions` as soon as a schedule is known that leads to its situation.
  */
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** BootstrapNodes of the membership lab that once went wrong, each with its story. */
+/** Seeds of the membership lab that once went wrong, each with its story. */
 import { expect, test } from "vitest";
 import { crash } from "../../sim/labs/swim/figures.ts";
 import { runNemesis } from "../support/swim-nemesis.ts";
