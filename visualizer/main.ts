@@ -1,4 +1,4 @@
-/** One program for the page and its worker: without a document it is the worker. */
+/** The visualizer's entry point, for both the page and its web worker. Without a `document`, it runs as the worker. */
 import { App } from "./app/app.ts";
 import { hasEmbeddedTrace } from "./app/sources.ts";
 import { startWorker } from "./worker/worker.ts";

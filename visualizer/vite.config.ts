@@ -23,7 +23,7 @@ function page(entry: string, outDir: string, emptyOutDir: boolean): UserConfig {
   };
 }
 
-/** A build of its own into the same folder: shared chunks would break the visualizer's worker and its single files. */
+/** Builds the console separately into the same folder: shared chunks would break the visualizer's worker and one-file pages. */
 const consolePage: Plugin = {
   name: "console-page",
   async writeBundle({ dir = "dist" }) {

@@ -1,4 +1,7 @@
-/** One node's part in agreement: every node forwards requests, and a few vote. `DESIGN.md` has the protocol. */
+/**
+ * One node's state machine for agreement, the Raft-based consensus that decides locks and agreed keys. Every node forwards
+ * requests to the leader, and a few nodes (the group of voters) vote. `DESIGN.md` has the protocol.
+ */
 import { unreachable } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -46,7 +49,7 @@ export interface AgreementOptions {
   /** The other members that are alive. A voter that has moved looks for the others among them. */
   readonly members?: (() => readonly Address[]) | undefined;
   readonly voidIndex?: VoterStatus["voidIndex"];
-  /** The node's last version of an actor. */
+  /** Returns the highest version of an actor that this node holds. */
   readonly headOf?: ((actor: ActorId) => number) | undefined;
 }
 
@@ -59,7 +62,9 @@ export class Agreement {
   /** Messages from this node to itself. */
   readonly #own: AgreementMessage[] = [];
   #published: Group | null = null;
-  /** A node that is about to stop must not be given the vote of another that does. */
+  /**
+   * Until this time the node refuses to become a voter: it is about to stop, so it must not replace another voter that is leaving.
+   */
   #leavingUntilMs = -Infinity;
   #mirror: VoterStatus["mirror"];
   readonly #voidIndex: VoterStatus["voidIndex"];
@@ -99,7 +104,7 @@ export class Agreement {
   get group(): Group | null {
     const [newest, published] = [this.#newest, this.#published];
     if (published === null || published.id !== newest?.id) return newest;
-    // Nobody corrects a removed voter, whose last state may never have been committed.
+    // A removed voter gets no more updates, and its last state may be uncommitted, so it trusts the published group instead.
     const { id } = this.#storage.hardState;
     return hasVoter(published.voters, id) || hasVoter(published.wanted, id) ? newest : published;
   }

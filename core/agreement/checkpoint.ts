@@ -1,7 +1,7 @@
 /**
- * The reserved rows that make the mirror fit for a recovery. Each write of the mirror is a whole state, but other nodes
- * may apply two writes in the wrong order, or merge those of two leaders. So the *checkpoint* names the state, and has a
- * digest by which a reader knows whether the rows are that state.
+ * Reserved rows that let a recovery trust the mirror (the copy of the agreed keys in a replicated table). Each write leaves the
+ * mirror in a complete state, but other nodes may apply two writes in the wrong order, or merge the writes of two leaders. So the
+ * *checkpoint* row names the state, and has a digest by which a reader can verify that the rows match that state.
  */
 import { hashText, mix32 } from "../base/hash.ts";
 import type { Entry, GroupPosition } from "./state.ts";
@@ -20,7 +20,7 @@ export interface Checkpoint extends GroupPosition {
   readonly digest: string;
 }
 
-/** A digest is the exclusive or of these. The function is part of the stored format. */
+/** A checkpoint's digest is the exclusive or of these row hashes. The function is part of the stored format. */
 export function hashRow(key: string, { value, flags }: MirrorRow): bigint {
   let { hi, lo } = hashText(`${flags} ${value.length} ${key}`);
   for (let i = 0; i < value.length; i++) {

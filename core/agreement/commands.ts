@@ -1,4 +1,4 @@
-/** What can be asked of a group, and what it answers. */
+/** The commands that a node can send to the group of voters (the Raft cluster for locks and agreed keys), and their results. */
 import type { ActorId } from "../base/ids.ts";
 import { utf8Length } from "../base/utf8.ts";
 import type { Head } from "../wire/migration-messages.ts";
@@ -69,13 +69,13 @@ export interface Owed extends Head {
   readonly isOpen: boolean;
 }
 
-/** What a node adds to a command that may begin, renew or end a hold. Older releases send none, and are not checked. */
+/** What a node adds to a command that may acquire, renew or release a lock. Older releases send none, and are not checked. */
 export interface Carried {
   /** The asking node's actor. */
   readonly actor: ActorId;
   /** What the client may have written. */
   readonly heads: readonly Head[];
-  /** The node has applied what was owed at `index`. It has found these actors' last versions to be others. */
+  /** The node has applied the writes owed at `index`. `corrected` has the last versions that it found to differ from those owed. */
   readonly caughtUp?: { readonly index: number; readonly corrected: readonly Head[] } | undefined;
 }
 
@@ -101,7 +101,7 @@ export type LeaderCommand =
   | { readonly op: "delay"; readonly delayMs: number }
   | { readonly op: "status" };
 
-/** For one node, whether or not a group has a leader. */
+/** A command that one particular node answers, whether or not the group has a leader. */
 export type NodeCommand =
   /** Gives the node's status, with its last version of each of `actors`. */
   | { readonly op: "inspect"; readonly actors?: readonly ActorId[] }
@@ -126,7 +126,7 @@ export interface VoterStatus {
   /** "" if the node has no file. */
   readonly id: string;
   readonly isLeader: boolean;
-  /** It serves no group with a lower id. */
+  /** The node serves no group with a lower id than this. */
   readonly fence: number;
   /** The whole length of a recovery's lock delay while that runs; otherwise 0. */
   readonly delayMs: number;
@@ -136,17 +136,17 @@ export interface VoterStatus {
   readonly keys: number;
   readonly sessions: number;
   readonly bytes: number;
-  /** At the leader: the ids of those that answer and keep up, its own too. */
+  /** At the leader: the ids of the voters that answer and keep up, including its own. */
   readonly healthy: readonly string[];
-  /** The checkpoint of the node's mirror. */
+  /** The position of the node's mirror (its copy of the agreed keys in a replicated table). */
   readonly mirror?: GroupPosition | undefined;
   /** The highest index in a voter's file that the node has set aside. */
   readonly voidIndex?: number | undefined;
-  /** Of the actors that `inspect` has named. */
+  /** The node's last version of each actor that `inspect` has named. */
   readonly heads?: readonly Head[] | undefined;
 }
 
-/** Only after `unknown` may the command take effect. `notLeader` never reaches a client. `behind` is the asking node's own. */
+/** Only with `unknown` may a failed command have an effect. `notLeader` never reaches a client. The asking node makes `behind`. */
 export const failureCodes = [
   "unknown",
   "unavailable",
@@ -168,14 +168,14 @@ export interface Failure {
 
 export type Result =
   | Failure
-  /** Of a transaction: one entry for each key written, checked or read. Only those read have their value. */
+  /** For a transaction, there is one entry for each key written, checked or read. Only the keys that were read have a value. */
   | { readonly is: "keys"; readonly index: number; readonly entries: readonly Entry[] }
   /** A transaction changed nothing, because of the operations at these positions. */
   | {
       readonly is: "conflict";
       readonly failed: readonly { readonly at: number; readonly reason: Reason }[];
     }
-  /** Of `renew` and `destroy`: empty if there is no such session. */
+  /** For `renew` and `destroy`, the list is empty if there is no such session. */
   | { readonly is: "sessions"; readonly index: number; readonly sessions: readonly Session[] }
   | { readonly is: "status"; readonly status: VoterStatus }
   /** A majority has confirmed that a blocking read must go on waiting. It never reaches a client. */

@@ -1,22 +1,22 @@
-/** The limits and timing of agreement. */
+/** The size limits and timeouts of agreement, the Raft-based consensus that decides locks and agreed keys. */
 
 export const limits = {
   /** The whole state is kept in memory, and sent to a voter that is far behind. */
   stateBytes: 16 * 1024 * 1024,
-  /** What a row counts besides its text, so that the state has fewer than 65,536 rows. */
+  /** The bytes charged for each row besides its text, so that the state has fewer than 65,536 rows. */
   rowBytes: 256,
   keyBytes: 2048,
-  /** Of a value, and of all values of a transaction. This and `operations` are Consul's limits. */
+  /** The limit for one value, and for all values of a transaction together. This and `operations` are Consul's limits. */
   valueBytes: 512 * 1024,
   operations: 64,
-  /** Of the entries in one answer. A transaction could read the state many times. */
+  /** The limit for the entries in one answer. Without it, a transaction could return the whole state many times over. */
   answerBytes: 16 * 1024 * 1024,
-  /** Of a session's name, node and details together. */
+  /** The limit for a session's name, node and details together. */
   sessionBytes: 8 * 1024,
   idBytes: 64,
   /** Rows that say what the holders of one lock have written at one node. They do not count toward `stateBytes`. */
   lockWrites: 4096,
-  /** Older rows are merged into one for each of this many actors. */
+  /** Rows beyond `lockWrites` are merged, oldest first, into one row for each actor. This limits the merged rows. */
   sharedLockWrites: 1024,
   /** The versions that one command may report. */
   carriedHeads: 64,
@@ -35,9 +35,9 @@ export interface AgreementConfig {
   readonly electionMs: number;
   /** How long a request may go without a majority. It must be well below the shortest TTL (AG13). */
   readonly requestMs: number;
-  /** A blocking read is confirmed by a round this often. */
+  /** How often a majority must confirm that a blocking read has nothing new to return. */
   readonly confirmMs: number;
-  /** A round, or a message to a follower, takes no more once it has this size. */
+  /** A round (the leader's batch of commands), or a message to a follower, is full once it has this size. */
   readonly batchBytes: number;
   /** The size of the recent entries that a voter remembers for followers that lag. */
   readonly recentBytes: number;

@@ -1,4 +1,4 @@
-/** Runs commands on a leader's state, and ends sessions and lock delays by its clock. It lasts for one term. */
+/** Runs clients' commands on the Raft leader's state, and expires sessions and lock delays by its clock. It lasts for one term. */
 import { assert, unreachable } from "../base/assert.ts";
 import {
   type Bounded,
@@ -29,7 +29,7 @@ import {
   sum,
 } from "./state.ts";
 
-/** Forgetting a deletion raises the index of every list, which only wakes their readers once. */
+/** How many deleted keys are remembered. Discarding them raises the index of every list, which only wakes blocking reads once. */
 const maxDeletions = 1024;
 /** A changed key is looked up once for each length of a listed prefix. */
 const maxListedLengths = 128;
@@ -52,13 +52,13 @@ export class Executor {
   readonly #lockWrites: LockWrites;
   /** Each command that changes something takes the next index. */
   index: number;
-  /** What this round has read and written. */
+  /** The bytes that this round (the current batch of commands) has read and written. */
   workBytes = 0;
   #changes: Change[] = [];
   /** Undoes the running command. */
   #undo: Change[] = [];
   readonly #endsAtMs = { session: new Map<string, number>(), delay: new Map<string, number>() };
-  /** When keys were deleted. All other deletions were at or before `#discardedIndex`. */
+  /** The index at which each recently deleted key was deleted. All other deletions were at or before `#discardedIndex`. */
   readonly #deletions = new Map<string, number>();
   #discardedIndex: number;
   #sessionsIndex: number;
@@ -318,7 +318,7 @@ export class Executor {
     this.#listedLengths.clear();
   }
 
-  /** Ends a command, whose changes stay. */
+  /** Ends a command and keeps its changes, so that they can no longer be undone. */
   #keep(): void {
     if (this.#undo.length > 0) this.index++;
     if (this.#undo.length > maxDeletions) this.#discardLists();

@@ -26,7 +26,7 @@ export class Follower {
     this.#storage = storage;
   }
 
-  /** Whether this voter is the first that has acted as leader of the current term. */
+  /** Whether the voter `id` is the first that this follower has seen acting as leader of the current term. */
   recognizes(id: string): boolean {
     const { group, term } = this.#storage.hardState;
     if (this.#leader.group !== group || this.#leader.term !== term) {

@@ -1,6 +1,6 @@
 /**
- * Takes a node's requests to the leader. A write is sent again only if it certainly did not run, and only to a leader
- * that was just heard from, so that most failures are known to have had no effect.
+ * Forwards a node's requests for locks and agreed keys to the voters' leader. A write is sent again only if it certainly did not
+ * run, and only to a leader that was just heard from, so that most failures are known to have had no effect.
  */
 import type { Address } from "../base/ids.ts";
 import {
@@ -33,7 +33,7 @@ export class Forwarder {
   #lastId: number;
   #leader = { address: "" as Address, group: 0, term: 0, heardAtMs: -Infinity };
   #askedAtMs = -Infinity;
-  /** Of the requests that ended unanswered since the leader's last answer: the first deadline, and the last end. */
+  /** The earliest deadline and the latest end of the requests that have ended unanswered since the leader's last answer. */
   #silence: { readonly dueMs: number; readonly atMs: number } | null = null;
 
   constructor(context: Context) {
@@ -120,8 +120,8 @@ export class Forwarder {
   }
 
   /**
-   * A read of keys continues the wait of the requests before it. A holder that is cut off reads several times before it
-   * stops, and its session could end first if each read took the full time (AG13).
+   * A read of keys inherits the deadline of the unanswered requests before it. A lock holder that is cut off reads several times
+   * before it stops, and its session could end first if each read took the full time (AG13).
    */
   #deadlineOf(command: Command): number {
     const { nowMs, config } = this.#context;
@@ -130,7 +130,7 @@ export class Forwarder {
     return Math.min(fullMs, Math.max(this.#answerDueMs, nowMs + config.requestMs / 3));
   }
 
-  /** An old silence says nothing, because a node without requests does not listen for the leader. */
+  /** Requests that went unanswered long ago are ignored, because a node without requests does not listen for the leader. */
   get #answerDueMs(): number {
     const { nowMs, config } = this.#context;
     const silence = this.#silence;

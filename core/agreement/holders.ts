@@ -1,4 +1,7 @@
-/** Who holds a lock. A lock is a key that a session has acquired, or the key in which a semaphore lists its holders. */
+/**
+ * Finds the sessions that hold a lock. A lock is a key that a session has acquired, or the key in which a semaphore lists its
+ * holders.
+ */
 import type { Command, Operation } from "./commands.ts";
 import type { Entry, State } from "./state.ts";
 
@@ -43,7 +46,7 @@ export function isGrant(state: State, { verb, key, value, session = "" }: Operat
 
 export type HolderCommand = Extract<Command, { op: "txn" | "renew" | "destroy" }>;
 
-/** Whether the command may begin, renew or end a hold. */
+/** Whether the command may acquire, renew or release a lock. */
 export function concernsHolders(command: Command): command is HolderCommand {
   if (command.op !== "txn") return command.op === "renew" || command.op === "destroy";
   return command.operations.some(

@@ -1,6 +1,6 @@
 /**
- * One term of a leader. It runs the waiting commands on its state, and answers them when a majority has seen that
- * round and stored its state. One round is open at a time, so each begins from a committed state.
+ * The voters' Raft leader, for one term. It runs the waiting commands on its state as one batch, a *round*, and answers them when
+ * a majority has seen that round and stored its state. One round is open at a time, so each begins from a committed state.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -160,7 +160,7 @@ export class Leader {
     }
   }
 
-  /** Does what the last events have made possible. */
+  /** Begins and commits as many rounds as possible, and sends the followers what is due. */
   advance(): void {
     while (this.#open === null ? this.#begin() : this.#commit(this.#open));
     for (const follower of this.#followers.values()) follower.update(this.#rounds);
@@ -265,7 +265,9 @@ export class Leader {
     return true;
   }
 
-  /** One voter more or less, so that the majorities before and after overlap (AG08); null if none is due. */
+  /**
+   * The next list of voters. It differs by one voter, so that the majorities before and after overlap (AG08); null if none is due.
+   */
   #nextVoters(): VoterName[] | null {
     const { voters, wanted } = this.#group;
     const { healthy } = this;

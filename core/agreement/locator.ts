@@ -1,13 +1,13 @@
 /**
- * Finds voters that are not at the address that the group lists (AG26), and tells a voter that has moved from an image
- * of one that still runs (AG27). It needs no leader, since all voters may have moved at once.
+ * Finds voters that are not at the address that the group lists (AG26), and distinguishes a voter that has moved from a clone of a
+ * voter that still runs (AG27). It needs no leader, since all voters may have moved at once.
  */
 import type { Address } from "../base/ids.ts";
 import { placeholderOf } from "../swim/whereabouts.ts";
 import type { Announcement, Context } from "./messages.ts";
 import type { Group, VoterName } from "./state.ts";
 
-/** Any member may be a voter that has moved too. They are told in turn, so many at a time. */
+/** Any member may be another voter that has moved, so a voter announces its address to all members, this many at a time. */
 const membersAtOnce = 64;
 
 export class Locator {

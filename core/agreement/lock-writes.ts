@@ -1,9 +1,9 @@
 /**
- * What the holders of each lock have written to the database: for each actor, the version that the next holder's node
- * must have applied (AG29, AG30). The leader keeps this index of the rows, and writes their changes.
+ * Records what the holders of each lock have written to the database: for each actor, the version that the next holder's node must
+ * have applied (AG29, AG30). The leader keeps this index of the rows, and writes their changes.
  *
- * A row is stored as a lock delay of no length, whose name has its content. No timer ends such a delay and no client
- * reads it, so a voter of an older release keeps it unchanged, also while it leads.
+ * A row is stored as a lock delay of no length, whose name has its content. No timer ends such a delay and no client reads it, so
+ * a voter of an older release keeps it unchanged, also while it leads.
  */
 import { hashText } from "../base/hash.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -20,7 +20,7 @@ interface Row extends Owed {
   readonly index: number;
 }
 
-/** The `lock` of the rows that have made room for newer ones. Every grant waits for them. */
+/** The `lock` of old rows that were merged across locks to save space. Every grant of any lock waits for their writes. */
 const allLocks = "";
 const namePrefix = "/writes ";
 
@@ -77,7 +77,7 @@ export class LockWrites {
 
   /**
    * Takes over what the new holder's node has found out, so that its successors need not ask again.
-   * @param isAlone whether all earlier holds have ended, which a semaphore's need not have
+   * @param isAlone whether all earlier holders are gone, which need not be so for a semaphore
    */
   granted(key: string, carried: Carried, isAlone: boolean, index: number): void {
     const lock = lockOf(key);

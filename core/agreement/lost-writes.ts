@@ -1,11 +1,11 @@
-/** Whom a node asks about a former holder's writes, and when it stops waiting for them (AG31). */
+/** Decides whom a node asks about the writes of a lock's former holder, and when it gives those writes up for lost (AG31). */
 import type { ActorId } from "../base/ids.ts";
 import type { MemberState } from "../node/event.ts";
 import { isOfRegion, markOf, nodePrefixOf } from "../node/region.ts";
 
 /** Time for a host to restart. Until then its writes may still arrive. */
 export const lostAfterMs = 5 * 60_000;
-/** Digests would have brought a version from any other member to one of these. */
+/** Asking this many members is enough: anti-entropy would have brought a version from any other member to one of them. */
 const maxAsked = 8;
 
 export interface Peer {

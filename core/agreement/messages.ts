@@ -1,11 +1,11 @@
-/** What the machine exchanges with other nodes and with its host. */
+/** The messages, events and effects that the Raft state machine in `agreement.ts` exchanges with other nodes and with its host. */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Command, Result } from "./commands.ts";
 import type { AgreementConfig } from "./config.ts";
 import type { Change, Group, GroupPosition, Position, VoterName } from "./state.ts";
 
-/** The difference that one round made. `base` is Raft's prevLogTerm and prevLogIndex. */
+/** The rows that one round (a batch of commands) has changed. `base` is Raft's prevLogTerm and prevLogIndex. */
 export interface LogEntry {
   readonly base: Position;
   readonly position: Position;
@@ -90,7 +90,7 @@ export type AgreementEvent =
   | { readonly type: "stored" }
   /** The group as the fleet has heard of it. It tells where to ask, and can silence a voter, but grants nothing. */
   | { readonly type: "group"; readonly group: Group }
-  /** The checkpoint in the node's table has changed. It is only reported in the status. */
+  /** The node's mirror (its table of agreed keys) is at a new position. It is only reported in the status. */
   | { readonly type: "mirror"; readonly at: GroupPosition | undefined }
   /** The node is about to stop. A leader hands over within `electionMs`. */
   | { readonly type: "resign" };

@@ -1,6 +1,6 @@
 /**
- * The leader copies committed keys into a replicated table, and rewrites whatever differs there. One reserved key
- * tells the fleet of the group, and others say which state the rows are (`checkpoint.ts`).
+ * Maintains the *mirror*: the voters' leader copies committed keys into a replicated table, and rewrites whatever differs there.
+ * One reserved key tells all nodes who the voters are, and others say which state the rows represent (`checkpoint.ts`).
  */
 import {
   checkpointKey,
@@ -29,11 +29,11 @@ export interface MirrorTable {
 }
 
 export interface MirrorBatch {
-  /** Null if the reserved key is right. */
+  /** The group to publish in the reserved key; null if that key is up to date. */
   readonly group: Group | null;
   /** Undefined deletes the row. */
   readonly rows: ReadonlyMap<string, MirrorRow | undefined>;
-  /** The keys among them that somebody else has written. */
+  /** The keys in `rows` that are rewritten because somebody else has changed them in the table. */
   readonly repaired: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** What each verb does to the keys. The meanings are Consul's. */
+/** Applies the operations of a key-value transaction (`set`, `cas`, `lock` and so on) to the agreed keys, as Consul does. */
 import { unreachable } from "../base/assert.ts";
 import type { Operation, Reason } from "./commands.ts";
 import { allKeys, type Change, type Entry, type State } from "./state.ts";

@@ -1,4 +1,4 @@
-/** What a leader knows of one follower, and how it brings it up to date. One batch is on its way at a time. */
+/** The Raft leader's record of one follower, to which it sends log entries or a snapshot. One batch is in flight at a time. */
 import { type VoterStorage, logEntryBytes } from "./storage.ts";
 import type { Context, VoterBody } from "./messages.ts";
 import {
@@ -18,11 +18,11 @@ export class Progress {
   readonly #context: Context;
   readonly #storage: VoterStorage;
   readonly name: VoterName;
-  /** The last round that it has seen, and the position on its disk; null until it answers. */
+  /** The last round (batch of commands) that the follower has seen, and the position on its disk, which is null until it answers. */
   round = 0;
   position: Position | null = null;
   heardAtMs: number;
-  /** When it last had the leader's state, or came closer to it by entries. */
+  /** When the follower last had the leader's state, or came closer to it by entries. */
   #keptUpAtMs = -Infinity;
   #sent = { round: 0, atMs: -Infinity };
   #batch = { atMs: -Infinity, waitMs: 0 };
@@ -48,7 +48,7 @@ export class Progress {
     const { nowMs } = this.#context;
     this.heardAtMs = nowMs;
     const order = this.position === null ? 1 : comparePositions(position, this.position);
-    // Its file may have been set back. That is forbidden, but the sooner it is refilled, the less harm is done.
+    // The follower's file may have been set back. That is forbidden, but the sooner it is refilled, the less harm is done.
     const hasFallen = order < 0 && round > this.round;
     this.round = Math.max(this.round, round);
     if (order > 0 || hasFallen) {
@@ -59,7 +59,7 @@ export class Progress {
     } else if (this.#snapshot !== null) {
       if (received > this.#snapshot.at && received < this.#snapshot.rows.length)
         this.#batch.waitMs = 0;
-      // It is lower after the follower's restart.
+      // The count of received rows falls if the follower has restarted.
       this.#snapshot.at = Math.min(received, this.#snapshot.rows.length);
     }
     if (this.isCurrent) this.#keptUpAtMs = nowMs;

@@ -1,6 +1,6 @@
 /**
- * The steps that start a group in place of one whose majority is lost. `recovery.ts` decides from what. They are a
- * generator that yields only what its host yields, so that a node and the simulator run the same steps.
+ * Starts a new group of voters in place of one whose majority is lost. `recovery.ts` chooses the keys to start from. The steps are
+ * a generator that yields only what its host yields, so that a node and the simulator run the same steps.
  */
 import type { Address } from "../base/ids.ts";
 import type { Command, VoterStatus } from "./commands.ts";
@@ -20,7 +20,7 @@ export interface RecoveryHost<Wait> {
     addresses: readonly Address[],
   ): Generator<Wait, { leader: VoterStatus | null; found: Found }>;
   ask(command: Command, to?: Address): Generator<Wait, VoterStatus>;
-  /** Reads one snapshot of the node's mirror. */
+  /** Reads one snapshot of the node's mirror (its copy of the agreed keys in a replicated table). */
   readMirror<T>(read: (table: MirrorTable) => T): T;
   /** Gives replication a limited time to make the condition true. */
   awaitMirror(holds: () => boolean): Generator<Wait, void>;
@@ -46,7 +46,7 @@ export type Recovery =
   /** An earlier order has founded this group, whose delay is still running. */
   | { readonly is: "repeated" }
   | { readonly is: "hasMajority" | "changed" | "contested" }
-  /** The voter with the newest keys is not among those ordered. */
+  /** The voter with the newest keys is not among the voters that the operator has named. */
   | { readonly is: "unnamed"; readonly address: string }
   | (Exclude<Source, { is: "voter" | "mirror" }> & { readonly copies: readonly Copy[] });
 

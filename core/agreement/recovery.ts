@@ -1,4 +1,7 @@
-/** What a new group starts from: the newest state within reach (AG23), and an index above all earlier ones (AG24). */
+/**
+ * Chooses what a recovered group of voters starts from: an index above all earlier ones (AG24), and the newest state within reach
+ * (AG23). That state is in a voter's file or in a *mirror*, a node's copy of the agreed keys in a replicated table.
+ */
 import {
   checkpointKey,
   ephemeralKey,
@@ -82,7 +85,7 @@ export function chooseSource(
   return isTorn && forced === undefined ? { is: "torn" } : { is: "mirror", keys };
 }
 
-/** More than a group uses on average, so its indexes stay below the clock's. */
+/** Converts the wall clock to an index. A group uses fewer indexes than this on average, so it stays behind the clock. */
 const indexesPerMs = 20;
 /** Covers the rounds that only lost voters knew, when the clock cannot. Older releases added it at every recovery. */
 const lostIndexes = 1e10;

@@ -19,7 +19,7 @@ export interface Group {
   /** The index of its last change. */
   readonly version: number;
   readonly voters: readonly VoterName[];
-  /** What `voters` is to become, one change at a time. Those without a vote yet are Raft's learners. */
+  /** What `voters` is to become, one change at a time. The entries that are not in `voters` yet are Raft's learners. */
   readonly wanted: readonly VoterName[];
   readonly prefixes: readonly string[];
   /** The longest TTL that any session has had: a recovery must outwait it. */
@@ -96,7 +96,7 @@ export const spareVoters = ({ voters }: Group, healthy: readonly string[]): numb
 export const isAgreed = ({ prefixes }: Group, key: string): boolean =>
   prefixes.some((prefix) => key.startsWith(prefix));
 
-/** False if the two are known to come from different runs of `init` (AG25). An id of 0 is only a claim. */
+/** False if the two are known to come from different runs of `init` (AG25). A group with id 0 is a placeholder, related to all. */
 export function isRelated(a: Group, b: Group): boolean {
   const [older, { origin }] = a.id < b.id ? [a, b] : [b, a];
   if (origin === undefined || older.id === 0) return true;

@@ -1,4 +1,4 @@
-/** A voter's hard state and agreed state, and how much of them is on its disk. */
+/** Holds a voter's hard state (group, term and vote) and agreed state, and tracks how much of them is synced to its disk. */
 import { assert } from "../base/assert.ts";
 import type { HardState, Context, LogEntry, Stored, VoterBody } from "./messages.ts";
 import {

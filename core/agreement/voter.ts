@@ -53,7 +53,7 @@ export class Voter {
     }
   }
 
-  /** Does what the last events have made possible. */
+  /** Lets a leader begin and commit batches of commands, and step down if it is ready to hand over. */
   advance(): void {
     this.leader?.advance();
     if (this.leader?.canTransfer === true) this.#stepDown();

@@ -1,7 +1,7 @@
 /**
- * Agreement's messages, which are one kind on the channel `host`, and the rows of a voter's file. Members are written
- * in the order given here, and a variant or a word as its position: add only at the end of such lists. Members
- * that older releases lack are `trailing`; further ones of the same message need a later trailer.
+ * Encodes and decodes agreement's messages, which are one kind on the channel `host`, and the rows of a voter's file. Fields are
+ * written in the order given here, and a variant or a word as its position: add only at the end of such lists. Fields that older
+ * releases lack are `trailing` (written after the message); fields added later still need a later trailer.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import { maxAddressBytes } from "../wire/limits.ts";
@@ -43,7 +43,7 @@ class Output extends Writer {
 }
 
 interface Codec<T> {
-  /** Which trailer has the member, if any. */
+  /** Which trailer has the field, if any. */
   readonly trailer?: 0 | 1;
   write(w: Output, value: T): void;
   read(r: Input): T;
@@ -85,7 +85,7 @@ const or = <T, const None>(codec: Codec<T>, none: None): Codec<T | None> => ({
 });
 const optional = <T>(codec: Codec<T>): Codec<T | undefined> => or(codec, undefined);
 
-/** An optional member that is written after the whole message or row, where older releases do not look. */
+/** An optional field that is written after the whole message or row, where older releases do not look. */
 const trailing = <T>(codec: Codec<T>, trailer: 0 | 1 = 0): Codec<T | undefined> => ({
   ...optional(codec),
   trailer,

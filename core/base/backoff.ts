@@ -7,7 +7,6 @@ export function backoffMs(firstMs: number, maxMs: number, doublings: number): nu
 
 /** A delay that doubles, up to `maxMs`, until it is reset. */
 export class Backoff {
-  /** The present delay. */
   ms: number;
   readonly #firstMs: number;
   readonly #maxMs: number;

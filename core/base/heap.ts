@@ -27,7 +27,6 @@ export class KeyedHeap<T> {
     return this.#size === 0 ? Infinity : (this.#keys[0] as number);
   }
 
-  /** The value that `pop` would return. */
   peek(): T | undefined {
     return this.#values[0];
   }

@@ -7,7 +7,7 @@ type Branded<T, Name extends string> = T & { readonly [brand]: Name };
 /** Where a node can be reached, "host:port" in production, "n0" in the simulator. At most 255 bytes of UTF-8. */
 export type Address = Branded<string, "Address">;
 
-/** The actor of versions: 16 bytes, as 32 lower-case hex digits. A node that may have lost commits takes a new one. */
+/** The id under which a node writes: 16 bytes, as 32 lower-case hex digits. A node that may have lost commits takes a new one. */
 export type ActorId = Branded<string, "ActorId">;
 
 /** A node's identity: 16 bytes, as 32 lower-case hex digits, stored with its data and lost only with its disk. */

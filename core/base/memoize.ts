@@ -3,7 +3,7 @@
  * statement that it reads has been read before. Callers share the results, and must not change them.
  */
 
-/** About the text of a thousand tables. Parsed, it takes some twenty times as much memory. */
+/** The size of one cache generation: about the text of a thousand tables. Parsed, it takes some twenty times as much memory. */
 const generationCharacters = 1 << 20;
 /** What an entry costs besides its text. */
 const entryCharacters = 16;

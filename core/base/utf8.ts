@@ -15,7 +15,6 @@ const maxShortBytes = 32;
 
 const replacement = 0xfffd;
 
-/** Bytes that `text` takes in UTF-8. */
 export function utf8Length(text: string): number {
   const units = text.length;
   let bytes = units;

@@ -1,7 +1,7 @@
 /**
- * The machine that keeps the service catalog true while nodes die, return and are replaced. It sends no messages: it
- * reads the replicated tables and the member list, and has its host write. The host starts it once the node is ready,
- * and tells it then of every node, and of every entry and removal under its own name.
+ * The state machine that keeps the service catalog correct while nodes die, return and are replaced. It sends no messages: it
+ * reads the replicated tables and the member list, and has its host write. The host starts it once the node is ready, and tells it
+ * then of every node, and of every entry (instance or check) and removal (record of a deregistration) under its own name.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";

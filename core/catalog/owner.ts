@@ -1,4 +1,4 @@
-/** Keeps the rows under this node's name equal to its local registrations, as long as the name is its own. */
+/** Keeps the service catalog's rows under this node's name equal to its local registrations, unless another node has the name. */
 import type { Address } from "../base/ids.ts";
 import type { KeeperConfig } from "./config.ts";
 import { type CatalogView, type KeeperEffect, type OwnerStep, presenceOf } from "./view.ts";
@@ -20,9 +20,9 @@ export class Owner {
   readonly #view: CatalogView;
   /** Keys whose row differs from the local registration. They wait here while another machine has the name. */
   readonly #wrong = new Set<string>();
-  /** Removals of local registrations. */
+  /** Local registrations that have a removal (a record that they were deregistered). */
   readonly #removed = new Set<string>();
-  /** The other removals: by their timers, and then those that may be deleted. */
+  /** The other removals wait here, by timer token, and then move to `#spent`, where they may be deleted. */
   readonly #waiting = new Map<number, string>();
   readonly #spent = new Set<string>();
   #rival: Address | null = null;

@@ -1,7 +1,7 @@
 /**
- * Deletes the rows of nodes that have been gone for long. The time is counted in a replicated row, step by step, so it
- * needs no wall clock and outlives whoever counted it. Nobody is elected: every node waits one step and a random part of
- * another, and the first to write starts the others' timers again.
+ * Deletes the service catalog's rows of nodes that are long gone. The time is counted in a replicated row, step by step, so it
+ * needs no wall clock and outlives whoever counted it. Nobody is elected: every node waits one step and a random part of another,
+ * and the first to write starts the others' timers again.
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -13,7 +13,7 @@ import { type KeeperEffect, type Presence, presenceOf, type ReaperStep } from ".
 interface Watch {
   readonly node: string;
   readonly awayMs: number;
-  /** When its rows are due, or its removals if it has only those. */
+  /** The absence after which the node's rows are deleted, or its removals (records of deregistrations) if it has only those. */
   readonly limitMs: number;
   readonly waitMs: number;
   token: number;

@@ -1,4 +1,8 @@
-/** What the catalog's machine reads, and what it has its host write. The rules are section CA of `core/SPEC.md`. */
+/**
+ * What the service catalog's state machine (`keeper.ts`) reads, and what it has its host write. A *removal* is a row that records
+ * a deregistration, and an *absence* is a row that counts how long a node has been away. The rules are section CA of
+ * `core/SPEC.md`.
+ */
 import type { Address } from "../base/ids.ts";
 import type { MemberState, Silence } from "../node/event.ts";
 
@@ -56,7 +60,7 @@ export type ReaperStep =
   | { readonly type: "count"; readonly node: string; readonly awayMs: number }
   /** Delete the node's rows that have a registration, and its own row unless it is external. */
   | { readonly type: "reap"; readonly node: string }
-  /** Delete the node's absence, and with `removals` those too. */
+  /** Delete the node's absence, and also its removals if `removals` is set. */
   | { readonly type: "close"; readonly node: string; readonly removals: boolean };
 
 export type Step = OwnerStep | ReaperStep;

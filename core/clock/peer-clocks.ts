@@ -10,7 +10,7 @@ import type { ClockMessage } from "../wire/clock-messages.ts";
 import { defaultDriftMs } from "./hybrid-clock.ts";
 import { JumpDetector } from "./jump-detector.ts";
 
-/** Within the drift bound, timestamps follow the fastest clock. */
+/** A smaller difference between clocks is ignored: within the drift bound, timestamps follow the fastest clock. */
 const farMs = defaultDriftMs + 1000;
 const fewPeers = 3;
 const manyPeers = 30;

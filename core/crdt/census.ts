@@ -1,7 +1,7 @@
 /**
- * A census says which of the generations that were born in some versions are still alive (CT25). It stands for deletes whose
- * keys its actor has purged. A node that applies it ends all other generations of those versions, whether it has them already
- * or gets them later.
+ * A census lists which of the generations (rows, from insert to delete) that a set of versions inserted are still alive (CT25). It
+ * replaces deletes whose keys its actor has already purged. A node that applies it ends all other generations of those versions,
+ * whether it has them already or gets them later.
  */
 import { KnownVersions } from "../sync/receipts.ts";
 import { VersionSet } from "../sync/version-set.ts";
@@ -41,7 +41,7 @@ export class Census {
   /**
    * The deletes that the census stands for in this row. A generation may have replaced an earlier one, which the census does not
    * name. So its tombstone takes the origin of one of its writes, and keeps that version for the members that lack it.
-   * @returns with each delete that origin; undefined if every member has those writes
+   * @returns each delete with that origin, which is undefined if every member has those writes
    */
   deletesIn(
     rules: TableRules,
@@ -59,8 +59,8 @@ export class Census {
   }
 
   /**
-   * Whether a store may purge the census, since CT23 now drops what it would, or returning nodes skip its versions.
-   * @param origin its own version
+   * Whether a store may purge the census, since rule CT23 now drops the same generations, or returning nodes skip its versions.
+   * @param origin the version that carries the census
    */
   isSpent({ actor, version }: VersionName, stable: VersionSet): boolean {
     const known = new KnownVersions(stable);

@@ -1,6 +1,6 @@
 /**
- * Drops and converts columns of a live row without the values of its other columns. Those may be NULL instead: a digest
- * is a sum over cells, so what stays the same cancels out. The result is that of `transferRow`.
+ * Applies a schema change that drops or converts columns to a live row. The caller may pass NULL for the other columns' values: a
+ * digest is a sum over cells, so what stays the same cancels out. The result is that of `transferRow`.
  */
 import type { Origin } from "./origin.ts";
 import { addRow, hashCellOf, Row } from "./row.ts";
@@ -61,7 +61,7 @@ export class ColumnChange {
     return next;
   }
 
-  /** Whether the row has one slot, and only cells with a single origin, of which some stay. */
+  /** Whether the row has one slot (inserter), each cell has a single origin (writing version), and some written cell is kept. */
   #isPlain({ slots, sentinel, counters, origins }: Row): boolean {
     if (slots !== null || sentinel !== null || this.#to.joined.length > 0) return false;
     if (counters?.some((counter) => counter !== null) === true) return false;

@@ -1,17 +1,15 @@
 /**
- * A schema change may copy rows: into a table with a new key, or back into a dropped table. A copy must lose to every
- * client write, even an earlier one from the other side of a partition, and must win against an earlier copy. So its
- * timestamp is the current one, moved far into the past. Rows of the cluster's schema that only record what a node had from
- * its files get such a timestamp too.
+ * Backdated timestamps, for writes that must not override those of clients. A schema change may copy rows: into a table with a new
+ * key, or back into a dropped table. A copy must lose to every client write, even an earlier one from the other side of a
+ * partition, and must win against an earlier copy. So its timestamp is the current one, moved far into the past. Rows of the
+ * cluster's schema that only record what a node had from its files get such a timestamp too.
  */
 import { earliestMs, type Hlc } from "../clock/hlc.ts";
 
 /** About 35 years. */
 const copyAgeMs = 2 ** 40;
 
-/**
- * @param now a timestamp that is used for nothing else. One from before 2005 cannot be moved back and is returned as is.
- */
+/** @param now a timestamp that is used for nothing else. If it is before 2005, it cannot be moved back and is returned as is. */
 export function copyTimestamp(now: Hlc): Hlc {
   return now.ms < copyAgeMs ? now : { ms: now.ms - copyAgeMs, counter: now.counter };
 }
@@ -35,7 +33,7 @@ export function yieldingTimestamp(replaced: Hlc | null): Hlc {
 /** The counter of the timestamps that replace hidden cells (`hidden-cells.ts`). A clock does not reach it. */
 export const overwriteCounter = 0xffff;
 
-/** Whether the timestamp is about the time of a write. */
+/** Whether the timestamp shows roughly when its write was made, unlike the artificial timestamps above. */
 export function tellsTime(timestamp: Hlc, wallMs: number): boolean {
   if (timestamp.counter === overwriteCounter) return false;
   return !isCopyTimestamp(timestamp, wallMs) && Math.abs(timestamp.ms - earliestMs) > dayMs;

@@ -97,7 +97,10 @@ export function acceptedLabels(): string[] {
   );
 }
 
-/** Begins each reason that lies in the node's modules. Quarantines store reasons as text, so it must not change. */
+/**
+ * The prefix of each reason for a quarantine that the node's modules cause. Quarantines store reasons as text, so it must not
+ * change.
+ */
 const faultPrefix = "merge policy ";
 
 /** Whether a version that is quarantined for this reason needs another module, rather than another schema. */
@@ -141,7 +144,7 @@ export function sameState(column: ColumnSchema, a: Value, b: Value): boolean {
   return guarded(column, (policy) => equalBy(policy, a, b));
 }
 
-/** Equal bytes, or else the policy's verdict. @throws whatever `equal` throws */
+/** True if the bytes are equal, or if the policy's `equal` says so. @throws whatever `equal` throws */
 export function equalBy(
   policy: CustomPolicy,
   a: NonNullable<Value>,

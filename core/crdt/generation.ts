@@ -1,10 +1,10 @@
 /**
- * The names of generations (CR36). A generation lasts from an insert to its delete. It is named by the actor and the version of its
- * insert, as in an observed-remove set (Bieniusa and others, "An optimized conflict-free replicated set", 2012). No name
- * is used twice, so a purge cannot make two generations alike.
+ * The names of generations (CR36). A generation is a row from its insert to its delete. It is named by the actor and the version
+ * of its insert, as in an observed-remove set (Bieniusa and others, "An optimized conflict-free replicated set", 2012). No name is
+ * used twice, so a purge cannot make two generations alike.
  *
- * The version's number is written as a causal length. An actor's later generation of a key thus replaces its earlier one by
- * the rules of `merge.ts`, and a key has at most one slot for each actor.
+ * The version's number is written as a causal length. An actor's later generation of a key thus replaces its earlier one by the
+ * rules of `merge.ts`, and a key has at most one slot (a generation or its tombstone) for each actor.
  */
 import type { Generation, VersionName } from "../wire/changes.ts";
 
@@ -13,7 +13,10 @@ export function generationBornIn({ actor, version }: VersionName): Generation {
   return { inserter: actor, causalLength: 2 * version - 1, isInsert: true };
 }
 
-/** The version that inserted a named generation, or the generation that a tombstone ends. Null for the common slot, whose inserts are not known. */
+/**
+ * The version that inserted a named generation, or the generation that a tombstone ends. Null for the common slot, whose
+ * generations have no name.
+ */
 export function birthOf({ inserter, causalLength }: Generation): VersionName | null {
   return inserter === undefined ? null : { actor: inserter, version: Math.ceil(causalLength / 2) };
 }

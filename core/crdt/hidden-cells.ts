@@ -1,6 +1,7 @@
 /**
- * An update goes to one generation of a row (CR38), so the others keep the values that it has overwritten. A purge replaces
- * these hidden cells with the value that the row shows (CR41).
+ * Finds overwritten values that a row still stores. Concurrent inserts of a key give its row several generations. An update goes
+ * to only one of them (CR38), so the others keep the values that it has overwritten. A purge replaces these hidden cells with the
+ * value that the row shows (CR41).
  */
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import { overwriteCounter } from "./copy-timestamp.ts";
@@ -43,7 +44,8 @@ export function overwritesOf(
       .flatMap(hiddenIn)
       .filter((origin) => compareOrigins(origin, shown) < 0);
     const timestamps = earlier.map(({ hlc }) => hlc);
-    // Where values decide, the new one shows wherever it is applied. So a canary table must hold it back with the shown write.
+    // If the policy compares values, the new value shows wherever it is applied. So a canary table must hold it back with the
+    // shown write.
     if (schema.policy !== "lww" || schema.customPolicy !== undefined)
       timestamps.push({ ms: shown.hlc.ms - 1, counter: 0 });
     const timestamp = timestampBetween(

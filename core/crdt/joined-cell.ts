@@ -1,10 +1,10 @@
 /**
- * A cell with a custom policy (CR31). The join of concurrent writes is a value that no version holds and nobody has
- * signed, so the cell keeps those writes as siblings, and with them their versions. A write is dropped only when one other
+ * Merges writes into a cell with a custom policy (CR31). The join of concurrent writes is a value that no version holds and nobody
+ * has signed, so the cell keeps those writes as siblings, and with them their versions. A write is dropped only when one other
  * write includes it. "The others together include it" would depend on the order of arrival.
  *
- * Siblings keep their actors' bytes and are joined in a fixed order. So all nodes show the same bytes, even under a
- * policy that encodes one state in several ways.
+ * Siblings keep their actors' bytes and are joined in a fixed order. So all nodes show the same bytes, even under a policy that
+ * encodes one state in several ways.
  */
 import { joinValues, PolicyError, sameState } from "./custom-policy.ts";
 import { compareOrigins, type Origin } from "./origin.ts";

@@ -1,6 +1,7 @@
 /**
- * Which of a row's generations takes the updates (CR38). Writes of different actors arrive in any order, so a node may hold a
- * generation whose delete is still on its way, beside the generation that followed it. The youngest generation is the one that lasts.
+ * Chooses which of a row's generations (its inserts that are not deleted yet) takes the updates (CR38). Writes of different actors
+ * arrive in any order, so a node may hold a generation whose delete is still on its way, beside the generation that followed it.
+ * The youngest generation is the one that lasts.
  */
 import { compareOrigins, type Origin } from "./origin.ts";
 import { originsOf, type Row } from "./row.ts";
@@ -18,8 +19,8 @@ export function mainGenerationOf(generations: readonly Row[]): Row | undefined {
 }
 
 /**
- * Stands for the generation's insert, whose timestamp is not stored once all its cells are overwritten. Null for a generation without a
- * name, which is older than any other.
+ * The generation's oldest remaining write. It stands in for the insert, whose timestamp is not stored once all its cells are
+ * overwritten. Null for a generation without a name, which is older than any other.
  */
 export function oldestWriteOf(generation: Row): Origin | null {
   const origins = generation.inserter === undefined ? [] : originsOf(generation);

@@ -1,7 +1,8 @@
 /**
- * Merges one row change into its slot of a row: causal length first (after the causal length sets of Yu and Rostad, PaPoC 2020),
- * then cell by cell within a generation. A generation lasts from an insert to the next delete. The merge is commutative,
- * associative and idempotent in values and in metadata: the state of a row is the join of the changes merged.
+ * Merges one row change into a row's slot (its state for one inserting actor): causal length first (after the causal length sets
+ * of Yu and Rostad, PaPoC 2020), then cell by cell within a generation. A generation lasts from an insert to the next delete. The
+ * merge is commutative, associative and idempotent in values and in metadata: the state of a row is the join of the changes
+ * merged.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { compareOrigins, type Origin } from "./origin.ts";
@@ -117,8 +118,8 @@ export function isWritten({ origins, counters }: Row): boolean {
 }
 
 /**
- * In a table with dropped columns, a live row keeps its sentinel only while none of its cells is written. A node that
- * merged the sentinel's change before the drop has no record of it any more.
+ * In a table with dropped columns, a live row keeps its sentinel (the origin of its latest change without cells) only while none
+ * of its cells is written. A node that merged the sentinel's change before the drop has no record of it any more.
  */
 export function discardSentinel(row: Row): void {
   row.sentinel?.release();

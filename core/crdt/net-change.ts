@@ -1,7 +1,7 @@
 /**
- * The net effect of a local transaction on one row: what goes into its version (CR19). An assignment is a write even
- * if the row has that value, since another node may have written another. Inserting a row and deleting it again has no
- * effect. A delete ends every generation that the row has here, and an update goes to its main generation (CR38).
+ * The net effect of a local transaction on one row: what goes into its version (CR19). An assignment is a write even if the row
+ * has that value, since another node may have written another. Inserting a row and deleting it again has no effect. A delete ends
+ * every generation (undeleted insert) that the row has here, and an update goes to its main generation (CR38).
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -51,7 +51,7 @@ export interface NetChange {
 }
 
 /**
- * @param named the transaction's version, if its inserts begin named generations; null if they use the common slot
+ * @param named the transaction's version, if its inserts begin named generations; null if they use the common (unnamed) slot
  * @returns null when nothing is written.
  * @throws OpError when a counter or a causal length would overflow.
  */
@@ -103,7 +103,7 @@ interface Write {
   readonly cells: Cells;
 }
 
-/** A reset of a counter also cancels the increments in the other generations, each in its own, so that it ends with them. */
+/** A counter's reset also cancels the other generations' increments. Each cancellation goes into that generation and ends with it. */
 function resetsOf(
   rules: TableRules,
   others: readonly Row[],

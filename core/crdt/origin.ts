@@ -1,6 +1,7 @@
 /**
- * The version that wrote a piece of state. All cells that a version wrote share one origin object. That makes equality
- * by reference a fast path, and lets the origin count how many of its pieces are not overwritten yet.
+ * An origin identifies the version that wrote a piece of state, such as a cell or a tombstone. All cells that a version wrote
+ * share one origin object. That makes equality by reference a fast path, and lets the origin count how many of its pieces are not
+ * overwritten yet.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";

@@ -52,7 +52,7 @@ export interface Counter {
   base: Value;
   /** What each actor has added, sorted by actor. */
   readonly tallies: Tally[];
-  /** The cell has a custom policy instead: `tallies` are its siblings, oldest first, and `base` is their join. */
+  /** The cell has a custom policy instead: `tallies` are its concurrent writes, oldest first, and `base` is their join. */
   readonly isJoined?: true;
 }
 
@@ -64,7 +64,7 @@ export function isCount(value: Value): value is number | bigint {
   return typeof value === "bigint" || (typeof value === "number" && Number.isInteger(value));
 }
 
-/** Whether an operation (`Op`) that gives a counter this value resets it. Unlike SQL, it has no way to say so (CR30). */
+/** Whether an operation (`Op`) that gives a counter this value resets it. Unlike SQL, an `Op` has no explicit reset (CR30). */
 export function isStartValue(old: Value, value: Value, byDefault: Value): boolean {
   return value === 0 || value === byDefault || (value === 1 && isCount(old) && old > 1);
 }

@@ -1,6 +1,7 @@
 /**
- * What a store knows about generations that have left no tombstone. Every member has applied the *stable* versions. So if a
- * stable version inserted a generation that the store lacks, that generation was deleted and purged (CT23).
+ * What a store knows about deleted generations (rows, from insert to delete) whose tombstones are gone. Every member has applied
+ * the *stable* versions. So if a stable version inserted a generation that the store lacks, that generation was deleted and purged
+ * (CT23).
  */
 import { VersionSet } from "../sync/version-set.ts";
 import type { Generation } from "../wire/changes.ts";
@@ -14,10 +15,10 @@ import type { TableRules } from "./table-rules.ts";
 
 export class Purged {
   stable = new VersionSet();
-  /** The censuses that the store has applied, and not purged yet. */
+  /** The censuses (lists of surviving generations, see `census.ts`) that the store has applied, and not purged yet. */
   censuses: readonly Census[] = [];
 
-  /** Whether the slot is a tombstone that every member has. */
+  /** Whether the slot (a row's state for one inserting actor) is a tombstone that every member has. */
   isPurgeable({ alive, sentinel }: Row): boolean {
     return !alive && sentinel !== null && this.stable.has(sentinel.actor, sentinel.version);
   }
@@ -54,7 +55,7 @@ export class Purged {
 
   /**
    * Whether a slot that came by repair is merged. It may restore a generation that the store has lost, but not a tombstone.
-   * @param hasPurged whether a round has covered the table
+   * @param hasPurged whether a purge has covered the table
    */
   repairs({ id }: TableRules, row: Row, slot: Generation, hasPurged: boolean): boolean {
     if (slot.causalLength % 2 === 1) return !this.isEnded(id, row.keyText, slot);
@@ -62,8 +63,8 @@ export class Purged {
   }
 
   /**
-   * In the common slot, causal lengths start again after a purge. So a tombstone that other members may have dropped
-   * gives way to a change that it would discard (CT02).
+   * In the common slot (for inserts that name no actor), causal lengths start again after a purge. So a tombstone that other
+   * members may have dropped gives way to a change that it would discard (CT02).
    * @returns the causal length of the tombstone that was dropped; 0 if none was
    */
   makeWay(rules: TableRules, row: Row, change: Generation, sum: StateSum): number {

@@ -47,7 +47,7 @@ import { PolicyError, joinValues } from "./custom-policy.ts";
 /** Returns this store's origin for a timestamp. */
 export type OriginOf = (timestamp: Timestamp) => Origin;
 
-/** @param slots the slots to export, at least one */
+/** @param slots the slots (the row's states, one for each inserting actor) to export, at least one */
 export function exportRow(rules: TableRules, row: Row, slots = slotsOf(row)): RowState {
   const main = slots.findLast((slot) => slot.alive) ?? slots.at(-1) ?? row;
   return {
@@ -59,8 +59,8 @@ export function exportRow(rules: TableRules, row: Row, slots = slotsOf(row)): Ro
 }
 
 /**
- * The row's slots with only the pieces of some versions, and without the tombstones that no longer count. Each timestamp is the
- * piece's origin.
+ * The row's slots, reduced to what the versions that pass `isTaken` wrote, and without tombstones that may be purged. Each
+ * timestamp in the result is the `Origin` of its write.
  */
 export function slotsWrittenBy(
   rules: TableRules,
@@ -83,7 +83,7 @@ function exportSlot(
   const cells: CellState[] = [];
   for (let i = 0; i < row.origins.length; i++) {
     const origin = taken(row.origins[i] ?? null);
-    // Even a single sibling is listed, so that a node whose column has another policy skips the row.
+    // Even a single sibling (concurrent write) is listed, so that a node whose column has another policy skips the row.
     const all = rules.joined.includes(i)
       ? siblingsOf(row, i).toSorted((a, b) => compareIds(a.origin.actor, b.origin.actor))
       : (row.counters?.[i]?.tallies ?? []);

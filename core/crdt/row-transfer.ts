@@ -96,7 +96,6 @@ function mayDiffer(held: Value, from: Affinity, to: Affinity): boolean {
   return !(held instanceof Uint8Array);
 }
 
-/** Releases all of the row's references to origins. */
 export function releaseRow(row: Row): void {
   for (const origin of slotsOf(row).flatMap(originsOf)) origin.release();
 }

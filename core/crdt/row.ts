@@ -28,7 +28,7 @@ export class Row {
   /** The hash of table and key, for the state hash. */
   readonly seedA: number;
   readonly seedB: number;
-  /** The actor of the generation's insert; undefined for the common slot. */
+  /** The actor of the generation's insert; undefined for the common slot, which takes the inserts that name no actor. */
   inserter: ActorId | undefined = undefined;
   /**
    * The slots, sorted by inserter, if there are several. The other fields are then for reading only: they show what the
@@ -44,7 +44,7 @@ export class Row {
   values: Value[] = noValues;
   /** The origin of each data column's value; null for a column that was never written and has its default. */
   origins: (Origin | null)[] = noOrigins;
-  /** The counter state, by data column; null unless the table has counter columns or a cell has siblings. */
+  /** The counter state, by data column; null unless the table has counter columns or a cell has siblings (see `siblingsOf`). */
   counters: (Counter | null)[] | null = null;
 
   constructor(rules: TableRules, keyText: string, key: readonly Value[]) {

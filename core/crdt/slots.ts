@@ -1,4 +1,7 @@
-/** Finds, changes and removes the slots of a row, and keeps what the row shows up to date (CR36). */
+/**
+ * Finds, changes and removes the slots of a row, and keeps the row's visible values up to date (CR36). A row has a slot for each
+ * actor that has inserted its key. The *common slot* takes the inserts that name no actor.
+ */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
 import { beginGeneration, Row } from "./row.ts";

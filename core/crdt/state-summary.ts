@@ -1,6 +1,6 @@
 /**
- * A store's summary, kept as numbers and formatted as hex only on demand: a simulated node changes its state with every
- * second message, and most of these hashes are never read.
+ * A store's state hash and row count, kept as numbers and formatted as hex only on demand: a simulated node changes its state with
+ * every second message, and most of these hashes are never read.
  */
 import type { StoreSummary } from "../node/store.ts";
 import { hashOfHex, type WireHash } from "../wire/wire-hash.ts";
@@ -38,5 +38,4 @@ export function hashOfSummary(summary: StoreSummary): WireHash {
   return summary instanceof StateSummary ? summary : hashOfHex(summary.hash);
 }
 
-/** The summary of a store without rows. */
 export const emptySummary = new StateSummary(0, 0, 0);

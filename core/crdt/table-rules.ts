@@ -36,15 +36,15 @@ export class TableRules {
   /** The ids of dropped columns. Writes to them are ignored. */
   gone: ReadonlySet<string> = none;
   /**
-   * Whether the cluster's schema defines this table. If so, a value that does not fit its column is not quarantined:
-   * its row stands aside instead.
+   * Whether the cluster's schema defines this table. If so, a value that does not fit its column is not quarantined: its row is
+   * kept outside the table instead.
    */
   isCommon = false;
   readonly #positions = new Map<string, number>();
 
   /**
-   * Whether the state hash covers the sentinels of live rows. Not once a column was dropped: a row's sentinel then
-   * depends on the order in which the drops arrived, and does not affect anything that clients read.
+   * Whether the state hash covers the sentinels (`Row.sentinel`) of live rows. Not once a column was dropped: a row's sentinel
+   * then depends on the order in which the drops arrived, and does not affect anything that clients read.
    */
   get hashesSentinels(): boolean {
     return this.gone.size === 0;

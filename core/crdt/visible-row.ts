@@ -1,6 +1,6 @@
 /**
- * What a key with several generations shows (CR37): their cells merged column by column, each by its policy. The generations keep
- * their own cells, since a delete may end some of them and not the others.
+ * Computes the visible row of a key with several generations, as after concurrent inserts (CR37): their cells are merged column by
+ * column, each by its policy. The generations keep their own cells, since a delete may end some of them and not the others.
  */
 import { joinValues } from "./custom-policy.ts";
 import { compareSiblings } from "./joined-cell.ts";

@@ -1,7 +1,7 @@
 /**
- * Fast paths of the merge for the most common rows: with one slot, every column written by one version, and merged by
- * last-writer-wins. They update digests and the origins' reference counts exactly as `mergeChange` would, without
- * building a `Row`.
+ * Fast paths of the merge for the most common rows: inserted by one actor, with every column written by one version, and merged by
+ * last-writer-wins. They update digests and the origins' reference counts exactly as `mergeChange` would, without building a
+ * `Row`.
  */
 import type { Generation } from "../wire/changes.ts";
 import type { Origin } from "./origin.ts";

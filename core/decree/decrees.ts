@@ -1,6 +1,7 @@
 /**
- * A node's list of decrees: what the cluster's authority has signed for all members, such as an API token or the key of a
- * name. Each node offers its list to every member until that has the same. See `DESIGN.md`, and rules DE01 to DE06.
+ * A node's list of decrees: the records that the certificate authority has signed for all members, such as an API token or the key
+ * of a node's name. Each node offers its list to every member until that member has the same list. See `DESIGN.md`, and rules DE01
+ * to DE06.
  */
 import { assert } from "../base/assert.ts";
 import { hashText } from "../base/hash.ts";
@@ -40,7 +41,7 @@ export class Decrees {
   #buckets: { readonly decrees: readonly Decree[]; readonly digest: string }[] = [];
   #hasDropped = false;
 
-  /** @param stored were proven when they were learnt */
+  /** @param stored the saved decrees, whose signatures were checked when they were learnt */
   constructor(host: DecreeHost, stored: readonly Decree[]) {
     this.#host = host;
     this.#list = new Reconciler(
@@ -65,7 +66,7 @@ export class Decrees {
     return [...this.#list.entries.values()];
   }
 
-  /** Those that no peer would accept until they are signed again. */
+  /** The decrees that no peer would accept until they are signed again. */
   unproven(): Decree[] {
     return this.list().filter(({ subject }) => this.#unproven.has(subject));
   }
@@ -128,7 +129,7 @@ export class Decrees {
     return this.#list.entries.size === 0 && !this.#hasDropped;
   }
 
-  /** A node whose clock was ahead learns them again from its peers. */
+  /** A node that drops decrees too early, because its clock was ahead, learns them again from its peers. */
   #dropExpired(): void {
     const expired = this.list().filter((decree) => this.#host.hasExpired?.(decree) === true);
     if (expired.length === 0) return;

@@ -1,8 +1,7 @@
 /**
- * Messages in arrival order, also indexed by the chunk they carry. Every push and announcement does a lookup, usually
- * in memory that has left the CPU cache, so a miss reads only one number. Dropping the oldest message does not touch
- * the hash table: stale slots stay until the table is full and is rebuilt. Versions from 2^33 on are not kept; no
- * actor has that many.
+ * Stores recent broadcast messages in arrival order, indexed by their chunks. Every push and announcement does a lookup, usually
+ * in memory that has left the CPU cache, so a miss reads only one number. Dropping the oldest message does not touch the hash
+ * table: stale slots stay until the table is full and is rebuilt. Versions from 2^33 on are not kept; no actor has that many.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";

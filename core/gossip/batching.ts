@@ -129,12 +129,15 @@ export class Batching {
     return 1.5 * intervalMs * (32 - Math.clz32(this.#peers.aliveAddresses().length + 1));
   }
 
-  /** Whether other nodes should batch this node's versions. If it writes most of them, its own batches are enough. */
+  /**
+   * Whether other nodes should batch this node's versions. If it writes most of the cluster's versions, its own batches are
+   * enough.
+   */
   isShared({ monoMs }: Now): boolean {
     return this.#ownShare < 3 / 4 && this.#intervalMs(monoMs) > 0;
   }
 
-  /** About how many versions are on their way in that time. */
+  /** About how many versions are on their way during `delayMs`. */
   delayedVersions(now: Now): number {
     return (this.#rate(now.monoMs) * this.delayMs(now)) / 1000;
   }

@@ -37,7 +37,7 @@ import { Tree } from "./tree.ts";
 /** Takes received chunks, and knows which ones this node already has. */
 export interface Intake {
   verdict(actor: ActorId, version: number, index: number, count: number): Verdict;
-  /** Accepts a chunk that this node does not have yet (verdict `new`). */
+  /** Accepts a chunk that this node does not have yet, for which `verdict` has returned `new`. */
   take(now: Now, chunk: Chunk, from: Address, out: Effect[]): void;
   /** Called when broadcast has given up waiting for a message that `peer` announced. */
   missed(now: Now, peer: Address, out: Effect[]): void;

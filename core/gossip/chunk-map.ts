@@ -6,7 +6,6 @@ import type { ActorId } from "../base/ids.ts";
 
 export const versionBound = 2 ** 33;
 
-/** Identifies a chunk. */
 export interface ChunkKey {
   readonly actor: ActorId;
   readonly version: number;

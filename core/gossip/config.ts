@@ -18,21 +18,17 @@ export interface GossipConfig {
   readonly rings: number;
   /** Tree: rings over the members of one's own region, when there are several regions. */
   readonly regionRings: number;
-  /**
-   * Tree: announcements to neighbours are batched for this long, ±50 %, so that only one end of a link announces.
-   */
+  /** Tree: announcements to neighbours are batched for this long (±50 %), so that only one end of a link announces. */
   readonly ihaveDelayMs: number;
   /** Tree: minimum wait for an announced message before asking for it; longer if messages usually take longer. */
   readonly graftDelayMs: number;
   /** Tree: the wait before asking the next node that announced it. */
   readonly graftRetryMs: number;
-  /** Tree: 0 turns off the spare copy that each other region gets. */
+  /** Tree: 0 turns off the spare copy of each push that every other region gets (`spare-copies.ts`). */
   readonly expressPerRegion: number;
-  /**
-   * Tree: spare copies are sent if the measured round trip to some region is at least this long; 0: always.
-   */
+  /** Tree: spare copies are sent if the measured round trip to some region is at least this long. With 0, they always are. */
   readonly expressRttMs: number;
-  /** Limits on the messages kept to answer grafts: count, bytes and age. */
+  /** Limits on the messages kept to answer grafts (requests for a missed message): count, bytes and age. */
   readonly recentMessages: number;
   readonly recentBytes: number;
   readonly recentMs: number;

@@ -90,7 +90,7 @@ export class Flood implements Spreading {
     if (next !== undefined) this.#timer.arm(now.monoMs, next.dueMs - now.monoMs, out);
   }
 
-  /** A neighbour in tree mode announces instead of pushing. Flooding has no grafts, so sync fetches what is unknown. */
+  /** A neighbour in tree mode announces instead of pushing. Flooding never requests a message, so sync fetches what is unknown. */
   ihave(now: Now, from: Address, have: readonly Announcement[], out: Effect[]): void {
     const { intake, recent } = this.#parts;
     const unknown = have.some(

@@ -1,7 +1,7 @@
 /**
- * How long to wait for an announced message before asking for it: 1.5 times the longest recent delay of a message that
- * arrived unasked. A mean, as in a retransmission timeout (RFC 6298), does not work. The delay depends on where the
- * source is in the tree, so most messages are never late and a few always are.
+ * How long broadcast waits for an announced message before asking for it (a *graft* in Plumtree): 1.5 times the longest recent
+ * delay of a message that arrived unasked. A mean, as in a retransmission timeout (RFC 6298), does not work. The delay depends on
+ * where the source is in the tree, so most messages are never late and a few always are.
  */
 import { assert } from "../base/assert.ts";
 

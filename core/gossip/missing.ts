@@ -1,16 +1,13 @@
 /**
- * Messages that were announced but have not arrived. A late message is requested (Graft) from each announcer in turn,
- * and left to sync if none delivers it.
+ * Tracks broadcast messages that a neighbour has announced but that have not arrived. A late message is requested (Graft) from
+ * each announcer in turn, and left to sync if none delivers it.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import { ChunkMap } from "./chunk-map.ts";
 import type { ChunkRef } from "../wire/gossip-messages.ts";
 
-/**
- * The most missing messages tracked. Overflow policy: further announcements are ignored, and sync fetches their
- * messages.
- */
+/** The most missing messages tracked. Overflow policy: further announcements are ignored, and sync fetches the messages. */
 export const maxMissing = 4096;
 /** Maximum announcers remembered per message. */
 const maxSources = 4;
@@ -65,7 +62,6 @@ export class MissingMessages {
     assert(had, "a dropped message is listed as missing");
   }
 
-  /** The entries that are due. */
   due(monoMs: number): Missing[] {
     const due: Missing[] = [];
     this.#byChunk.forEach((missing) => {

@@ -1,7 +1,6 @@
 /**
- * The rate-limited send queue of the broadcast plane. Below the rate messages are sent at once; above it they wait in
- * order, bulk last. Overflow policy: drop the oldest waiting push that is not this node's own, then the oldest of all. Sync
- * repairs the loss.
+ * The rate-limited send queue for broadcast messages. Below the rate messages are sent at once; above it they wait in order, bulk
+ * last. Overflow policy: drop the oldest waiting push that is not this node's own, then the oldest of all. Sync repairs the loss.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";

@@ -1,9 +1,9 @@
 /**
- * Chooses the neighbours with which a node exchanges announcements. Every node computes the same rings over the members
- * (each ordered by a hash of the address) and takes its two neighbours in each. The union of a few random rings is an
- * expander (Law and Siu, INFOCOM 2003) and is connected as long as one ring is. Both ends agree on a link without
- * messages, and a membership change affects only the adjacent nodes. With several regions, some rings cover only the
- * node's own region, so most links are short and a few are long.
+ * The overlay network: the neighbours to which a node announces its broadcasts. Every node computes the same rings over the
+ * members (each ordered by a hash of the address) and takes its two neighbours in each. The union of a few random rings is an
+ * expander (Law and Siu, INFOCOM 2003) and is connected as long as one ring is. Both ends agree on a link without messages, and a
+ * membership change affects only the adjacent nodes. With several regions, some rings cover only the node's own region, so most
+ * links are short and a few are long.
  */
 import { assert } from "../base/assert.ts";
 import { mix32 } from "../base/hash.ts";
@@ -151,7 +151,6 @@ export class Overlay {
     return this.#silent.has(member);
   }
 
-  /** Ends the suspension of `peer`. */
   resume(peer: Address): void {
     if (this.#suspended.size > 0 && this.#suspended.delete(peer)) this.#dirty = true;
   }

@@ -1,8 +1,8 @@
 /**
- * A process-wide cache of decoded pushes. Only the hop count of a push changes as it is forwarded. So many replicas in
- * one process, as in a simulation, would decode the same bytes and make the same copies over and over. The cache
- * changes no result: bytes that differ anywhere else are decoded again. Like the codec, it relies on nobody modifying
- * bytes that were sent or received.
+ * A process-wide cache of decoded pushes (broadcast messages that carry a chunk). Only the hop count of a push changes as it is
+ * forwarded. So many replicas in one process, as in a simulation, would decode the same bytes and make the same copies over and
+ * over. The cache changes no result: bytes that differ anywhere else are decoded again. Like the codec, it relies on nobody
+ * modifying bytes that were sent or received.
  */
 import type { Chunk } from "../node/store.ts";
 import { copyPush, hopsAt } from "../wire/gossip-messages.ts";

@@ -1,6 +1,6 @@
 /**
- * Recently seen messages: their bytes, to answer grafts, and which neighbours have them. Bounded by count, bytes and
- * age. The oldest is evicted first; after that a peer gets it through sync.
+ * Recent broadcast messages: their bytes, to answer grafts (requests for a missed message), and which neighbours have them.
+ * Bounded by count, bytes and age. The oldest is evicted first; after that a peer gets it through sync.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import { Arrivals } from "./arrivals.ts";
@@ -23,10 +23,7 @@ export interface Recent {
   /** A bit mask of the neighbours that have the message or were sent an announcement. */
   told: number;
   readonly atMs: number;
-  /**
-   * The monotonic time of the announcement, if one came before the message. `grafted` is the peer that was asked for
-   * it.
-   */
+  /** The monotonic time of the announcement, if one came before the message. `grafted` is the peer that was then asked. */
   announcedMs: number;
   grafted: Address | null;
 }

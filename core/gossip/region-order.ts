@@ -1,6 +1,6 @@
 /**
- * The places of a region's members in its tree: first those that answer, then the silent ones, each in order of address.
- * The list of members is shared among simulated nodes, so it is not copied to move the silent ones.
+ * Orders a region's members for its broadcast tree: first those that answer, then the silent ones, each in order of address. The
+ * list of members is shared among simulated nodes, so it is not copied to move the silent ones.
  */
 import type { Address } from "../base/ids.ts";
 import { placeAmong } from "../swim/alive-views.ts";

@@ -1,9 +1,9 @@
 /**
- * Decides whom a push goes to. The regions, in order of name, form a complete tree, and so do the members of each
- * region, in order of address. All nodes that know the same members compute the same trees, so there is nothing to learn
- * and nothing to repair. The trees of small messages are so wide that in most clusters they have one level: an actor
- * sends to one member of each other region, and that one sends to the rest of its region. Silent members come last in
- * every tree: they still get each write, but nobody depends on them.
+ * Decides to whom a node pushes a new version. The regions, in order of name, form a complete tree, and so do the members of each
+ * region, in order of address. All nodes that know the same members compute the same trees, so there is nothing to learn and
+ * nothing to repair. The trees of small messages are so wide that in most clusters they have one level: an actor sends to one
+ * member of each other region, and that one sends to the rest of its region. Silent members come last in every tree: they still
+ * get each write, but nobody depends on them.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -53,8 +53,8 @@ export class Routes {
   }
 
   /**
-   * The members of this region that get a message from this node. Bulk takes the members in reverse order, so that it
-   * loads other nodes and links than small messages do.
+   * The members of this region that get a message from this node. Bulk data takes the members in reverse order, so that it loads
+   * other nodes and links than small messages do.
    * @param from the member that sent it; null if the message enters the region here
    */
   members(from: Address | null, kind: "small" | "batched" | "bulk"): Address[] {

@@ -1,7 +1,8 @@
 /**
- * A retransmission across an ocean triples a message's time, and a dead gateway costs more still. So shortly after a
- * push has left for another region, a second copy goes to that region's deputy. Usually the deputy has the message by
- * then, and drops the copy. Otherwise the message enters the region there.
+ * Sends redundant copies of broadcasts between regions. A retransmission across an ocean triples a message's time, and a dead
+ * gateway (the member at which messages enter a region) costs more still. So shortly after a push has left for another region, a
+ * second copy goes to another member there, the deputy. Usually the deputy has the message by then, and drops the copy. Otherwise
+ * the message enters the region there.
  */
 import type { Effect, Now } from "../node/event.ts";
 import { TimerSlot } from "../node/timer-slot.ts";

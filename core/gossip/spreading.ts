@@ -1,4 +1,4 @@
-/** The interface shared by flood and tree. The configuration chooses between them. */
+/** The interface of a broadcast strategy, which `flood.ts` and `tree.ts` implement. The configuration chooses between them. */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Effect, Now } from "../node/event.ts";
@@ -18,7 +18,7 @@ export interface Spreading {
   unknown?(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): boolean;
   /** Forwards a message that is new to this node. */
   spread(now: Now, message: Recent, out: Effect[]): void;
-  /** Whether to flag this node's own push of size `bytes` as `untimed` at any rate. Called once, before `spread`. */
+  /** Whether to flag this node's own push of size `bytes` as `untimed` whatever the load. Called once, before `spread`. */
   goesAhead(now: Now, actor: ActorId, bytes: number): boolean;
   /** Whether this node's own push must travel without waiting in batches. Default: never. */
   shapes?(now: Now, actor: ActorId): boolean;
@@ -32,7 +32,7 @@ export interface Spreading {
   gone(now: Now, peer: Address, out: Effect[]): void;
   /** Called when a message to `peer` was lost in transit. */
   unreachable(now: Now, peer: Address, out: Effect[]): void;
-  /** The members that get this node's own versions from itself. */
+  /** The members to which this node pushes its own versions directly. */
   pushesTo?(): readonly Address[];
   /** The neighbour towards the root of the tree, if there is one. */
   readonly parent?: Address | null;

@@ -1,7 +1,7 @@
 /**
- * Pushes messages along computed trees (`routes.ts`). What those miss, because a node has died or two nodes know
- * different members, is repaired as in Plumtree (Leitão, Pereira, Rodrigues, SRDS 2007): messages are announced to the
- * neighbours in the overlay, and one that was announced but does not arrive is requested.
+ * Broadcasts versions along computed trees (`routes.ts`). What those miss, because a node has died or two nodes know different
+ * members, is repaired as in Plumtree (Leitão, Pereira, Rodrigues, SRDS 2007): messages are announced to the neighbours in the
+ * overlay, and one that was announced but does not arrive is requested.
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -30,8 +30,8 @@ import { SpareCopies } from "./spare-copies.ts";
 const maxAnnounced = maxRefs;
 
 /**
- * While nothing is missed, announcements to all neighbours would cost nearly as many packets as the pushes. So only the
- * backbone gets them, except for this long after a sign of trouble.
+ * While nothing is missed, announcements to all neighbours would cost nearly as many packets as the pushes. So only the backbone
+ * (a few neighbours that suffice to reach every member) gets them, except for this long after a sign of trouble.
  */
 const alertMs = 5000;
 
@@ -138,7 +138,7 @@ export class Tree implements Spreading {
     if (known === undefined) return;
     known.told |= this.#parts.overlay.find(from)?.bit ?? 0;
     if (known.grafted === null || from === known.parent) return;
-    // The graft was premature, and the message came both ways.
+    // The graft (the request for the message) was premature, and the message came both ways.
     known.grafted = null;
     this.#graftDelay.observe(now.monoMs - known.announcedMs);
   }

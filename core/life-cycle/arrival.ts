@@ -44,7 +44,7 @@ const reportsToFound = 8;
 const negligibleShare = 0.01;
 /** A node that waits for its first copy knows its peers only by address. */
 const remedy = "start them, or if they are lost, run patina members forget ADDRESS";
-/** Whoever is left has no data, and is rarely a majority (MR07). */
+/** The remaining nodes have no data and are rarely a majority, so the command needs `--force` (MR07). */
 const forcedRemedy = `${remedy} --force on this node for each`;
 
 export class Arrival {
@@ -158,7 +158,7 @@ export class Arrival {
     const isAllEmpty =
       unheard.length === 0 && (isNewCluster || !empty.some(({ awaits }) => awaits));
     if (isAllEmpty) return isBootstrapNode && waitedMs >= firstAfterMs;
-    // Silence says nothing about a node's disk, however long it lasts.
+    // A node that does not answer may still have the data, however long it stays silent.
     if (!isNewCluster) return false;
     const present = bootstrapNodes.others.filter(
       (bootstrapNode) => !unheard.includes(bootstrapNode),

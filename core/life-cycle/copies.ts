@@ -45,8 +45,8 @@ export function stayingIn({ members, holdings }: Group): Member[] {
 }
 
 /**
- * Those of the versions that no other member has confirmed, or written itself. A member that has stopped may have
- * relied on this node, so its copy counts only when the whole cluster stops.
+ * The subset of `versions` that no other member has confirmed, or written itself. A member that has stopped may have relied on
+ * this node, so its copy counts only when the whole cluster stops.
  */
 export function unsharedIn(group: Group, versions: VersionSet): VersionSet {
   const actors = new Set(keepersIn(group).map(({ actor }) => actor));

@@ -1,6 +1,6 @@
 /**
- * Hands a stopping node's versions over (RD10). A peer's report counts only if the peer had not begun to stop, so
- * whatever it confirms, it will hand over in its turn.
+ * Hands a stopping node's versions over to its peers (RD10). A peer's report of the versions it holds counts only if the peer had
+ * not begun to stop, so that it will itself hand over whatever it confirms.
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";

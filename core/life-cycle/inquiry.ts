@@ -1,4 +1,4 @@
-/** Chooses the peers whose reports a node asks for, and when. */
+/** Chooses which peers a node asks for a report of the versions they hold, and when: as it joins, after writes, and as it stops. */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Replica } from "../node/replica.ts";

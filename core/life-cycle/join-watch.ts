@@ -21,7 +21,7 @@ export class JoinWatch {
   bootstrapNodes: readonly Address[] = [];
   readonly #options: JoinWatchOptions;
   readonly #beganMs: number;
-  /** If the node was ready while former members were unmet: how many peers had reported their holdings. */
+  /** If the node was ready while former members were unmet: how many peers had reported their versions. */
   #toldApart: number | null = null;
   #metAllMs: number | null = null;
   #isCurrent = false;

@@ -1,6 +1,6 @@
 /**
- * The members that a node names in its report to a new one (RD13). The member list would not do: it may arrive later than
- * the data, and lacks those that were away when its sender started.
+ * Chooses the members that a node names when it reports its versions to a new node (RD13). The member list would not do: it may
+ * arrive later than the data, and lacks those that were away when its sender started.
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";

@@ -44,7 +44,7 @@ export interface LifeCycleOptions extends JoinWatchOptions {
   readonly isRestored?: boolean;
   /** `sharedVersions` at the end of the node's last run. */
   readonly sharedVersions: number;
-  /** The host tells it of handshakes. Default: one that is told of none. */
+  /** Detects a missed reseed from the handshakes that the host reports to it. The default never detects one. */
   readonly missedReseed?: MissedReseed;
   readonly rng: Rng;
 }
@@ -76,7 +76,7 @@ export class LifeCycle {
   bootstrapNodes: BootstrapNodes = { others: [], place: "first" };
   /** If the node has found no peer with the data in this run, and gone on: the bootstrap nodes and members that were silent. */
   foundedWithout: readonly Address[] | null = null;
-  /** The same, if the node went on from a backup. They may have joined the cluster since it was made (SQ12). */
+  /** The nodes that were silent, if the node went on from a backup. They may have joined the cluster since the backup (SQ12). */
   restoredWithout: readonly Address[] = [];
   /** See `Lineage.isBound`. */
   isBound = false;
@@ -101,7 +101,7 @@ export class LifeCycle {
   readonly #sharedBefore: VersionSet;
   #arrival: Arrival | null;
   #departure: Departure | null = null;
-  /** The peer to whose cluster the node has yielded, until it is listed. */
+  /** The peer for whose cluster the node has given up its own (LN07), until the member list has that peer. */
   #yieldedTo: Address[] = [];
   #yieldedMs = -Infinity;
   #steppedMs: number;
@@ -168,7 +168,7 @@ export class LifeCycle {
     return this.#holdings().reduce((sum, { tracker }) => sum + tracker.heldVersions, 0);
   }
 
-  /** RD05. */
+  /** Whether the node has its data, and knows what was decided while it was down (RD05). */
   isCurrent(nowMs: number): boolean {
     return this.state.hasData && this.join.isCurrent(nowMs);
   }
@@ -179,7 +179,7 @@ export class LifeCycle {
     this.hasLostDatabase = hasOnlyContacts && !isInCluster;
   }
 
-  /** Call when the node has yielded to the peer's cluster (LN07). What it took for all the data was not. */
+  /** Call when the node has yielded to the peer's cluster (LN07). Its database then no longer counts as complete. */
   joinAgain(nowMs: number, peer: Address): void {
     this.#arrival = new Arrival(nowMs, this.#replica);
     this.#yieldedTo = [peer];
@@ -318,8 +318,9 @@ export class LifeCycle {
   }
 
   /**
-   * The backlog of a stalled node is of its own making, and a newcomer only shows it. The stall may be noticed after
-   * the backlog, so a node that is behind already serves again, unless it is the backlog that occupies its store.
+   * Whether a stalled node keeps serving despite a backlog. The stall has caused that backlog, and a new peer only reveals it. The
+   * stall may be noticed after the backlog, so a node that is behind already serves again, unless it is the backlog that occupies
+   * its store.
    */
   get #servesOn(): boolean {
     const stall = this.#replica.stallOf(this.#replica.membership.identity.address);
@@ -327,7 +328,7 @@ export class LifeCycle {
     return this.state.hasData || (stall.cause !== "merging" && stall.cause !== "migrating");
   }
 
-  /** RD09. Unlike a partition this does not end by itself, so no write would ever spread. */
+  /** Why peers refuse this node, if they do (RD09). Unlike a partition this does not end by itself, so no write would ever spread. */
   #whyShutOut(): string | null {
     const { membership, members } = this.#replica;
     const { readiness } = this.join;
@@ -358,7 +359,7 @@ export class LifeCycle {
       ...members.unmet(nowMs),
       ...addressesOf(members.others()),
     ];
-    // A forgotten member that has just greeted this node is back, though membership has yet to say so.
+    // A forgotten member that has just connected to this node is back, though membership has yet to say so.
     const back = nowMs - this.#yieldedMs < listedWithinMs ? this.#yieldedTo : [];
     const isForgotten = (one: Address): boolean => members.hasEnded(one) && !back.includes(one);
     return [...new Set(all)].filter((one) => !alive.has(one) && !isForgotten(one));

@@ -1,6 +1,6 @@
 /**
- * Decides whether the cluster has been reseeded without this node (RD16). One peer's word is enough: the node's data has
- * then been discarded, and no write that it took would ever spread.
+ * Decides whether the cluster has been reseeded (reset to a backup) without this node (RD16). One peer's word is enough: the
+ * node's data has then been discarded, and no write that it took would ever spread.
  */
 import type { Address } from "../base/ids.ts";
 import { isLaterReseed } from "./reseed-ids.ts";

@@ -70,7 +70,6 @@ export class Readiness {
     return this.#settled;
   }
 
-  /** Records why a bootstrap node could not be reached. */
   unreached(bootstrapNode: Address, why: Unreached): void {
     this.#unreached.set(bootstrapNode, why);
   }

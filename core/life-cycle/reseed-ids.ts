@@ -1,6 +1,7 @@
 /**
- * The ids of reseeds. They lie above the cluster ids that people choose, and those of one cluster follow each other
- * closely, so that two nodes can tell which of them has missed a reseed. They wrap around, as in RFC 1982.
+ * The cluster ids that reseeds (resets of a cluster to a backup) assign. They lie above the cluster ids that people choose, and
+ * those of one cluster follow each other closely, so that two nodes can tell which of them has missed a reseed. They wrap around,
+ * as in RFC 1982.
  */
 export const minReseedId = 2 ** 31;
 export const maxReseedId = 2 ** 32 - 1;

@@ -1,4 +1,4 @@
-/** What a node does when it meets a peer, and both are in a cluster already (LN01 to LN05, LN07, LN08). */
+/** Decides whether a node admits a peer in the handshake, if both are in a cluster (a *side*) already (LN01 to LN05, LN07, LN08). */
 import { claimsConflict } from "../sequence/claims.ts";
 import { compareSides, type Greeting, haveOneOrigin, mayJoin } from "./greeting.ts";
 
@@ -6,12 +6,12 @@ import { compareSides, type Greeting, haveOneOrigin, mayJoin } from "./greeting.
 export type Decision = "refuse" | "prevail" | "unite" | "yield";
 
 /**
- * Sides with a common past are `related`, or `forked` if they have since claimed the same numbers. Sides without one
- * are `invited` if either has a reason to join the other, and otherwise `foreign`.
+ * Sides with a common past are `related`, or `forked` if they have since claimed the same sequence numbers. Sides without one are
+ * `invited` if either has a reason to join the other, and otherwise `foreign`.
  */
 type Relation = "related" | "forked" | "invited" | "foreign";
 
-/** How this side compares with the peer's. `pinned`: level, but it may have given keys, and so cannot yield. */
+/** How this side compares with the peer's. `pinned`: level, but it may have issued keys from a sequence, and so cannot yield. */
 type Standing = "ahead" | "level" | "pinned" | "behind";
 
 const decisions: Readonly<Record<Relation, Readonly<Record<Standing, Decision>>>> = {
@@ -39,7 +39,7 @@ function standingOf(own: Greeting, peer: Greeting): Standing {
   return own.history === "exclusive" ? "pinned" : "level";
 }
 
-/** LN08. */
+/** Whether both sides have claimed the same sequence numbers, and no operator has ordered a merge (LN08). */
 function haveForked(own: Greeting, peer: Greeting): boolean {
   const isMerge = own.expects === "merge" || peer.expects === "merge";
   return !isMerge && claimsConflict(own.claims, peer.claims);

@@ -1,15 +1,17 @@
-/** What a node says of its past when it connects, and when two nodes without a common past may join (`DESIGN.md`). */
+/**
+ * The *greeting*, in which a connecting node describes its cluster's past, and the rule for joining unrelated nodes (`DESIGN.md`).
+ */
 import type { Ranges } from "../sequence/ranges.ts";
 import type { Reader } from "../wire/reader.ts";
 import type { Writer } from "../wire/writer.ts";
 import type { Claim } from "../sequence/claims.ts";
 import { WireError } from "../wire/wire-error.ts";
 
-/** `exclusive`: also keys from sequences or a group of voters, which a second cluster would have assigned again. */
+/** What a cluster has stored. `exclusive`: also keys from sequences or voters, which a second cluster would have assigned again. */
 export type History = (typeof histories)[number];
 const histories = ["none", "rows", "exclusive"] as const;
 
-/** An unused reserve of numbers is no history. But once numbers are claimed, any row may hold one. */
+/** Reserved but unused sequence numbers are no history. But once numbers are claimed, any row may hold one. */
 export function historyWith(hasRows: boolean, { used, granted }: Ranges): History {
   if (!used.isEmpty || (hasRows && !granted.isEmpty)) return "exclusive";
   return hasRows ? "rows" : "none";
@@ -36,7 +38,7 @@ export interface Greeting {
   readonly origins?: readonly string[];
   /** Ids that the sender shares with the sides that were meant to be one cluster with its own. */
   readonly kin?: readonly string[];
-  /** The claims to numbers that the sender's side has won. */
+  /** The claims to ranges of sequence numbers that the sender's side has won. */
   readonly claims?: readonly Claim[];
 }
 

@@ -7,7 +7,10 @@ import { type Expectation, type Greeting, haveOneOrigin, type History } from "./
 import { type Claim, unionOfClaims } from "../sequence/claims.ts";
 import { decisionOn } from "./decision.ts";
 
-/** Stored in the database, so that copies, backups and snapshots have it too. */
+/**
+ * Which cluster the node is in. It is stored in the database, so that copies, backups and snapshots have it too. *Marks* are ids
+ * that only this cluster knows. A *history* is data that a wrong merge could damage (`greeting.ts`).
+ */
 export interface SavedLineage {
   /** `new`: in no cluster yet. `alone`: has founded one. `founding`: has met only nodes without a history. */
   readonly stage: "new" | "alone" | "founding" | "member";
@@ -47,11 +50,11 @@ export interface LineageHost {
   history(): History;
   /** See `Ranges.claims`. */
   claims(): readonly Claim[];
-  /** When the stage leaves `new`, the node must also greet again those peers that had no marks. */
+  /** When the stage leaves `new`, the node must also repeat the handshake with the peers that had no marks. */
   save(lineage: SavedLineage): void;
   /**
-   * First stores all versions that have arrived. Then, unless the history has become exclusive, gives up the node's
-   * numbers (`Ranges.yieldTo`) and stores the lineage. After `done`, the node must greet all peers again.
+   * Enters the peer's cluster. First stores all versions that have arrived. Then, unless the history has become exclusive, gives
+   * up the node's sequence numbers (`Ranges.yieldTo`) and stores the lineage. After `done`, the node must greet all peers again.
    */
   yieldTo(peer: Address, lineage: SavedLineage, done: (hasYielded: boolean) => void): void;
   /** See `LifeCycle.joinAgain`. */
@@ -96,12 +99,12 @@ export class Lineage {
     };
   }
 
-  /** Until then the node must claim no numbers with others: founders would take them for separate histories. */
+  /** Until this is true, the node must claim no sequence numbers with others: founders would take them for separate histories. */
   get isInCluster(): boolean {
     return this.#saved.stage !== "new";
   }
 
-  /** Whether the node has met a history. If its database is empty, it then knows that data exists elsewhere. */
+  /** Whether the node has met a cluster that has data. If its database is empty, it then knows that data exists elsewhere. */
   get isBound(): boolean {
     return this.#saved.stage === "member";
   }
@@ -239,7 +242,7 @@ export class Lineage {
     };
   }
 
-  /** LN07. */
+  /** Gives up this node's cluster and enters the peer's (LN07). */
   #yield(to: Address, own: Greeting, peer: Greeting, isRelated: boolean): void {
     assert(own.history !== "exclusive", "a node that may have given keys does not yield");
     const before = this.#saved;

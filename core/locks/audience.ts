@@ -1,4 +1,4 @@
-/** The members that must be asked for a lock, and how long each is waited for (LK02). */
+/** Tracks which members must agree before this node grants a PostgreSQL lock, and how long each is waited for (LK02). */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import { answerMs, mayAnswer } from "../migration-lock/patience.ts";

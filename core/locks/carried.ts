@@ -1,4 +1,6 @@
-/** Remembers the versions that grants have waited for. What a session has read since the last new one is still current. */
+/**
+ * Remembers the versions that grants of locks have waited for. A session's reads are still current until a grant brings a new one.
+ */
 import type { ActorId } from "../base/ids.ts";
 import type { Head } from "../wire/migration-messages.ts";
 
@@ -6,7 +8,7 @@ export class Carried {
   readonly #versions = new Map<ActorId, number>();
   #generation = 0;
 
-  /** @param hasAbsentees their last writes may have arrived without being named @returns see `LockOutcome` */
+  /** @param hasAbsentees whether members were absent, whose last writes may have arrived unannounced @returns see `LockOutcome` */
   add(heads: Iterable<Head>, hasAbsentees: boolean): number {
     let isNew = hasAbsentees;
     for (const { actor, version } of heads) {

@@ -8,7 +8,7 @@ import type { LockRequest } from "./request.ts";
 
 export class Deadlocks {
   readonly #self: Address;
-  /** Which probes have passed through which request in this period, so that none goes round for ever. */
+  /** Which probes have passed through which request in this period, so that no probe circulates for ever. */
   readonly #passed = new Set<string>();
   #dueMs = 0;
 

@@ -1,6 +1,6 @@
 /**
- * Makes the locks of one node's sessions exclude those of all members that it reaches, and brings each holder the writes
- * of the last. It follows Ricart and Agrawala, "An optimal algorithm for mutual exclusion in computer networks". This
+ * Makes the locks of one node's PostgreSQL sessions exclude those of all members that it reaches, and lets each holder see the
+ * previous holder's writes. It follows Ricart and Agrawala, "An optimal algorithm for mutual exclusion in computer networks". This
  * state machine runs beside the replica and only reads from it. See `DESIGN.md`.
  */
 import { assert } from "../base/assert.ts";
@@ -50,7 +50,7 @@ export class Locks {
   readonly #host: RequestHost;
   readonly #deadlocks: Deadlocks;
   readonly #requests = new Map<number, LockRequest>();
-  /** Those that need ticks. A lock that all members know of costs nothing. */
+  /** The requests that need ticks. A lock that all members know of costs nothing. */
   readonly #unsettled = new Set<LockRequest>();
   readonly #table = new LockTable<LockRequest>();
   readonly #waiters = new Map<string, Waiter>();
@@ -139,7 +139,7 @@ export class Locks {
     return this.#requests.get(id)?.awaited ?? [];
   }
 
-  /** Call now and then while a request waits, with its session and all that wait for that on this node. */
+  /** Call now and then while a request waits, with its session and all sessions of this node that wait for that session. */
   holdsUp(id: number, owners: readonly number[]): void {
     const request = this.#requests.get(id);
     if (request !== undefined) request.heldUp = owners;
@@ -290,7 +290,7 @@ export class Locks {
     return this.#rivalsOf(ask.locks).filter((own) => keepsOut(own, this.#view.self, ask, from));
   }
 
-  /** A query that skips locked rows would otherwise have to find them one by one. */
+  /** The held locks to name in a refusal. Other rows' locks are included, or SKIP LOCKED would have to find them one by one. */
   #takenOf(objectors: readonly LockRequest[], { locks, stance }: LockAsk): string[] {
     const rivals = new Set(locks.flatMap(rivalsOf));
     const inTheWay = objectors.flatMap(({ wish }) => wish.locks.filter((one) => rivals.has(one)));

@@ -1,4 +1,4 @@
-/** What the machine for locks is asked, and what it asks of its host. It reads its node through the migration lock's `MigrationView`. */
+/** The requests and effects of the state machine for PostgreSQL locks (`locks.ts`). It reads its node through a `MigrationView`. */
 import type { Address } from "../base/ids.ts";
 import type { LockMessage } from "../wire/lock-messages.ts";
 

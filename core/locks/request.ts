@@ -1,5 +1,5 @@
 /**
- * One request for locks: it asks every member, waits for those that object, and then for the versions that they name.
+ * A session's request for locks. It asks every member, waits for those that object, and then for the versions that they name.
  *
  *     blocked ◀──▶ asking ──▶ held
  *                    ▲▼
@@ -41,7 +41,7 @@ interface Question {
   unansweredMs: number | null;
   /** The versions that the member has named. */
   heads: readonly Head[];
-  /** Those that are not here yet; null until the member has agreed. */
+  /** The named versions that are not here yet; null until the member has agreed. */
   lacking: readonly Head[] | null;
 }
 
@@ -57,7 +57,7 @@ export class LockRequest {
   readonly rank: number;
   readonly #host: RequestHost;
   readonly #beganMs: number;
-  /** To all members while it asks, to those that object while it is blocked, and to those yet to hear of it once it is held. */
+  /** The open questions: to all members while asking, to the objectors while blocked, and to those not yet told once it is held. */
   readonly #questions = new Map<Address, Question>();
   /** `LockAnswer.takeovers` of each member's last agreement, unless that is 0. */
   readonly #takeovers = new Map<Address, number>();
@@ -198,7 +198,7 @@ export class LockRequest {
     return undefined;
   }
 
-  /** A node that cannot catch up is granted nothing, and keeps the locks from nobody (LK04). */
+  /** A node that cannot catch up is granted nothing, and does not block other nodes' requests (LK04). */
   #limitCatchUp(nowMs: number, ahead: Address, out: LockEffect[]): void {
     const { view } = this.#host;
     const stall = view.stallOf(view.self);

@@ -5,7 +5,7 @@
 import type { Address } from "../base/ids.ts";
 import { rivalsOf } from "./lock-table.ts";
 
-/** Of rows, and as many others: a busy queue must not push out the advisory locks. */
+/** The limit applies to row locks and to other locks separately: a busy queue must not push out the advisory locks. */
 export const maxRemembered = 10_000;
 
 interface Takeover {
@@ -59,7 +59,7 @@ export class Takeovers {
     for (const lock of locks) this.#historyOf(lock).add(lock, takeover);
   }
 
-  /** One that excludes the member's locks, and may have been granted without it. @param since `latest` at its last agreement */
+  /** A lock that excludes the member's, and may have been granted without it. @param since `latest` at its last agreement */
   rivalSince(member: Address, locks: readonly string[], since: number): string | undefined {
     const from = since > this.latest ? 0 : since;
     return locks

@@ -1,4 +1,4 @@
-/** The ends of members, by identity and by last address, with a digest for anti-entropy (MR02). */
+/** The *ends* of members (records that a member is gone for good), by identity and last address, with anti-entropy digests (MR02). */
 import { hashText } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
 import type { RetiredMember } from "../node/event.ts";
@@ -14,7 +14,7 @@ export const endKeptMs = 60 * 86_400_000;
 const maxEnds = 65_536;
 
 export class Ends {
-  /** By the member's placeholder, which is the same whether or not another has taken its address. */
+  /** By the member's placeholder (a key made of its address and name), which stays the same if another member takes the address. */
   readonly #all = new Map<Address, End>();
   readonly #byIdentity = new Map<string, End>();
   /** The ends whose addresses nobody is known to have taken since. */
@@ -49,7 +49,7 @@ export class Ends {
     ].filter((end, i, all): end is End => end !== undefined && all.indexOf(end) === i);
   }
 
-  /** @returns the end as it is now held; null if it is no news */
+  /** @returns the end as it is now held; null if it adds nothing new */
   add(heard: End): End | null {
     const name = heard.name ?? nameIn(heard.address);
     let end: End = name === undefined ? heard : { ...heard, name };
@@ -101,14 +101,14 @@ export class Ends {
     }
   }
 
-  /** @param groups a power of two, at most `maxEndGroups` */
+  /** @param groups the number of hash buckets: a power of two, at most `maxEndGroups` */
   digests(groups: number): number[] {
     const digests = new Uint32Array(groups);
     this.#sums?.forEach((sum, i) => (digests[i % groups] = (digests[i % groups] as number) + sum));
     return [...digests];
   }
 
-  /** The ends in the groups whose digests differ from these. */
+  /** The ends in the hash buckets whose digests differ from these. */
   unlike(theirs: readonly number[]): End[] {
     const ours = this.digests(theirs.length);
     return this.list().filter((end) => {

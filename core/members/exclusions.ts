@@ -1,4 +1,4 @@
-/** Finds the absent members whose keys the cluster's authority has withdrawn, so that they can be ended (MR05). */
+/** Finds the absent members whose keys the certificate authority has withdrawn, so that they can be removed for good (MR05). */
 import { type Address, stemOf } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";
 import type { Absence } from "./record.ts";
@@ -7,7 +7,7 @@ type Node = Pick<Replica, "membership" | "members" | "records">;
 
 /**
  * A member that has not heard of the withdrawal still counts the excluded host, so both sides of a partition could have a
- * majority. None is therefore ended unless all others are here, or the members that are here outnumber all that are not.
+ * majority. So none is removed unless all others are here, or the members that are here outnumber all that are not.
  */
 export function endable(
   { membership, records }: Node,

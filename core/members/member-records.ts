@@ -39,7 +39,7 @@ export class MemberRecords {
   hasStarted = false;
   readonly #membership: Membership;
   readonly #era: () => number;
-  /** By the member's address or placeholder, in order of departure. */
+  /** By the member's address, or by its placeholder if another member has taken the address. In order of departure. */
   readonly #absences = new Map<Address, Absence>();
 
   constructor(membership: Membership, patience: Patience, era: () => number) {
@@ -112,7 +112,7 @@ export class MemberRecords {
       .sort((a, b) => b.awayMs - a.awayMs);
   }
 
-  /** For a node that has started. An address without a node id is a guess of this node, and stays with it. */
+  /** The absences to send to a node that has just started. An address without a node id is only a guess, and is not sent. */
   toHandOn(nowMs: number): HandedAbsence[] {
     return this.absentMembers(nowMs)
       .filter(({ nodeId, hasMoved }) => nodeId !== null && hasMoved !== true)
@@ -134,7 +134,7 @@ export class MemberRecords {
     return nowMs - sinceMs >= this.patience.recordMs;
   }
 
-  /** Records those of a peer's members as absent of which this node has no news (RD13, MR04). */
+  /** Records as absent the members that a peer has named and that this node knows nothing about (RD13, MR04). */
   hearOf(nowMs: number, members: readonly (KnownMember & { readonly era?: number })[]): void {
     const listed = new Whereabouts(this.#membership.members());
     for (const { awayMs, era = this.#era(), ...one } of members) {
@@ -218,7 +218,7 @@ export class MemberRecords {
     return { address, epoch, incarnation, atMs, name: known?.name, nodeId };
   }
 
-  /** @returns those of the ends that are news, and that no member has outlived */
+  /** @returns the ends that are new to this node, and that no member has outlived */
   learn(now: Now, heard: readonly End[]): End[] {
     const news = heard.flatMap((one) =>
       isExpired(one, now.wallMs) ? [] : (this.ends.add(one) ?? []),
@@ -254,7 +254,7 @@ export class MemberRecords {
     return hasEnded;
   }
 
-  /** SW38, also for a member that membership has dropped, or has not heard of in this run. */
+  /** Moves an absence to its placeholder when another member takes its address (SW38), even if the member list lacks it. */
   #displace(holder: Pick<Member, "address" | "nodeId"> & Pick<Known, "name">): void {
     const absence = this.#absences.get(holder.address);
     if (absence === undefined || !isDisplaced(absence, holder)) return;

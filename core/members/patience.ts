@@ -13,11 +13,11 @@ const recordTimes = 7;
 export type Waiter = "decisions" | "purges" | "migrations";
 
 export class Patience {
-  /** Of `wait=decided`, for a member that is down. */
+  /** How long `wait=decided` waits for a member that is down. */
   readonly decisionMs: number;
-  /** Of a purge, for a member that is down. */
+  /** How long a purge waits for a member that is down. */
   readonly purgeMs: number;
-  /** Until then the member may count for majorities, and migrations that convert rows miss it. */
+  /** How long a record lasts. Until then the member may count for majorities, and migrations that convert rows miss it. */
   readonly recordMs: number;
   /** Until then member lists have the member. */
   readonly listedMs: number;

@@ -3,7 +3,7 @@ import { hashText } from "../base/hash.ts";
 import { type Address, type NodeId, stemOf } from "../base/ids.ts";
 import type { AbsentMember, RetiredMember } from "../node/event.ts";
 
-/** One run of a member, as far as its refutations have got. */
+/** A member's epoch (which identifies one run of its process), and its SWIM incarnation within that run. */
 export type FullIncarnation = Pick<RetiredMember, "epoch" | "incarnation">;
 
 /** Whom a record or an entry of the member list is about. The files of earlier releases hold only parts of it. */

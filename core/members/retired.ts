@@ -1,6 +1,7 @@
 /**
- * Ends members (CT15), spreads the ends, and hands the absences that member lists lack to the nodes that start (MR02, MR04). The gossip
- * slows down but never stops, since a node that was away may wait for a member long after the member lists have dropped it.
+ * Retires members for good (CT15), and gossips the records of that, called *ends*. It also tells starting nodes of the absent
+ * members that member lists lack (MR02, MR04). The gossip slows down but never stops, since a node that was away may wait for a
+ * member long after the member lists have dropped it.
  */
 import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
@@ -17,7 +18,7 @@ import type { MemberRecords } from "./member-records.ts";
 /** Each round goes to this many members. The pause between rounds doubles while there is no news. */
 const fanout = 2;
 const pauseMs = { least: 100, most: 120_000 };
-/** News goes along in this many rounds. A member that misses them sees it from the digest. */
+/** A new end is included in this many rounds. A member that misses them notices from the digest. */
 const newsRounds = 3;
 /** A node asks one peer at a time, so that a newcomer does not get all ends from each member that greets it. */
 const askEveryMs = 1000;

@@ -1,4 +1,4 @@
-/** The migrating node's part: it collects the members' grants and their writes (TU01, TU02, TU05, TU08). */
+/** Acquires the cluster's migration lock for this node: it collects the members' grants and their writes (TU01, TU02, TU05, TU08). */
 import type {
   Head,
   MigrationAnswer,
@@ -18,9 +18,12 @@ import { answerMs, catchUpMs, isOverlong, mayAnswer, renewMs } from "./patience.
 import type { MemberStatus } from "../members/member-view.ts";
 
 export interface MigrationRequest extends Pick<MigrationAsk, "names" | "after"> {
-  /** Whether clients' writes wait for the fence, and so for every member that this node waits for. */
+  /**
+   * Whether clients' writes wait for the fence (the block on writes to the named tables), and so for every member that this node
+   * waits for.
+   */
   readonly blocksWrites?: boolean;
-  /** Announces a commit (TU11). The next wish without this must have the migration in `after`. */
+  /** Announces a commit (TU11). The next request without this must have the migration in `after`. */
   readonly commits?: boolean;
 }
 
@@ -85,7 +88,7 @@ export class Asker {
     return this.#wish?.commits === true;
   }
 
-  /** Repeating a wish only confirms that the grants still hold. */
+  /** Repeating a request only confirms that the grants still hold. */
   hold(now: Now, wish: MigrationRequest, out: MigrationEffect[]): void {
     if (this.#phase.kind === "idle") this.#queueUp(now);
     if (JSON.stringify(wish) !== JSON.stringify(this.#wish)) this.#nextRound();

@@ -1,6 +1,6 @@
 /**
- * The nodes that have announced a commit to this member, which has not learnt the outcome (TU11). Such a node may hold the
- * only copy of a migration.
+ * Tracks in-doubt migrations: a node has announced their commit to this member, which has not learnt the outcome (TU11). Such a
+ * node may hold the only copy of a migration.
  */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";

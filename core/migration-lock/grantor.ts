@@ -1,4 +1,4 @@
-/** A member's part: it grants the migration lock to one node at a time, and fences what that node names (TU01 to TU04). */
+/** Grants the migration lock to one node at a time, and *fences* (blocks local writes to) the tables that it names (TU01 to TU04). */
 import type { Address } from "../base/ids.ts";
 import type {
   Head,
@@ -15,9 +15,9 @@ interface Grant {
   readonly holder: Address;
   ask: MigrationAsk;
   untilMs: number;
-  /** That of the fence for this round; null while the member lacks `ask.after`. */
+  /** The token of this round's fence; null while the member lacks `ask.after`. */
   token: number | null;
-  /** Null until the fence stands. */
+  /** The versions that the holder must receive; null until the fence is in place. */
   heads: readonly Head[] | null;
 }
 

@@ -1,4 +1,4 @@
-/** Which versions a member names, so that the node that asks it also finds the last writes of absent actors (TU02). */
+/** Chooses the versions that a member lists when it grants a lock, so that the asker also gets absent actors' last writes (TU02). */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Head } from "../wire/migration-messages.ts";
@@ -10,7 +10,7 @@ export type Listing =
   | { readonly when: "different"; readonly digest: number }
   | { readonly when: "always" };
 
-/** The form in which a request carries it. */
+/** Encodes a listing as the digest that a request carries. */
 export function digestOf(listing: Listing): number {
   switch (listing.when) {
     case "never":

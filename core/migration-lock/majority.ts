@@ -22,7 +22,7 @@ export interface Obstacle {
 
 type Present = readonly Pick<MemberStatus, "elector">[];
 
-/** Whether these members are a majority of each roll that may be in force (TU14). */
+/** Whether these members are a majority of each roll (list of electors) that may be in force (TU14). */
 export function hasMajority(rolls: Rolls, present: Present, absent: readonly Absentee[]): boolean {
   return [rolls.inForce, ...rolls.pending].every((roll) => isMajorityOf(roll, present, absent));
 }

@@ -30,7 +30,7 @@ export class MigrationLock {
   readonly #electors = new Electors();
   readonly #renewal: Renewal;
 
-  /** @param rolls those that the node's last run has stored */
+  /** @param rolls the lists of electors (`electors.ts`) that the node's last run has stored */
   constructor(view: MigrationView, rng: Rng, rolls: Rolls = noRolls) {
     this.#view = view;
     this.#asker = new Asker(view, this.#electors, rng);
@@ -53,7 +53,7 @@ export class MigrationLock {
     return this.#asker.isActive || this.#grantor.holder !== null || this.#doubts.nodes.length > 0;
   }
 
-  /** Takes the lock, or changes what it fences. The effect `held` follows, unless `release` or `lost` comes first. */
+  /** Takes the lock, or changes which tables it blocks. The effect `held` follows, unless `release` or `lost` comes first. */
   hold(now: Now, wish: MigrationRequest): MigrationEffect[] {
     return this.#run(now, (out) => this.#asker.hold(now, wish, out));
   }
@@ -86,7 +86,7 @@ export class MigrationLock {
     );
   }
 
-  /** Call when a member has come, gone, ended, stalled or recovered. */
+  /** Call when a member has come, gone, been removed, stalled or recovered. */
   membersChanged(now: Now): void {
     this.#renewal.changed(now.monoMs);
   }

@@ -1,4 +1,4 @@
-/** How long one node may hold up a migration, and with it the writes that wait for its fences (TU05). */
+/** How long one node may hold up a migration, and with it the writes that the migration blocks (TU05). */
 import { unreachable } from "../base/assert.ts";
 import type { Stall } from "../stall/stall.ts";
 import type { MemberStatus } from "../members/member-view.ts";
@@ -10,12 +10,12 @@ export function mayAnswer({ state }: MemberStatus): boolean {
   return state === "up" || state === "silent";
 }
 
-/** For any answer. */
+/** How long to wait for any answer from a member. */
 export function answerMs(isKnownSilent: boolean): number {
   return isKnownSilent ? 500 : 5000;
 }
 
-/** For the exchange of versions. Less than the default `statement_timeout`, so that an error can name the member. */
+/** The wait for the exchange of versions. It is below the default `statement_timeout`, so that an error can name the member. */
 export function catchUpMs(blocksWrites: boolean, isKnownBehind = false): number {
   if (isKnownBehind) return 1000;
   return blocksWrites ? 10_000 : 45_000;

@@ -1,4 +1,4 @@
-/** What the machines of the migration lock read from their node, and what they ask of its host. */
+/** What the state machines of the migration lock read from their node, and what they ask of its host. */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import type { Head, RollReceipt, MigrationMessage } from "../wire/migration-messages.ts";
@@ -20,12 +20,12 @@ export interface MigrationView {
   stallOf(member: Address): Stall | null;
   /** What the node holds of all actors that write shared tables. */
   heads(): readonly Head[];
-  /** A digest of the heads of the actors for which no member speaks. Never 0. */
+  /** A digest of the heads of the actors that belong to no running member. Never 0. */
   absentDigest(): number;
   isInRegion(member: Address): boolean;
 }
 
-/** The versions with which a node last wrote fenced tables, or later ones. */
+/** The versions with which a node last wrote the fenced tables (those that a migration blocks), or later ones. */
 export interface OwnHeads {
   readonly shared: Head;
   readonly regional: Head | null;

@@ -1,6 +1,6 @@
 /**
- * Whether a node reaches a majority of its cluster (MR06). Whatever speaks for the cluster asks here. The majority is
- * the one that a migration needs, so it follows the electors while hosts come and go (TU14).
+ * Whether a node reaches a majority of its cluster (MR06). Any code that decides for the whole cluster checks this. The majority
+ * is the one that a migration needs, so it follows the electors while hosts come and go (TU14).
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";

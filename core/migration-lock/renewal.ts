@@ -1,4 +1,7 @@
-/** Keeps the electors among the running members while hosts come and go (TU15). `DESIGN.md` says why that is safe. */
+/**
+ * Keeps the *roll* of electors (the members among which a migration needs its majority) equal to the running members while hosts
+ * come and go (TU15). `DESIGN.md` says why that is safe.
+ */
 import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -10,17 +13,17 @@ import { isMajorityAmong } from "./majority.ts";
 import type { MigrationEffect, MigrationView } from "./port.ts";
 import type { MemberStatus } from "../members/member-view.ts";
 
-/** Fewer could not go on without any one of them. */
+/** With fewer electors, the loss of any one would leave no majority. */
 const leastElectors = 3;
 /** How many members propose a renewal, one after another, and how many a node asks for the rolls when it starts. */
 const fewMembers = 3;
 const reviewMs = 200;
 /** How long an offer waits for most of its receipts, and each proposer for the one before it. */
 const receiptMs = 1500;
-/** An elector that restarts costs no renewal. */
+/** An absent elector stays on the roll for this long, so that a restart causes no renewal. */
 const graceMs = 60_000;
 const longestPauseMs = 60_000;
-/** With this many pending, a node only tries to finish the last. */
+/** With this many rolls pending, a node only tries to finish the last. */
 const maxPending = 16;
 
 interface Attempt {

@@ -56,7 +56,7 @@ export class ActorWatch {
   #beganWallMs = 0;
   #askedMs = 0;
   #asking = false;
-  /** Whether a peer has listed all its holdings, so that this node knows of any later versions of its actor. */
+  /** Whether a peer has listed all versions that it holds, so that this node knows of any later versions of its actor. */
   #compared = false;
   /** Why the node needs a fresh actor; null if it does not. */
   #fresh: FreshAuthor | null = null;
@@ -133,7 +133,7 @@ export class ActorWatch {
     this.compare(peer, entries, this.#actor, this.#tracker);
   }
 
-  /** Checks for later versions of this node's actor. @param own this node's actor in that version tracker */
+  /** Checks for later versions of this node's actor. @param own this node's actor in `tracker` */
   compare(
     peer: Address,
     entries: readonly HoldingsEntry[],

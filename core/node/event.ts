@@ -124,16 +124,15 @@ export type Effect =
   | { readonly type: "timer"; readonly token: number; readonly delayMs: number }
   | { readonly type: "store"; readonly id: number; readonly request: StoreRequest }
   /**
-   * Tells the host whether it may write as its actor. If that was in doubt, the host acknowledges nothing before this
-   * effect. If `fresh` is null, the actor is kept. Otherwise the host first takes another actor and reports it with
-   * an `actor` event.
+   * Tells the host whether it may write as its actor. If that was in doubt, the host acknowledges nothing before this effect. If
+   * `fresh` is null, the actor is kept. Otherwise the host first takes another actor and reports it with an `author` event.
    */
   | { readonly type: "author"; readonly fresh: FreshAuthor | null }
   /**
-   * The others have purged tombstones without this node, so it may hold deleted rows, and it stops taking part. The
-   * host stops acknowledging writes, rebuilds the node from a snapshot of one peer's database, and writes again what no
-   * other node had (`carry-over.ts`). Repeated until then, with the peers in another order. `era`: the era that enough
-   * members confirm; a snapshot of a later one must not be trusted yet.
+   * The others have purged tombstones without this node, so it may hold deleted rows, and it stops taking part. The host stops
+   * acknowledging writes, rebuilds the node from a snapshot of one peer's database, and writes again what no other node had
+   * (`carry-over.ts`). Repeated until then, with the peers in another order. `era`: the last purge round that enough members
+   * confirm; a snapshot of a later one must not be trusted yet.
    */
   | { readonly type: "outdated"; readonly peers: readonly Address[]; readonly era: number }
   /**
@@ -142,9 +141,9 @@ export type Effect =
    */
   | { readonly type: "outlier"; readonly peer: Address }
   /**
-   * The node is moving to another region, and another member of its current region holds all its regional data,
-   * including its own versions up to `upTo`. If the node has written none since, the host drops that data, takes a
-   * fresh actor and reports it with an `actor` event. Otherwise this effect is repeated.
+   * The node is moving to another region, and another member of its current region holds all its regional data, including its own
+   * versions up to `upTo`. If the node has written none since, the host drops that data, takes a fresh actor and reports it with
+   * an `author` event. Otherwise this effect is repeated.
    */
   | { readonly type: "handedOver"; readonly upTo: number }
   | { readonly type: "notify"; readonly notice: Notice };
@@ -223,7 +222,7 @@ export interface AbsentMember {
   readonly protocol?: number;
   /** Whether the member has been seen at another address since. */
   readonly hasMoved?: boolean | undefined;
-  /** This node's era when the member departed. */
+  /** This node's era (its last purge round) when the member departed. */
   readonly era: number;
   /** How long this node has been running without the member. */
   readonly awayMs: number;

@@ -18,7 +18,6 @@ export class IdSource {
     this.#machine = machine;
   }
 
-  /** An id that this source has not returned before. */
   next(): number {
     return ++this.#n * 4 + this.#machine;
   }

@@ -1,4 +1,4 @@
-/** Notices that a peer has more to send on a lane than the link carries: read after read ends within a message. */
+/** Notices that a peer has more to send on a lane (stream) than the link carries: read after read ends in mid-message. */
 
 /** On a free link a message is complete sooner. Also the time between two reports. */
 const backlogMs = 100;

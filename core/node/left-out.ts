@@ -88,7 +88,7 @@ function put<T>(list: T[], item: T, isSame: (other: T) => boolean): void {
   list[at < 0 ? list.length : at] = item;
 }
 
-/** One slot of a row in the snapshot and on this node, before any of it is written again. */
+/** One slot of a row (its state for one inserting actor) in the snapshot and on this node, before any of it is written again. */
 export interface RowSides {
   /** The table's definition in the snapshot, then on this node, for those that have it. */
   readonly tables: readonly TableSchema[];

@@ -1,4 +1,7 @@
-/** The stored state of the rounds in which a cluster agrees to purge tombstones (`core/purge`). */
+/**
+ * The stored state of the rounds in which a cluster agrees to purge tombstones (`core/purge`). Each successful round begins an
+ * *era*, which has the round's number. A version is *stable* if every member held it when the round began.
+ */
 import type { Address, NodeId } from "../base/ids.ts";
 import type { RegionMark } from "./region.ts";
 import type { VersionRange } from "./store.ts";

@@ -1,7 +1,7 @@
 /**
- * Replicates the versions that write regional tables among the members of this node's region. It runs the same state
- * machines as the whole cluster, with a separate version tracker. This class translates between them and the replica: their
- * messages get the region's mark, and their timers and store requests get negative ids.
+ * Replicates the versions that write regional tables among the members of this node's region. It runs the same state machines as
+ * the whole cluster, with a separate version tracker. This class translates between them and the replica: their messages get the
+ * region's mark (a hash of its name), and their timers and store requests get negative ids.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";

@@ -113,7 +113,7 @@ export class Replica {
   readonly ledger: VersionTracker;
   /** Who is a member, and who is absent. */
   readonly members: MemberView;
-  /** The members that are absent or have ended. */
+  /** The members that are absent or gone for good. */
   readonly records: MemberRecords;
   readonly retired: RetiredMembers;
   /** Why a member's store makes no progress. A host that runs `core/stall` sets this. */
@@ -203,7 +203,7 @@ export class Replica {
     });
     this.#actors.purger = this.#purger;
     if (summary.regional !== undefined) this.#enterRegion(self.region, summary, regional, moves);
-    // Each version tracker takes those of its own actors.
+    // Each version tracker takes only the ranges of its own actors.
     for (const range of options.staged ?? []) {
       this.ledger.stage(range);
       this.#region?.tracker.stage(range);
@@ -230,7 +230,7 @@ export class Replica {
     return this.#all.sync.peerHoldings;
   }
 
-  /** From now on the node's reports of its holdings carry this condition. */
+  /** From now on the node's reports of the versions that it holds carry this condition. */
   reportCondition(condition: (asker: Address) => Condition): void {
     this.peerHoldings.condition = condition;
     if (this.#region !== null) this.#region.peerHoldings.condition = condition;
@@ -329,7 +329,7 @@ export class Replica {
     return awaitedMembers(this, now.monoMs);
   }
 
-  /** Counts those of a peer's members as absent of which this node has no news (RD13). */
+  /** Counts as absent the members that a peer has named and that this node knows nothing about (RD13). */
   hearOf(nowMs: number, members: readonly KnownMember[]): void {
     this.records.hearOf(nowMs, members);
   }
@@ -413,7 +413,7 @@ export class Replica {
         else this.#actorWatch.replaced(now, event.actor, out);
         break;
       case "collect":
-        // Its round could leave behind the nodes that have the data (RD06).
+        // A purge round led by a node with an incomplete database could leave behind the nodes that have the data (RD06).
         if (this.peerHoldings.condition?.(this.membership.identity.address).isIncomplete === true)
           break;
         if (event.regional === true) this.#purger.purgeRegion(now, out);

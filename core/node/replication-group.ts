@@ -142,9 +142,7 @@ export class ReplicationGroup {
     this.sync.received(now, received, out);
   }
 
-  /**
-   * A version that overtook earlier ones of its actor leaves a gap. If those were lost, the node has to ask for them.
-   */
+  /** A version that overtook earlier ones of its actor leaves a gap. If those were lost, the node must ask for them. */
   #noteGaps(now: Now, received: Received | null, out: Effect[]): void {
     const { lastPusher } = this.#intake;
     if (received === null || received.via !== "gossip" || lastPusher === null) return;

@@ -22,7 +22,7 @@ interface VersionContent {
   chunk(index: number): Chunk;
 }
 
-/** The size that a marker counts for against the byte limit. */
+/** The size charged against the byte limit for a marker (which is sent in place of overwritten versions). */
 const markerBytes = 32;
 
 type ChunkRanges = readonly (readonly [from: number, to: number])[];
@@ -133,9 +133,7 @@ class Answer<Log extends HeldVersions> {
     return true;
   }
 
-  /**
-   * Whether `more` bytes would exceed the limit. The first item always fits; otherwise a large one could never be sent.
-   */
+  /** Whether `more` bytes would exceed the limit. The first item always fits, or a large one could never be sent. */
   #isFull(more: number): boolean {
     const empty = this.#chunks.length === 0 && this.#overwritten.length === 0;
     return !empty && this.#bytes + more > this.#maxBytes;

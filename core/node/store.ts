@@ -221,7 +221,7 @@ export interface RowState {
   readonly table: string;
   /** Canonical key bytes (`core/crdt/key.ts`). */
   readonly key: Uint8Array;
-  /** Odd if the row is alive. Of a row with several generations, that of the main one. */
+  /** Odd if the row is alive. For a row with several generations, this is the causal length of the main one. */
   readonly causalLength: number;
   /** Encoded cells with values and timestamps (`core/wire/row-state.ts`). */
   readonly cells: Uint8Array;
@@ -310,7 +310,10 @@ export interface Store {
   readonly collection: PurgeState;
   /** Stores `collection`, and makes it and all held versions safe against power loss. */
   keepCollection(collection: PurgeState): void;
-  /** The stable versions whose content was dropped although rows still refer to them. An unknown number is 0. */
+  /**
+   * The stable versions (those that all members hold) whose content was dropped although rows still refer to them. An unknown
+   * number is 0.
+   */
   strippedVersions(): Iterable<Pick<Chunk, "actor" | "version" | "hlc">>;
   /**
    * Drops tombstones of stable versions, if `collection.free` allows it. Scans about `maxRows` rows.
@@ -341,8 +344,8 @@ export interface Store {
    */
   mayLeaveRegion(wallMs: number, upTo: number): boolean;
   /**
-   * Drops all data of the current region, and its era, and joins `region`. The store must not have written under its current actor
-   * yet.
+   * Drops all data of the current region, and its purge state, and joins `region`. The store must not have written under its
+   * current actor yet.
    */
   enterRegion(region: string): void;
 

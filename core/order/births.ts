@@ -1,4 +1,4 @@
-/** Tells changes that can create their row from those that need it (OR02). */
+/** Distinguishes changes that can create their row (inserts) from those that must wait until the row exists (OR02). */
 import { encodeKeyText } from "../crdt/key.ts";
 import { generationText } from "../crdt/generation.ts";
 import type { TableRules } from "../crdt/table-rules.ts";
@@ -7,12 +7,12 @@ import type { Generation, RowChange } from "../wire/changes.ts";
 import type { TableView } from "./port.ts";
 import { prepareKey } from "../crdt/prepare.ts";
 
-/** The most rows that a `Births` remembers. An update of a further row waits until a peer vouches for it (OR04). */
+/** The most rows that a `Births` remembers. An update of a further row waits until a peer confirms it (OR04). */
 const maxBirths = 65_536;
 
 /**
- * Whether the change needs its row. In the common slot inserts are not marked, so there it is any change that would leave
- * a column with a value that nobody wrote. That is also true of an insert under an older schema.
+ * Whether the change needs its row. Inserts that name no actor are not marked as inserts, so without an `inserter` this is any
+ * change that would leave a column with a value that nobody wrote. That is also true of an insert under an older schema.
  */
 export function isPartial(rules: TableRules, change: RowChange): boolean {
   const { inserter, causalLength, cells } = change;
@@ -27,7 +27,7 @@ export function isPartial(rules: TableRules, change: RowChange): boolean {
   return written < rules.dataColumns.length;
 }
 
-/** Those of the changes to one table whose generation the store has not seen begin. @throws WireError */
+/** Returns the changes to one table for which the store has not seen the row's insert. @throws WireError */
 export function withoutRow(
   tables: TableView,
   rules: TableRules,

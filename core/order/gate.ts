@@ -1,6 +1,6 @@
 /**
- * The gate stands between the protocol and a store, whose own merge takes versions in any order. It lets a version in
- * only when the store then shows a state that the version's actor had (`DESIGN.md`).
+ * The gate stands between the protocol and a store, whose own merge takes versions in any order. It lets a version in only when
+ * the store then shows a state that the version's actor had (`DESIGN.md`). Until then the version is *staged*.
  */
 import type { ActorId } from "../base/ids.ts";
 import { isOfRegion, markOf } from "../node/region.ts";

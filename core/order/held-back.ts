@@ -40,7 +40,7 @@ export class HeldBack {
     return this.#tables.has(table);
   }
 
-  /** @param tables those of its footprint */
+  /** @param tables the tables that the quarantined version writes (see `Footprint`) */
   add({ actor, version, hlc }: Head, tables: readonly string[], why: string): void {
     const obstacle = { head: { actor, version, hlc }, why };
     for (const id of tables) {
@@ -88,7 +88,7 @@ function obstacleTo(table: HeldTable, update: RowChange, timestamp: Hlc): Obstac
 
 /** What the order needs to know of a version. */
 export interface Footprint {
-  /** The tables that it holds back in quarantine. Never that of the schema, whose rows are what ends a quarantine. */
+  /** The tables that it holds back in quarantine. Never the schema's own table, whose rows are what ends a quarantine. */
   readonly tables: readonly string[];
   /** The versions that began the named generations which it updates: of each other actor, the last. */
   readonly inserts: readonly VersionName[];

@@ -1,4 +1,4 @@
-/** One request's passage through the gate: merges each actor's versions as far as they are in order, and stages the rest. */
+/** Handles one delivery of versions for `gate.ts`: merges each actor's versions as far as they are in order, and stages the rest. */
 import type { ActorId } from "../base/ids.ts";
 import type { Chunk, VersionRange } from "../node/store.ts";
 import { VersionSet } from "../sync/version-set.ts";
@@ -90,7 +90,7 @@ export class Intake {
   }
 
   /**
-   * Admits the actor's next version, or all between two brackets.
+   * Admits the actor's next version, or all versions between two brackets (empty versions that enclose an atomic group).
    * @param admitted each actor's last version that went into the batch
    * @returns false if they must wait
    */

@@ -27,7 +27,7 @@ export class Lookahead {
         for (const change of changes) if (!missing.has(change)) this.#withRow.add(change);
       }
     } catch (error) {
-      // The version is rejected when its turn comes.
+      // The damaged version is rejected later, when it is merged.
       if (!(error instanceof WireError)) throw error;
     }
   }

@@ -13,7 +13,7 @@ export type Head = Pick<Chunk, "actor" | "version" | "hlc">;
 interface Actor<Item> {
   next: Item | undefined;
   readonly rest: Iterator<Item, undefined>;
-  /** The inserts that `next` may still have to follow; null until it is its turn. */
+  /** The inserts that `next` may still have to follow; null until `next` is examined. */
   inserts: VersionName[] | null;
 }
 

@@ -10,10 +10,10 @@ import type { OrderPort } from "./port.ts";
 import type { Lookahead } from "./lookahead.ts";
 
 export type Need =
-  /** The closing bracket, which is not before version `from`. */
+  /** The closing bracket (an empty version that ends an atomic group), which is not before version `from`. */
   | { readonly type: "bracket"; readonly from: number }
   | { readonly type: "row"; readonly change: RowChange }
-  /** A peer that vouches for it (OR04). An abridged version, like a marker, is whole only with what overwrote it. */
+  /** A peer's confirmation (OR04). An abridged version lacks overwritten values, and is whole only with what overwrote them. */
   | { readonly type: "listing" }
   /** `column` is null if the whole table is unknown. */
   | { readonly type: "schema"; readonly table: string; readonly column: string | null };

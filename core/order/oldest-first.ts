@@ -6,7 +6,7 @@ import type { Chunk, Store, Served, VersionRange, Want } from "../node/store.ts"
 import { chunkSize } from "../wire/chunk.ts";
 import type { Stage } from "./stage.ts";
 
-/** The size that a marker counts for against the byte limit. */
+/** The size charged against the byte limit for a marker (which is sent in place of overwritten versions). */
 const markerBytes = 32;
 
 export function serveOldestFirst(

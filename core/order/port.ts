@@ -1,4 +1,4 @@
-/** What the rules of order need from a store, besides the public `Store` interface. */
+/** What the gate (`gate.ts`), which applies versions in causal order, needs from a store, besides the public `Store` interface. */
 import type { ActorId } from "../base/ids.ts";
 import type { IntervalSet } from "../base/interval-set.ts";
 import type { Hlc } from "../clock/hlc.ts";

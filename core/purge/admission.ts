@@ -25,7 +25,7 @@ interface Known {
 }
 
 export class Admission {
-  /** The round that a member must have agreed to before its data is accepted; 0 if there is none yet. */
+  /** The purge round that a member must have agreed to before its data is accepted; 0 if there is none yet. */
   round = 0;
   readonly #known = new Map<Address, Known>();
 

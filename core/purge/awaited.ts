@@ -1,4 +1,4 @@
-/** The absent members that a purge waits for (CT03), because it would leave them behind. */
+/** Finds the absent members that a purge waits for (CT03), because they would have to be rebuilt if they missed it. */
 import type { MemberRecords } from "../members/member-records.ts";
 import type { Absence } from "../members/record.ts";
 import type { PurgeState, Participant } from "../node/purge-state.ts";

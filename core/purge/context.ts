@@ -1,4 +1,4 @@
-/** State and interfaces shared by the parts of a purger. */
+/** State and interfaces shared by the parts of `Purger`. An *era* is the period that a successful purge round begins. */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Effect, Now, StoreResponse } from "../node/event.ts";
@@ -28,7 +28,7 @@ export interface PurgerOptions extends PurgeConfig {
   readonly membership: Pick<Membership, "joining" | "aliveCount" | "identityOf">;
   readonly members: MemberView;
   readonly records: MemberRecords;
-  /** Takes the messages about records, which releases up to 0.5.0 send as messages of purges. */
+  /** Takes the messages about absent and retired members, which releases up to 0.5.0 send as messages of purges. */
   readonly heardRecords: (now: Now, from: Address, message: RecordMessage, out: Effect[]) => void;
   readonly stallOf?: StallOf;
   readonly tracker: VersionTracker;

@@ -123,7 +123,7 @@ export class Electorate {
     return this.#records.absences().find(isIt)?.address;
   }
 
-  /** The members of a round. If it is older than any end, those of which nothing is known any more have ended. */
+  /** The members of a round. If it is older than records of removals are kept, members that are unknown by now count as removed. */
   #stillKnown(
     now: Now,
     round: number,

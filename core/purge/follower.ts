@@ -51,7 +51,7 @@ export interface FollowerOptions {
   readonly joined: (members: readonly Participant[], round: number) => void;
   /** Called when this node's part in the round is over. */
   readonly changed: () => void;
-  /** Called when a leader is in a different era than this node. */
+  /** Called when a leader is in a different era (its last completed purge round differs from this node's). */
   readonly elsewhere: (now: Now, from: Address, era: number, out: Effect[]) => void;
   /** Called when a leader asks for a round older than the one that this node takes part in. */
   readonly late: (from: Address, out: Effect[]) => void;
@@ -182,7 +182,7 @@ export class Follower {
     });
   }
 
-  /** CT32. A member of the round that membership does not list yet may run any release. */
+  /** Whether the round may also erase old values (CT32). A member that membership does not list yet may run too old a release. */
   #erases(now: Now, part: Part): boolean {
     if (this.#kept.value.erases === true) return true;
     const { membership, members } = this.#options;

@@ -1,6 +1,6 @@
 /**
- * An operator's request for a purge (CT36). It keeps asking each member to have all purged that it held when the request
- * was made, and tells from the answers who has erased that. The members keep no record of it.
+ * An operator's request for a purge (CT36). It keeps asking each member to purge everything that it held when the request was
+ * made, and tells from the answers who has erased that data. The members keep no record of it.
  */
 import { type Address, stemOf } from "../base/ids.ts";
 import type { Known } from "../members/record.ts";
@@ -40,7 +40,7 @@ type Decision = Pick<MemberErasure, "state" | "why">;
 export class PurgeInquiry {
   readonly #options: InquiryOptions;
   readonly #startedMs: number;
-  /** Each member's last answer, and the first era that is known to cover its writes. */
+  /** Each member's last answer, and the first era (purge round) that is known to cover its writes. */
   readonly #answers = new Map<Address, PurgeProgress & { readonly coveredIn: number }>();
 
   constructor(nowMs: number, options: InquiryOptions) {
@@ -127,7 +127,7 @@ export class PurgeInquiry {
   }
 
   #ofForgotten(): MemberErasure[] {
-    // An end also holds for the former address of a member that has run elsewhere since.
+    // The record of a removal also holds for the former address of a member that has run elsewhere since.
     const running = new Map(
       this.#options.replica.members.running().map((one) => [one.name, stemOf(one.nodeId)]),
     );

@@ -162,7 +162,6 @@ export class Leader {
     }
   }
 
-  /** Ends the round that this node leads. */
   end(): void {
     this.#round = null;
     this.#timer.disarm();

@@ -15,18 +15,14 @@ const maxUnknowing = 1024;
 
 export class LeftBehind {
   readonly #options: PurgerOptions;
-  /** Members that claim that this node was left behind, with their eras and who they were at the time. */
+  /** Members that claim that this node was left behind, with their eras (last purge rounds) and who they were at the time. */
   readonly #ahead = new Map<
     Address,
     { readonly era: number; readonly nodeId: NodeId | undefined }
   >();
-  /**
-   * Members that cannot know whether this node was left behind: they have just started empty, or were left behind too.
-   */
+  /** Members that cannot know whether this node was left behind: they have just started empty, or missed the purge too. */
   readonly #unknowing = new Set<Address>();
-  /**
-   * Whether enough members have confirmed that this node was left behind. This is final: the node has to be rebuilt.
-   */
+  /** Whether enough members have confirmed that this node was left behind. This is final: the node must be rebuilt. */
   sure = false;
 
   constructor(options: PurgerOptions) {

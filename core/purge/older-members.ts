@@ -1,4 +1,7 @@
-/** The members that keep purges from erasing (CT32), since they could not be rebuilt from a database without the contents. */
+/**
+ * Finds members of older releases, which keep purges from erasing the contents of old versions (CT32). Such members could not be
+ * rebuilt from a database without those contents.
+ */
 import type { Known } from "../members/record.ts";
 import type { PurgeState } from "../node/purge-state.ts";
 import { type Identity, protocolOf } from "../swim/identity.ts";
@@ -11,12 +14,12 @@ export function canErase(member: Pick<Identity, "protocol">): boolean {
   return protocolOf(member) >= erasingProtocol;
 }
 
-/** Whether this member's release could not use a snapshot of a store in this era. */
+/** Whether this member's release could not use a snapshot of a store in this purge state. */
 export function isTooOld(member: Pick<Identity, "protocol">, { erases }: PurgeState): boolean {
   return erases === true && !canErase(member);
 }
 
-/** Those that run, and those that are absent and may return. */
+/** The members that cannot erase, whether they are running or are absent and may return. */
 export function olderMembers(members: MemberView, nowMs: number): Known[] {
   return [...members.running(), ...members.absent(nowMs)].filter((one) => !canErase(one));
 }

@@ -68,7 +68,7 @@ export class Purger {
   /** Whether the node has started from a backup or a copy. */
   isRestored = false;
   #fresh: boolean;
-  /** The stable versions as a set, which is made once in an era. */
+  /** The stable versions (those that all members held at the last purge) as a set, which is built once for each purge. */
   #stable = { ranges: [] as readonly VersionRange[], set: new VersionSet() };
   #startedMs = 0;
 
@@ -503,7 +503,7 @@ export class Purger {
     for (const address of others.slice(0, maxAskedAtOnce)) this.#ask(now, address, out);
   }
 
-  /** Reports which rounds this node has agreed to. @param told the receiver's standing, if this answers it */
+  /** Reports which rounds this node has agreed to. @param told the receiver's own report, if this answers it */
   #tellStanding(to: Address, asks: boolean, out: Effect[], told?: Standing): void {
     const { era } = this.#kept.value;
     const { agreed } = this.#kept;

@@ -1,8 +1,7 @@
 /**
- * Decides from which members of its region a node accepts regional data. The cluster's admission (`admission.ts`) is
- * not enough: a node that was rebuilt from another region's snapshot, or has moved, is in the cluster's era while its
- * regional rows are not. So every regional message carries the sender's regional era, and the round that it takes part
- * in.
+ * Decides from which members of its region a node accepts regional data. The cluster's admission (`admission.ts`) is not enough: a
+ * node that was rebuilt from another region's snapshot, or has moved, is in the cluster's era (purge round) while its regional
+ * rows are not. So every regional message carries the sender's regional era, and the round that it takes part in.
  */
 import type { Address } from "../base/ids.ts";
 import {

@@ -2,9 +2,9 @@
 
 /** The pause between two attempts. It doubles with each failure: a member may be away for days. */
 const usual = { leastMs: 10_000, mostMs: 120_000 };
-/** The same while somebody waits for the purge. */
+/** The pause between two attempts while somebody waits for the purge. */
 const hurried = { leastMs: 1000, mostMs: 8000 };
-/** Those who wait ask more often than this. */
+/** How long a call of `hurry` has effect. Whoever waits for a purge calls it more often than this. */
 const hurriedForMs = 10_000;
 
 /** The last of a series of failures. */
@@ -51,7 +51,7 @@ export class RoundAttempts {
     this.#failures++;
   }
 
-  /** Call when an era has begun, whoever asked for it. */
+  /** Call when a round has succeeded, whoever asked for it. */
   succeeded(nowMs: number): void {
     this.#triedMs = nowMs;
     this.#failure = null;

@@ -23,7 +23,7 @@ import { Tally } from "./tally.ts";
 /** The members of one region that have reported their regional versions. */
 export interface RegionTally {
   readonly members: Participant[];
-  /** The eras that these members reported for their regional rows. */
+  /** The eras (last purge rounds) that these members reported for their regional rows. */
   readonly eras: Set<number>;
   readonly tally: Tally;
 }
@@ -51,7 +51,6 @@ export class Round {
     for (const member of this.members) this.waiting.set(member.address, member);
   }
 
-  /** Records which versions a member holds. */
   held(
     from: Address,
     { actors, region, beganMs = 0, parts = [] }: Extract<PurgeAnswer, { type: "held" }>,

@@ -1,5 +1,5 @@
 /**
- * Decides when a purge is due (CT34), and asks the leader of rounds for it. Each node answers for the versions that it
+ * Decides when a purge is due (CT34), and asks the leader of rounds for it. Each node is responsible for the versions that it
  * holds itself, since the leader sees no other region's. It runs beside the replica.
  */
 import type { Address } from "../base/ids.ts";
@@ -15,15 +15,15 @@ import { wallMsOfRound } from "./round.ts";
 import { type Unerased, UnpurgedWrites } from "./unpurged-writes.ts";
 
 /**
- * Shares of the bound. The leader leaves half of it for failed rounds and the erasure. The others give it time to act
- * first, so that they rarely need to ask.
+ * Fractions of `withinMs`. The leader leaves half of it for failed rounds and the erasure. The others give it time to act first,
+ * so that they rarely need to ask.
  */
 const share = { leader: 1 / 2, others: 2 / 3, batch: 1 / 16, afterStart: 1 / 6 };
 /** Age alone calls for no round this soon after a start, when other members are often restarted too. */
 const afterStartMs = 60_000;
 /** The pause between a region's requests. The leader decides whether a round could cover the region. */
 const wishEveryMs = 10_000;
-/** If an era is not free after this long, its leader has probably failed, and it takes another round. */
+/** If a round has not reached its last step (`free`) after this long, its leader has probably failed, and it takes another round. */
 const freeWithinMs = 30_000;
 /** While there are many tombstones, rounds that fail for this long are a problem. */
 const blockedAfterMs = 60_000;
@@ -49,7 +49,7 @@ export interface ScheduleOptions {
 export interface StoreNews {
   /** Which tables have enough tombstones for a round. */
   readonly purgeable: "shared" | "regional" | null;
-  /** Whether the file has grown so much in this era that a round is worthwhile. */
+  /** Whether the file has grown so much since the last purge that a round is worthwhile. */
   readonly hasGrown: boolean;
   /** When the store was last told to `review`, and did. */
   readonly reviewedMs: number;
@@ -79,7 +79,7 @@ export class PurgeSchedule {
   #era: number;
   #eraMs: number;
   #wishedMs = -Infinity;
-  /** The last era whose stable versions have been counted as covered. */
+  /** The last era (purge round) whose stable versions have been counted as covered. */
   #coveredEra = 0;
   #store: StoreNews | null = null;
   /** Somebody wants a purge of all that the node held at this time. */

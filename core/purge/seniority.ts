@@ -1,7 +1,7 @@
 /**
- * Decides whether a member's later round really leaves this node behind. Nodes that began empty and cannot reach the
- * cluster look like a new cluster to themselves, and may finish rounds of their own. Those say nothing about this
- * node's data, so this node overrules them, and they are rebuilt instead.
+ * Decides whether a member's later purge round really leaves this node behind. Nodes that began empty and cannot reach the cluster
+ * look like a new cluster to themselves, and may finish rounds of their own. Those say nothing about this node's data, so this
+ * node overrules them, and they are rebuilt instead.
  */
 import type { Address } from "../base/ids.ts";
 import { sharesHistory } from "../sync/receipts.ts";

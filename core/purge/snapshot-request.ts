@@ -1,4 +1,4 @@
-/** Repeatedly asks the host for a snapshot once the node has been left behind. */
+/** Repeatedly asks the host for a snapshot once the node has missed a purge and must be rebuilt. */
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
 import { TimerSlot } from "../node/timer-slot.ts";
@@ -13,7 +13,7 @@ const anySenderMs = 15_000;
 const maxSenders = 16;
 
 export interface SnapshotSources {
-  /** The members that are ahead, and the latest era that a snapshot may have. */
+  /** The members that are ahead, and the latest era (purge round) that a snapshot may have. */
   readonly ahead: () => { readonly peers: readonly Address[]; readonly era: number };
   /** Whether a member is known not to be behind this node. If not, it is asked. */
   readonly isLevel: (now: Now, member: Address, out: Effect[]) => boolean;

@@ -1,4 +1,4 @@
-/** Aggregates which versions the members of a round hold: those of the cluster, or those of one region. */
+/** Aggregates which versions the members of a purge round hold: those of the cluster, or those of one region. */
 import { IntervalSet } from "../base/interval-set.ts";
 import type { VersionRange } from "../node/store.ts";
 import { VersionSet } from "../sync/version-set.ts";

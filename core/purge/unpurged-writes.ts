@@ -1,6 +1,6 @@
 /**
- * Since when a node has held the versions of one version tracker that are not erased yet. It times them in batches, on its own
- * monotonic clock: a version's timestamp is only as good as its actor's clock.
+ * Tracks how long a node has held versions that are not purged and erased yet, for `schedule.ts`. It times them in batches, on its
+ * own monotonic clock: a version's timestamp is only as good as its actor's clock.
  */
 import type { VersionRange } from "../node/store.ts";
 import type { VersionTracker } from "../sync/version-tracker.ts";
@@ -40,7 +40,7 @@ export class UnpurgedWrites {
     return this.#closed[0]?.sinceMs ?? this.#openMs;
   }
 
-  /** The oldest. */
+  /** The oldest versions that are covered but not erased. */
   get unerased(): Unerased | undefined {
     return this.#unerased[0];
   }

@@ -9,7 +9,7 @@ import { Writer } from "../wire/writer.ts";
 export interface PurgeProgress {
   /** Whether a purge has covered them all. */
   readonly isCovered: boolean;
-  /** The node's era, and whether that erases. */
+  /** The node's era (its last purge round), and whether that round erases old values. */
   readonly era: number;
   readonly erases: boolean;
   readonly erasedEra: number;
@@ -24,7 +24,7 @@ export type PurgeMessage =
   | { readonly kind: "askRound"; readonly era: number }
   /** The answer, if the leader's last attempt has failed. */
   | { readonly kind: "noRound"; readonly why: string }
-  /** Asks the receiver to have all purged that it held `ageMs` ago. The answer repeats `id`. */
+  /** Asks the receiver to purge everything that it held `ageMs` ago. The answer repeats `id`. */
   | { readonly kind: "askProgress"; readonly id: number; readonly ageMs: number }
   | ({ readonly kind: "progress"; readonly id: number } & PurgeProgress);
 

@@ -25,7 +25,7 @@ export interface Applied {
   readonly as?: string | undefined;
 }
 
-/** An entry, as far as it matters here. */
+/** The parts of a left-out entry that this file needs. */
 export interface Listed {
   readonly action: LeftOut["action"];
   /** The row's key, in any form that is the same on all nodes. */

@@ -27,7 +27,7 @@ const nothing: CarriedOver = { versions: [], leftOut: [] };
 /**
  * @param from the store that was left behind
  * @param into a snapshot of another node's store, under an actor that has written nothing yet
- * @param sealOf needed where versions are signed
+ * @param sealOf signs chunks; needed where versions are signed
  * @param voided versions of revoked members, which are left behind
  */
 export function carryOver(
@@ -38,7 +38,7 @@ export function carryOver(
   voided?: VoidVersions,
 ): CarriedOver {
   const carried = copyOrRewrite(from, into, wallMs, sealOf, voided);
-  // The copies bypass the gate, where versions may wait for them. No peer would send them again.
+  // The copies bypass the gate, so staged versions that wait for them must be retried here. No peer would send them again.
   if (into.gate.staged().length > 0) {
     const empty = { type: "receive", via: "sync", chunks: [], overwritten: [] } as const;
     runStore(into, wallMs, empty);
@@ -72,7 +72,7 @@ function copyOrRewrite(
       copyVersions(from, into, wallMs, missing);
       return nothing;
     }
-    // What builds on a void version cannot be taken as it is, and neither can its actor's later versions.
+    // What builds on a void (revoked) version cannot be taken as it is, and neither can its actor's later versions.
     if (asTheyAre && copyInOrder(from, into, wallMs, missing, how.actor !== undefined))
       return nothing;
     const unseen = findUnseen(from, into, wallMs, { ...how, versions, sealOf, revoked });
@@ -138,8 +138,8 @@ interface OwnRegion {
 }
 
 /**
- * The era of this node's regional rows, given what the snapshot shows about the outcome of the last round that the node
- * agreed to.
+ * The era (last purge round) of this node's regional rows, given what the snapshot shows about the outcome of the last round that
+ * the node agreed to.
  */
 function settled(own: PurgeState, snapshot: PurgeState, mark: RegionMark): OwnRegion {
   let region = ownEra(own, mark) === 0 ? undefined : own.region;

@@ -16,8 +16,8 @@ export function regionalVersions(store: Store): readonly VersionRange[] {
 }
 
 /**
- * @param region the era of these rows; omitted if no round has covered them. Otherwise `into` must have their tables.
- * @param next the same for a round that is agreed but has not begun
+ * @param region the last purge of these rows; omitted if no purge round has covered them. Otherwise `into` must have their tables.
+ * @param next like `region`, for a purge round that is agreed but has not begun
  */
 export function copyRegion(
   from: Store,
@@ -41,7 +41,6 @@ export function copyRegion(
   copyVersions(from, into, wallMs, VersionSet.of(all).common(VersionSet.of(waiting)).ranges());
 }
 
-/** Copies versions unchanged. */
 export function copyVersions(
   from: Store,
   into: Store,

@@ -39,12 +39,12 @@ export class FreshVersions {
     this.#store([this.#seal(bracket(this.#actor, this.written.length + 1, this.#wallMs))]);
   }
 
-  /** @param hlc its timestamp, or the one after the last if that is later */
+  /** @param hlc the version's timestamp; it is raised if it is not later than the previous version's */
   write(hlc: Hlc, changes: readonly RowChange[]): void {
     this.writePayloads(hlc, encodeChunks(changes, targetChunkBytes));
   }
 
-  /** Writes deletes whose time went with their tombstones. */
+  /** Writes deletes with the current time, since their timestamps were purged with their tombstones. */
   writeDeletes(deletes: readonly RowChange[]): void {
     for (let at = 0; at < deletes.length; at += deletesPerVersion)
       this.write(this.now, deletes.slice(at, at + deletesPerVersion));

@@ -1,6 +1,7 @@
 /**
- * A store that has purged apart from a snapshot's side has no tombstones left for its deletes. But it has applied every
- * stable version. So a generation that such a version inserted, and that the store lacks, was deleted (CT24).
+ * Reconstructs purged deletes during a rebuild. A store that has purged while cut off from the snapshot's side has no tombstones
+ * left for its deletes. But it has applied every stable version (one that all members of its purge held). So a generation (a row,
+ * from insert to delete) that such a version inserted, and that the store lacks, was deleted (CT24).
  */
 import { encodeKeyText } from "../crdt/key.ts";
 import { birthOf, endOf, generationText, nameOfGeneration } from "../crdt/generation.ts";

@@ -1,7 +1,7 @@
 /**
- * Brings the versions of a node that has missed a purge into the cluster unchanged, with their signatures and increments
- * (CT24). That is safe because they name their generations: each member drops by itself the updates of generations that it has purged.
- * If the node has purged as well, it writes the deletes that it no longer has tombstones for.
+ * Brings the versions of a node that has missed a purge into the cluster unchanged, with their signatures and increments (CT24).
+ * That is safe because each change names its row's generation (insert): each member drops by itself the updates of generations
+ * that it has purged. If the node has purged as well, it writes the deletes that it no longer has tombstones for.
  */
 import { isCopyTimestamp } from "../crdt/copy-timestamp.ts";
 import { birthOf } from "../crdt/generation.ts";
@@ -38,7 +38,7 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
     if (version.isAbridged)
       into.receive(wallMs, abridge(version).map(unseen.sealOf(version.actor) as Seal), []);
   copyVersions(from, into, wallMs, missing.ranges());
-  // The cluster must go on overruling this node's former companions, although it now holds their versions.
+  // The cluster must keep rejecting the purges of this node's former side (`seniority.ts`), although it now holds their versions.
   if (isForeign)
     into.receive(
       wallMs,
@@ -99,7 +99,7 @@ function endUnnamedGenerations({ versions, rows }: Unseen, list: LeftOutList): R
   return [...deletes.values()];
 }
 
-/** Gives a version whose content was dropped a content again. */
+/** Rebuilds the chunks of a version whose content was dropped, from what the rows still show of it. */
 function abridge({ actor, version, hlc, rows }: UnseenVersion): Chunk[] {
   const payloads = encodeChunks(rows, targetChunkBytes, { actor, version });
   const count = payloads.length;

@@ -1,4 +1,4 @@
-/** Turns the state of a slot back into the changes that it came from, for versions whose content was dropped. */
+/** Turns a slot (a row's state for one inserting actor) back into the changes that made it, for versions whose content is gone. */
 import { compareHlc } from "../clock/hlc.ts";
 import { nameOfGeneration } from "../crdt/generation.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";

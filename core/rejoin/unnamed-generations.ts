@@ -1,6 +1,6 @@
 /**
- * Releases up to 0.6.0 could insert rows without a name, and such a generation does not say which version began it. This file
- * tells whether one side of a rebuild has had a generation of the other all the same (CT16).
+ * Releases up to 0.6.0 could insert a row without recording which version did so: an *unnamed generation*. This file infers
+ * whether one side of a rebuild (the stale store or the snapshot) has ever had such a row of the other side (CT16).
  */
 import { compareHlc, type Hlc } from "../clock/hlc.ts";
 import { birthOf, endOf } from "../crdt/generation.ts";

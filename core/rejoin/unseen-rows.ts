@@ -1,6 +1,7 @@
 /**
- * Decides, for each slot that a store wrote while it was left behind, whether its latest state may be merged into a
- * snapshot. A generation may, unless the snapshot's side has had its insert and no longer has the generation.
+ * Decides which rows of a store that has missed a purge may be merged into the snapshot that replaces it. It judges each slot (a
+ * row's state for one inserting actor). A generation (a row, from insert to delete) may be merged, unless the snapshot's side has
+ * had its insert and no longer has the generation.
  */
 import { getOrAdd } from "../base/get-or-add.ts";
 import { encodeKeyText } from "../crdt/key.ts";
@@ -41,11 +42,11 @@ function slotNameOf(change: RowChange): string {
 export interface Sides {
   /** The versions that the left-behind store holds. */
   readonly held: VersionSet;
-  /** Whether that store has had a round without the snapshot's side. */
+  /** Whether that store has had a purge round without the snapshot's side. */
   readonly hasPurgedApart: boolean;
   /** What the snapshot has had of that store's generations without a name, and the reverse. */
   readonly unnamed: Readonly<Record<"ours" | "theirs", UnnamedGenerations>>;
-  /** The actors of void versions that it has applied. */
+  /** The actors of void (revoked) versions that the left-behind store has applied. */
   readonly revoked: ReadonlySet<string>;
 }
 

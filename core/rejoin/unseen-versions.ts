@@ -1,4 +1,4 @@
-/** Reads the versions that a left-behind store wrote or received and that a snapshot lacks. */
+/** During a rebuild, reads the versions that the stale store wrote or received and that the snapshot which replaces it lacks. */
 import { getOrAdd } from "../base/get-or-add.ts";
 import { type ActorId, compareIds } from "../base/ids.ts";
 import { compareHlc, formatHlc, type Hlc } from "../clock/hlc.ts";

@@ -1,4 +1,4 @@
-/** What a store that was left behind has, and a snapshot lacks: the common ground of `rejoin.ts` and `write-unseen.ts`. */
+/** Finds what a store that has missed a purge has and the snapshot that replaces it lacks, for `rejoin.ts` and `write-unseen.ts`. */
 import type { ActorId } from "../base/ids.ts";
 import { VersionSet } from "../sync/version-set.ts";
 import { allStable } from "../node/purge-state.ts";
@@ -31,7 +31,7 @@ export interface UnseenOptions {
   /** The snapshot's fresh actor for these versions. */
   readonly actor?: ActorId;
   readonly sealOf?: SealOf | undefined;
-  /** The actors of void versions that `from` has applied. */
+  /** The actors of void (revoked) versions that `from` has applied. */
   readonly revoked?: ReadonlySet<ActorId>;
 }
 
@@ -40,11 +40,11 @@ export interface Unseen extends Sides {
   readonly into: Store;
   readonly wallMs: number;
   readonly isRegional: boolean;
-  /** The versions that the snapshot neither holds nor has a receipt for. */
+  /** The versions that the snapshot neither holds nor has a receipt for (a record that an earlier rebuild has dealt with them). */
   readonly missing: VersionSet;
-  /** Those of them that rows still refer to, in timestamp order. */
+  /** The missing versions that rows still refer to, in timestamp order. */
   readonly versions: readonly UnseenVersion[];
-  /** The deletes of the snapshot's generations without a name that the store has purged, and of those that it may have. */
+  /** The deletes of the snapshot's generations without a name that the store has purged, and of those that it may have purged. */
   readonly purgedUnnamed: readonly RowChange[];
   readonly maybePurged: readonly RowChange[];
   readonly rows: UnseenRows;

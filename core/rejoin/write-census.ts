@@ -1,4 +1,7 @@
-/** Writes the census with which a node that has purged apart ends the generations that it no longer knows by key (CT25). */
+/**
+ * Writes a *census*, a list of the rows that survive from some versions. With it, a node that has purged while cut off from the
+ * cluster deletes the rows whose keys it no longer knows (CT25).
+ */
 import { birthOf } from "../crdt/generation.ts";
 import { allStable } from "../node/purge-state.ts";
 import { VersionSet } from "../sync/version-set.ts";

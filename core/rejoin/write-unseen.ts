@@ -67,7 +67,7 @@ export function writeUnseen(unseen: Unseen): CarriedOver {
   }
   if (isOpen) fresh.bracket();
   const actors = new Set(versions.map((one) => one.actor));
-  // The receipts of an earlier rebuild stay as they are.
+  // A receipt records that versions were dealt with. The receipts of an earlier rebuild stay as they are.
   const receipts = dealtWith
     .ranges()
     .map(

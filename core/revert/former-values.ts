@@ -1,4 +1,4 @@
-/** What a cell would hold if the void writes had not happened (UN03, UN05). */
+/** Computes what a cell would hold if the *void* writes (those that a revert takes back) had not happened (UN03, UN05). */
 import { afterWrite } from "../crdt/joined-cell.ts";
 import { counterValue, countOf } from "../crdt/policies.ts";
 import type { ColumnSchema } from "../crdt/schema.ts";
@@ -48,7 +48,7 @@ export function formerValue(
   return cell[Math.max(last, 0)]?.after[column] ?? null;
 }
 
-/** For a policy by which values decide: the join of what the first void write found, and of the writes that count. */
+/** For a policy that compares values, such as `max`: the join of what the first void write found, and of the writes that count. */
 export function formerJoin(
   writes: RowWrites,
   cell: readonly RowWrite[],

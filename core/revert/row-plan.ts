@@ -53,7 +53,7 @@ export interface RowPlan {
   readonly ends: readonly Row[];
   /** The values with which a deleted row returns. */
   readonly insert: readonly Value[] | null;
-  /** The timestamp for those two. */
+  /** The timestamp for `ends` and `insert`. */
   readonly timestamp: Hlc;
   readonly cells: readonly RestoredCell[];
   readonly increments: readonly Increment[];
@@ -140,7 +140,7 @@ class RowPlanner {
     );
   }
 
-  /** A generation ends if a void write has begun it, and nobody else has written to it (UN04). */
+  /** A generation ends if a void (reverted) write has begun it, and nobody else has written to it (UN04). */
   #mayEnd(generation: Row, { exists }: Existence): boolean {
     const writes = this.#writes;
     const isVoidGeneration = (one: Row): boolean => {
@@ -157,7 +157,7 @@ class RowPlanner {
     return !originsOf(generation).some((origin) => writes.isLater(origin, insert.timestamp));
   }
 
-  /** @returns the values with which it returns, if it does */
+  /** @returns the values with which the deleted row is restored; null if it stays deleted */
   #deletedRow({ exists, writes: since, birth }: Existence): Value[] | null {
     const writes = this.#writes;
     const last = since.findLast(({ kind }) => kind !== "update");

@@ -35,7 +35,7 @@ export interface RowWrite {
 }
 
 export interface EarlierRevert extends Reversal {
-  /** When it ran. Its timestamp does not tell. */
+  /** When it ran. The timestamps of its writes are backdated, and do not show that. */
   readonly atMs: number;
   /** Whether it changed counters by increments. Otherwise it changed their bases. */
   readonly adds: boolean;
@@ -46,7 +46,7 @@ type Timestamped = Pick<RowWrite, "actor" | "timestamp">;
 export class RowWrites {
   /** In the order in which the merge ranks them. */
   readonly all: readonly RowWrite[];
-  /** Those that this revert takes back, or brings back. */
+  /** The writes that this revert takes back, or brings back. */
   readonly asked: readonly RowWrite[];
   readonly #asked: Reversal;
   readonly #void = new Set<RowWrite>();

@@ -1,5 +1,5 @@
 /**
- * Decides which overwritten versions keep their content (RV07). What overwrote them may turn out to be void, if the
+ * Decides which overwritten versions keep their content (RV07). What overwrote them may turn out to be void (cancelled), if the
  * other side of a partition has revoked its actor. They then count again, and this node may have the only copy.
  */
 

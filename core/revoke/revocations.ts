@@ -1,6 +1,7 @@
 /**
- * A node's list of revoked hosts: spreads it, keeps void versions out, and finds out whether the node has applied some
- * and must be rebuilt. It runs beside the replica. See `DESIGN.md`, and rules RV01 to RV08.
+ * A node's list of revoked hosts. A revocation's *cut* says which of the host's versions are kept; the others are *void*. This
+ * class spreads the list, keeps void versions out, and finds out whether the node has applied some (is not *clean*) and must be
+ * rebuilt. It runs beside the replica. See `DESIGN.md`, and rules RV01 to RV08.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -24,7 +25,7 @@ import { isRunning } from "../members/member-view.ts";
 const pauseMs = { least: 500, most: 500 };
 /** Up to this many members, each is asked before it sends data. Among more, few ever send any to this node. */
 const maxAskedEarly = 256;
-/** Those of a former authority are invalid too, so a list is read on. It has the newest first. */
+/** A list is read past this many invalid signatures, since a former authority's are invalid too. It has the newest entries first. */
 const maxInvalidProofs = 16;
 /** How long a proposed cut is enforced while the operator signs it. */
 const proposalMs = 10_000;
@@ -54,7 +55,7 @@ export class Revocations {
   #hasCuts = false;
   #proposal: { readonly cut: Statement; readonly untilMs: number } | null = null;
 
-  /** @param stored were proven when they were learnt */
+  /** @param stored the saved revocations, whose signatures were checked when they were learnt */
   constructor(host: RevocationHost, stored: readonly Revocation[]) {
     this.host = host;
     this.#list = new Reconciler<Revocation, Answer>(
@@ -189,7 +190,7 @@ export class Revocations {
       .filter((one) => this.#isClean(one.address) && (!isRegional || one.region === region))
       .map(({ address }) => address);
     if (sources.length === 0) return;
-    // A snapshot of a later era than was reported is refused, so the report must stay fresh.
+    // A snapshot of a later purge round than was reported is refused, so the report must stay fresh.
     this.ask(sources[0] as Address);
     this.host.rebuild(sources, Math.max(...sources.map((one) => this.answerOf(one)?.era ?? 0)));
   }

@@ -1,6 +1,6 @@
 /**
- * Chooses the cut, on the node that the operator asks (RV02). That node first fetches what the reachable members have
- * accepted from the host, so that none of them has to be rebuilt.
+ * Chooses a revocation's *cut* (which of the host's versions are kept), on the node that the operator asks (RV02). That node first
+ * fetches what the reachable members have accepted from the host, so that none of them has to be rebuilt.
  */
 import { assert } from "../base/assert.ts";
 import type { Now } from "../node/event.ts";

@@ -1,4 +1,6 @@
-/** The versions that revoked hosts wrote after their cuts (RV03). */
+/**
+ * Identifies *void* versions: those of a revoked host that its revocation's *cut* (the set of versions to keep) leaves out (RV03).
+ */
 import type { ActorId } from "../base/ids.ts";
 import { isOfRegion, markOf, nodePrefixOf } from "../node/region.ts";
 import type { VersionRange } from "../node/store.ts";

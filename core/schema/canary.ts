@@ -69,9 +69,7 @@ export function heldBy(node: string, canaries: readonly Canary[]): HeldTables {
   return new Map(held.map((canary) => [canary.table, canary]));
 }
 
-/**
- * A timestamp further ahead than this comes from a wrong clock. Its version is not held back, or it would wait until then.
- */
+/** A timestamp further ahead than this comes from a wrong clock. Its version is not held back, or it would wait that long. */
 const farAheadMs = 30_000;
 
 /**

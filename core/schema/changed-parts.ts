@@ -3,7 +3,7 @@ import { foldCase } from "./parse-schema.ts";
 import type { Declared } from "./schema-rows.ts";
 import { indexedTable } from "./schema-text.ts";
 
-/** No folded name has capitals. */
+/** This cannot clash with an object's name, because those are folded to lower case. */
 const triggersPart = "TRIGGERS";
 
 /** A table makes one part with its indexes. All triggers make one, since their order matters. Any other object is its own. */

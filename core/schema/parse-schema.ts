@@ -58,7 +58,7 @@ export const parseTable = memoize((sql) => parseSchema([sql]));
 /** SQLite ignores case in names, but only for ASCII letters. */
 export function foldCase(name: string): string {
   const lower = name.toLowerCase();
-  // The name itself has its hash already, for the map that it is looked up in.
+  // Returning the same string keeps V8's cached hash of it, which speeds up lookups in maps.
   if (lower === name) return name;
   if (!/[\u0080-\uffff]/.test(name)) return lower;
   return name.replace(/[A-Z]/g, (letter) => letter.toLowerCase());

@@ -1,6 +1,7 @@
 /**
- * A drop ends the content of the versions that wrote the table or column, so peers serve those as markers. But a drop is a
- * shared version, which no regional listing names. Regional markers therefore come with the drops that they may rest on (RG12).
+ * Summarizes the dropped regional tables and columns, for anti-entropy. A drop discards the content of the versions that wrote
+ * them, so peers serve those versions as markers (without content). But a drop is a shared version, which no list of regional
+ * versions names. Regional markers therefore come with the drops that they may depend on (RG12).
  */
 import { hashText } from "../base/hash.ts";
 import { goneIn, type SchemaRow } from "./schema-rows.ts";

@@ -1,7 +1,4 @@
-/**
- * Finds the differences between two schemas. Nodes whose schemas differ can hold the same writes and show different
- * rows.
- */
+/** Finds the differences between two schemas. Nodes whose schemas differ can hold the same writes but show different rows. */
 import {
   type ColumnSchema,
   type ConstraintSchema,

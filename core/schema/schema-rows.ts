@@ -182,9 +182,7 @@ function byPlace(a: SchemaRow, b: SchemaRow): number {
   return a.place - b.place || compare(a.kind, b.kind) || compare(a.id, b.id);
 }
 
-/**
- * If names clash, the first keeps the name and the others get a suffix: a table or column is never left out for that.
- */
+/** If names clash, the first keeps the name and the others get a suffix: a clash never drops a table or column. */
 function freeName(taken: ReadonlySet<string>, name: string): string {
   let free = name;
   for (let n = 2; taken.has(foldCase(free)); n++) free = `${name}_${n}`;

@@ -85,7 +85,7 @@ export const yieldingMark = "built_into_patina";
 export const yieldsName = ({ sql }: { readonly sql: string }): boolean =>
   sql.includes(` CONSTRAINT ${yieldingMark} `) && /\bcatalog_distances\b/.test(sql);
 
-/** One change hands the same list from step to step, so it must not be edited once it has been split. */
+/** The result is cached by the list's identity, so the list must not be edited once it has been split. */
 export const splitSchema = memoizeWeakly((sources: readonly SchemaSource[]): SplitSchema => {
   const seen = new Map<string, SchemaObject>();
   for (const source of sources) {
@@ -407,9 +407,7 @@ export function conflictClause(words: readonly Token[], word: "ROLLBACK" | "FAIL
 /** Keywords that may precede a table name, including those of "UPDATE OR IGNORE" and the like. */
 const wordsBeforeTables = "INTO UPDATE FROM JOIN ON ABORT FAIL IGNORE REPLACE ROLLBACK".split(" ");
 
-/**
- * The name at token `i` if it is reserved for Patina, else null. SQLite accepts a string where it expects a table name.
- */
+/** The name at token `i` if it is reserved for Patina, else null. Strings count too, since SQLite accepts them as table names. */
 export function ownName(tokens: readonly Token[], i: number): string | null {
   const token = tokens[i] as Token;
   if (token.kind !== "name" && token.kind !== "string") return null;

@@ -21,7 +21,7 @@ import { memoize, memoizeWeakly } from "../base/memoize.ts";
 export interface TablePart {
   /** The column's name; null for a table constraint. */
   readonly column: string | null;
-  /** The column's id in versions, if it was renamed. */
+  /** If the column was renamed, its id: the former name, by which replicated changes still refer to it. */
   readonly was: string | null;
   /** For a column, the text after its name; for a constraint, all of it. */
   readonly sql: string;
@@ -47,9 +47,9 @@ export interface TableText {
 export const regionalMark = `/* patina: ${regionalWord} */`;
 /** Stands for `patina: whole rows` in the cluster's stored schema. */
 export const wholeRowsMark = `/* ${wholeRowsWords} */`;
-/** Likewise for `patina: skip unchanged`. */
+/** Stands for `patina: skip unchanged` in the cluster's stored schema. */
 export const skipUnchangedMark = `/* ${skipUnchangedWords} */`;
-/** Likewise for `patina: no history`. */
+/** Stands for `patina: no history` in the cluster's stored schema. */
 export const noHistoryMark = `/* ${noHistoryWords} */`;
 
 /** @param sql one CREATE TABLE that has already been validated. */
@@ -162,7 +162,7 @@ function hasIds(table: TableText, ids: ReadonlyMap<string | null, string>): bool
   );
 }
 
-/** The old name must fit into a comment. */
+/** A renamed object keeps its id in a `patina: was` comment, so the id must not contain anything that would end that comment. */
 export const canBeRenamed = (id: string): boolean => !/\*\/|[\n\r]/.test(id);
 
 export function formerComment(id: string): string {
@@ -171,9 +171,7 @@ export function formerComment(id: string): string {
   return `/* patina: was ${/^\S+$/.test(id) && !id.includes('"') ? id : quoteName(id)} */`;
 }
 
-/**
- * Two operators may have created the same table concurrently with different primary keys. Keeps the first one declared.
- */
+/** Two operators may have created the same table concurrently with different primary keys. Keeps the first one declared. */
 export function withOneKey(parts: readonly TablePart[]): readonly TablePart[] {
   let hasKey = false;
   return parts.flatMap((part) => {
@@ -236,7 +234,7 @@ export function tableNames(
   };
 }
 
-/** Null if every name is its own id. */
+/** A table's translations from ids to SQL names and back. Null if every name is its own id. */
 const translationsOf = memoizeWeakly(({ name, was, parts }: TableText) => {
   if (was === null && parts.every((part) => part.was === null)) return null;
   const names = new Map<string, string>();

@@ -67,8 +67,8 @@ export function rowsToWrite(
 }
 
 /**
- * The missing rows for objects that this node created from its own files. They record existing state, not a requested
- * change, so they get a copy timestamp: a concurrent change on another node wins against them.
+ * The missing rows for objects that this node created from its own files. They record existing state, not a requested change, so
+ * they get a special timestamp (a copy timestamp) that loses against a concurrent change on another node.
  */
 export function rowsToRecord(
   allRows: readonly SchemaRow[],
@@ -133,7 +133,7 @@ const partsOf = memoizeWeakly(({ parts }: TableText) => ({
 
 /**
  * The rows that describe a schema.
- * @param before rows that exist already, which keep their places
+ * @param before rows that exist already, which keep their sort positions
  * @param settled the ids of tables whose columns and constraints are left out
  */
 export function rowsOf(

@@ -1,6 +1,6 @@
 /**
- * Decides whether a node has everything that a schema change dropped, and where an undo has put it. Each node saves its own
- * rows when the change arrives, but a node that was behind saves too few.
+ * Supports undoing a schema change that dropped tables or columns. Each node saves the dropped data when the change arrives, but a
+ * node that was behind saves too little. This file decides whether a node's copy is complete, and where an undo has put the data.
  */
 import type { Dropped, SchemaStep } from "./schema-history.ts";
 import { birthOf } from "../crdt/generation.ts";
@@ -10,13 +10,13 @@ import type { Generation } from "../wire/changes.ts";
 /** A version number for each actor. */
 export type Versions = Readonly<Record<string, number>>;
 
-/** Whether a node with these versions has had the insert of this generation. False for a generation without a name. */
+/** Whether a node with these versions has the insert that began this generation of a row. False if that insert is not recorded. */
 export function includesInsert(held: Versions, generation: Generation): boolean {
   const birth = birthOf(generation);
   return birth !== null && birth.version <= (held[birth.actor] ?? 0);
 }
 
-/** Whether an undo began this generation, as the copy of a dropped row. */
+/** Whether this generation of a row was inserted by an undo, as the copy of a dropped row. */
 export function isRestored(steps: readonly SchemaStep[], generation: Generation): boolean {
   const birth = birthOf(generation);
   if (birth === null) return false;
@@ -33,8 +33,8 @@ export interface Had {
   /** The state hashes of the tables concerned, by id. */
   readonly digests: Readonly<Record<string, string>>;
   /**
-   * By actor, the version up to which it had applied everything. Actors for which it had recently received markers
-   * are omitted: a peer that has dropped the table sends markers in place of the rows.
+   * By actor, the version up to which it had applied everything. Actors for which it had recently received markers (versions
+   * without their content) are omitted: a peer that has dropped the table sends markers in place of the rows.
    */
   readonly held: Versions;
   /** False if the node had only just started, and so cannot know whether it recently received markers (see `held`). */

@@ -1,5 +1,6 @@
 /**
- * The sequences of a schema (docs/reference/schema-rules.md, "Sequences"). They are declared in SQL that any SQLite accepts.
+ * Finds the PostgreSQL-style sequences that a schema declares (docs/reference/schema-rules.md, "Sequences"). A sequence is
+ * declared by a column type such as SERIAL, or by a specially marked view, so that any SQLite accepts the schema.
  */
 import { isWord } from "../sql/quoting.ts";
 import { SchemaError, type Token, tokenize } from "../sql/sql-tokens.ts";
@@ -20,13 +21,13 @@ export type SequenceOptions = Record<"start" | "increment" | "minvalue" | "maxva
 
 export interface Sequence extends Readonly<SequenceOptions> {
   readonly name: string;
-  /** It survives the renaming of its table and column. */
+  /** Identifies the sequence even after its table or column is renamed. */
   readonly id: string;
   /** The columns whose default it is. */
   readonly columns: readonly SequenceColumn[];
 }
 
-/** By folded name. */
+/** The sequences, keyed by name in lower case. */
 export type SequenceMap = ReadonlyMap<string, Sequence>;
 
 interface Definition {
@@ -36,7 +37,7 @@ interface Definition {
 }
 
 export const sequenceMark = "/* patina: sequence */";
-/** Directly before the rows of an INSERT, it keeps NULL from taking a sequence's next value, as in PostgreSQL. */
+/** Written directly before the rows of an INSERT, this comment keeps NULL from taking a sequence's next value, as in PostgreSQL. */
 export const keepNullsMark = "/* patina: keep nulls */ ";
 /** The table in which an export has the last value of each sequence. */
 export const exportedPositions = "patina_sequence";
@@ -54,7 +55,7 @@ export const isSerialType = (type: string): boolean =>
 export const usualSequenceName = (table: string, column: string): string =>
   `${table}_${column}_seq`;
 
-/** After a column's type, it gives the column's own sequence another name than the usual one. The id stays. */
+/** Written after a column's type, this comment renames the column's own sequence. The sequence keeps its id. */
 export const sequenceNameMark = (name: string): string =>
   `/* pg_sequence ${name.replaceAll("*/", "")} */`;
 const markedName = (definition: string): string | undefined =>
@@ -64,7 +65,7 @@ const markedName = (definition: string): string | undefined =>
 export const ownerOf = ({ columns }: Sequence): SequenceColumn | undefined =>
   columns.length === 1 ? columns[0] : undefined;
 
-/** What a token must be allowed to write in order to use the sequence. */
+/** The name of the table or view that an API token must be allowed to write in order to use the sequence. */
 export const rightTo = (sequence: Sequence): string =>
   foldCase(ownerOf(sequence)?.table ?? sequence.name);
 
@@ -164,7 +165,7 @@ export function whyNotDeclared(object: Definition): string | null {
   return typeof options === "string" ? `sequence ${object.name}: ${options}` : null;
 }
 
-/** Says what to write for PostgreSQL's declarations, which SQLite cannot parse. @throws SchemaError */
+/** Rejects PostgreSQL's syntax for sequences, which SQLite cannot parse, and says what to write instead. @throws SchemaError */
 export function refusePostgresForms(words: readonly Token[]): void {
   if (isWord(words[1], "SEQUENCE")) {
     const form = `CREATE VIEW name ${sequenceMark} AS SELECT 1 AS start, 1 AS increment`;

@@ -1,6 +1,6 @@
 /**
- * Tables that SQLite creates itself: the shadow tables of virtual tables, and its internal ones. `.schema` in the
- * sqlite3 shell lists them with the others, so they appear in schema files made that way.
+ * Filters out of a schema the tables that SQLite creates itself: the shadow tables of virtual tables, and its internal ones.
+ * `.schema` in the sqlite3 shell lists them with the others, so they appear in schema files made that way.
  */
 import { ownValue } from "../base/own-value.ts";
 import { foldCase } from "./parse-schema.ts";
@@ -23,7 +23,7 @@ const endings: Readonly<Record<string, readonly string[]>> = {
   geopoly: ["node", "rowid", "parent"],
 };
 
-/** The folded module name after USING; null if there is none. */
+/** The module name after USING, in lower case; null if there is none. */
 export function moduleOf(words: readonly Token[]): string | null {
   const at = words.findIndex((token) => isWord(token, "USING"));
   const token = words[at + 1];

@@ -1,4 +1,7 @@
-/** Keeps a node's reserve of numbers filled, and answers other nodes (`DESIGN.md`). */
+/**
+ * Keeps a node supplied with numbers for its sequences, and answers other nodes' requests (`DESIGN.md`). Nodes own disjoint ranges
+ * of numbers. A node that runs low borrows from a peer, or has the cluster vote on a claim to a range that nobody owns.
+ */
 import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
@@ -17,24 +20,24 @@ export interface AllocatorInput {
 }
 
 export interface AllocatorOutput {
-  /** The host must first store the ranges, safe against a loss of power. */
+  /** Before it sends these messages, the caller must store the node's `Ranges` durably. */
   readonly sends: readonly Envelope[];
   /** When to call `step` again, unless something changes earlier. */
   readonly delayMs: number | null;
   /** The node may now leave the cluster. Further steps do nothing. */
   readonly hasLeft: boolean;
-  /** The addresses of the roster that are not running, and those struck from it. The next view must say which of them have ended. */
+  /** The voters on claims that are not running or were removed. The next view must say which of them are gone for good. */
   readonly away: readonly Address[];
 }
 
-/** A need that is met once the node owns `goal` numbers of its window. */
+/** A need that is met once the node owns `goal` numbers in `from`..`max`. */
 type Want = Need & { readonly goal: number };
 
 /** Between these limits, a node keeps an eighth as many numbers as it has used, so that a busy one borrows seldom. */
 const reserve = { least: 32_768, most: 524_288 };
-/** So many peers must refuse before a claim. */
+/** How many peers are asked for a loan before the node resorts to a claim. */
 const maxAsked = 32;
-/** Refusals come faster than loans, which wait for a disk. This keeps a search from outrunning them. */
+/** Refusals come faster than loans, which wait for a disk. This pause after a refusal gives earlier loans time to arrive. */
 const refusedMs = 20;
 
 export class Allocator {
@@ -42,9 +45,9 @@ export class Allocator {
   readonly #voter: Voter;
   readonly #claimant: Claimant;
   readonly #succession: Succession;
-  /** Unanswered requests. Overflow policy: the oldest is dropped, and its answer becomes a gap. */
+  /** Unanswered requests. Overflow policy: the oldest is dropped, and any numbers lent in answer to it are never used. */
   #asked: RangeMessage<"borrow">[] = [];
-  /** What statements have lacked, by the maximum of their sequence. */
+  /** The needs of statements that found no number, keyed by the maximum of their sequence. */
   readonly #lacking = new Map<number, Want>();
   #search: Iterator<void> | null = null;
   #nextMs = 0;
@@ -58,7 +61,7 @@ export class Allocator {
     this.#succession = new Succession(this.peers, this.#claimant);
   }
 
-  /** Such a node keeps no reserve: it may gain any free range when a statement needs it. */
+  /** Whether the node is its cluster's only member. It then keeps no reserve, but takes a free range when a statement needs it. */
   get isAlone(): boolean {
     return this.peers.hasJoined && this.peers.ranges.roster.size === 0;
   }
@@ -71,7 +74,10 @@ export class Allocator {
     return leader === view.self ? this.#claimant.silent : [leader];
   }
 
-  /** For `standIn`, once the ranges are stored. A node that is alone may gain numbers between two steps. */
+  /**
+   * The state that `standIn` needs to vote for this node; valid once the ranges are stored. Null for a node that is alone, because
+   * such a node may gain numbers between two steps.
+   */
   get mandate(): Mandate | null {
     return this.isAlone ? null : mandateOf(this.peers.ranges, this.#claimant.claimId);
   }
@@ -111,7 +117,10 @@ export class Allocator {
     return { sends: outbox.splice(0), delayMs, hasLeft: this.#succession.hasLeft, away };
   }
 
-  /** The windows whose reserve is too small. Of those with one maximum and reach, the widest and the narrowest stand for all. */
+  /**
+   * The windows (see `step`) in which the node owns too few numbers. Among windows with the same maximum and `Ranges.reach`, only
+   * the widest and the narrowest are checked.
+   */
   low(windows: readonly Interval[]): Want[] {
     return windows
       .toSorted((a, b) => a[1] - b[1] || a[0] - b[0])
@@ -150,7 +159,7 @@ export class Allocator {
     this.#nextMs = this.#nowMs + this.#pause.next();
   }
 
-  /** Sends one request at a time: for a whole reserve, then for a claim, then for whatever doubles the reserve. */
+  /** Sends one request at a time: for a loan of a whole reserve, then for a claim, then for a loan that doubles what is owned. */
   *#requests(wants: readonly Want[]): Generator<void> {
     const { peers } = this;
     for (const want of wants) {

@@ -1,4 +1,8 @@
-/** Claims a range that nobody owns: first polls the roster, which costs no numbers, and then asks for its votes. */
+/**
+ * Claims a range of sequence numbers that no node owns (`DESIGN.md`). A lost vote wastes the range, so the node first holds a poll
+ * (a trial vote without a range) among the roster (all nodes that it has heard of). A claim may leave out absent nodes if the
+ * witnesses (the voters of the last won claim) outnumber them.
+ */
 import type { Address } from "../base/ids.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import { answerMs, leastWitnesses, type Peers } from "./peers.ts";
@@ -9,19 +13,19 @@ import type { Voter } from "./voter.ts";
 const burstMs = 10_000;
 /** A claim goes on without a voter that has been asked this often, if it can. */
 const maxAsked = 2;
-/** So many changes of a claim's voters are sent at once. Answers can cause changes, so sending all could grow into a flood (SQ15). */
+/** How often a claim is resent at once when its voters change. Answers can cause changes, so no limit could mean a flood (SQ15). */
 const maxPrompt = 4;
 
 export class Claimant {
   readonly #peers: Peers;
   readonly #voter: Voter;
-  /** Who has granted the claim with its present hash. */
+  /** The votes in favour of the claim with its current hash, which identifies the set of voters. */
   readonly #votes = new Map<Address, RangeMessage<"vote">>();
   /** Who was sent the roster since the claim was last repeated. */
   readonly #told = new Set<Address>();
   /** The voters that the claim goes on without, although they are listed as running. */
   #skipped: readonly Address[] = [];
-  /** The addresses that this node has forgotten and a voter has not. The claim counts them as absent (SQ16). */
+  /** The addresses that this node considers gone for good but a voter still lists. The claim counts them as absent (SQ16). */
   readonly #disputed = new Set<Address>();
   /** How often the silent voters have been asked. */
   #asked = 0;
@@ -29,7 +33,7 @@ export class Claimant {
   #changes = 0;
   #claim: RangeMessage<"claim"> | null = null;
   #need: Need | null = null;
-  /** When to repeat the claim; without one, the end of the back-off. */
+  /** When to repeat the claim or, if there is no claim, when the back-off ends. */
   #nextMs = 0;
   /** The last claim for numbers that this process has won. */
   #lastWon = { atMs: -Infinity, count: 0 };
@@ -142,8 +146,8 @@ export class Claimant {
   }
 
   /**
-   * A lost host is known to be down only after many seconds. If a renewal waited for that, the loss of another witness
-   * meanwhile could take the majority for good.
+   * Whether the claim may go on without the silent voters. A lost host is declared down only after many seconds. If a renewal of
+   * the witnesses waited for that, losing another witness meanwhile could destroy the majority for good.
    */
   #maySkip(
     voters: readonly Address[],
@@ -158,7 +162,7 @@ export class Claimant {
     );
   }
 
-  /** Whether the absent cannot win a claim of their own (SQ03). */
+  /** Whether so many witnesses have voted that the absent nodes cannot win a claim of their own (SQ03). */
   #outnumbers(voters: readonly Address[], absent: readonly Address[]): boolean {
     const votes = voters.flatMap((one) => this.#votes.get(one) ?? []);
     const isVacant = (one: Address): boolean =>

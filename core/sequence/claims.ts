@@ -1,6 +1,6 @@
 /**
- * The claims that a cluster has won. It wins each number once, so two nodes that know different claims to one number
- * have gone separate ways, whatever past they share (LN08).
+ * Records the claims (votes) by which a cluster has allotted ranges of sequence numbers. Each number is allotted once, so two
+ * nodes that know different claims to one number now belong to separate clusters, whatever past they share (LN08).
  */
 
 import { getOrAdd } from "../base/get-or-add.ts";
@@ -8,7 +8,7 @@ import { type Interval, IntervalSet } from "../base/interval-set.ts";
 
 export type Claim = readonly [low: number, high: number, id: number];
 
-/** A greeting must hold them all. Overflow policy: the lowest are dropped, which are the oldest as a rule. */
+/** All claims must fit into a connection's handshake. Overflow policy: the lowest are dropped, which are the oldest as a rule. */
 export const maxClaims = 64;
 
 /** The claims of all lists, ascending. Adjacent ones with the same id become one. */

@@ -1,4 +1,7 @@
-/** Keeps a node's place in the roster and among the witnesses when its address changes (SQ10). */
+/**
+ * Follows changes of address among the nodes that vote on claims to sequence numbers (SQ10, `DESIGN.md`). A node that moves keeps
+ * its place in the roster (all voters) and among the witnesses (the voters of the last won claim).
+ */
 import type { Address } from "../base/ids.ts";
 import {
   isPlaceholder,
@@ -63,13 +66,13 @@ function afterMoves(
   return [...new Set(addresses.map((one) => moves.get(one) ?? one))];
 }
 
-/** A placeholder that came with another node's roster tells only the name. */
+/** Finds by name the member behind a placeholder address. A placeholder from another node's roster carries no node id. */
 function namedIn(address: Address, members: readonly Listed[]): Listed | undefined {
   if (!isPlaceholder(address)) return undefined;
   return members.find(({ name }) => placeholderOf(lastAddressOf(address), name) === address);
 }
 
-/** A node and its copy that have voted side by side are two witnesses. */
+/** Whether a node and a copy of it have both voted. They then count as two witnesses, not as one node that has moved. */
 function haveBothVoted({ electors, holders }: Ranges, a: Address, b: Address): boolean {
   const [one, other] = [a, b].map((at) => (electors.includes(at) ? holders.get(at) : null));
   return one != null && other != null && isSameMember(one, other);

@@ -1,4 +1,7 @@
-/** The other nodes, as borrowing and claiming see them. */
+/**
+ * Tracks the other nodes for the allocator of sequence numbers: which can lend numbers, and which vote on claims to new ranges.
+ * The roster lists all other voters, and the witnesses are the voters of the last won claim (`DESIGN.md`).
+ */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
@@ -27,7 +30,7 @@ export interface AllocatorView {
   readonly remembered?: readonly Address[];
   /** Declared gone for good by an operator. */
   readonly forgotten: readonly Address[];
-  /** The claims that peers have named in their greetings, which come before their rows. */
+  /** The claims that peers have named in their handshakes, which arrive before any of their rows. */
   readonly claims?: readonly Claim[];
   /** The node is stopping. The host announces that once a step has returned `hasLeft`. */
   readonly isLeaving?: boolean;
@@ -39,11 +42,11 @@ export type Envelope = readonly [peer: Address, message: RangeMessage];
 export const answerMs = 500;
 /** The longest pause between two tries. */
 export const slowMs = 60_000;
-/** Fewer witnesses than this would bear no further loss, so those that are down stay witnesses in case they return. */
+/** Fewer witnesses than this could not survive another loss, so those that are down stay witnesses in case they return. */
 export const leastWitnesses = 3;
-/** About so many nodes greet a newcomer, however large the cluster is. */
+/** About how many nodes tell a new member which numbers are granted, however large the cluster is. */
 const greeters = 16;
-/** Overflow policy: the oldest is dropped. */
+/** The most addresses kept in `struck`. Overflow policy: the oldest is dropped. */
 const maxStruck = 256;
 
 export class Peers {
@@ -66,7 +69,7 @@ export class Peers {
     this.ranges.grant((view.claims ?? []).map(([low, high]) => [low, high]));
     this.#greet(view);
     this.view = view;
-    // A witness has voted with all that matter. To a newcomer, one that left may be the only owner of numbers.
+    // A witness has already voted with every node that matters. For a newcomer, a node that left may be the only owner of numbers.
     const left = this.ranges.witnesses.length > 0 ? [] : view.left;
     const unheard = this.ranges.term > 0 ? [] : (view.unheard ?? []);
     this.enrol([...view.up, ...(view.stalled ?? []), ...view.down, ...left, ...unheard]);
@@ -94,7 +97,7 @@ export class Peers {
     this.ranges.enrol(addresses.filter((one) => one !== self && !forgotten.includes(one)));
   }
 
-  /** Whether the roster leads to the cluster. */
+  /** Whether the node has met its cluster, so that a claim among its roster would involve the existing members. */
   get hasJoined(): boolean {
     const { witnesses, granted, roster } = this.ranges;
     // New nodes that share a list of bootstrap nodes may first meet in separate groups.

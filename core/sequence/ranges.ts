@@ -1,4 +1,7 @@
-/** What a node stores about the numbers that sequences give (`DESIGN.md`). */
+/**
+ * A node's durable state for allocating sequence numbers (`DESIGN.md`). Nodes own disjoint ranges, which they borrow from peers or
+ * win by a claim, on which all nodes vote. An owned number is either `spare` (it can still be lent) or `used` (it cannot).
+ */
 import { assert } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
@@ -26,7 +29,7 @@ export interface SavedRanges {
   readonly used: readonly Interval[];
   readonly roster: readonly Address[];
   readonly witnesses: readonly Address[];
-  /** Release fa794c8d stored none of these. */
+  /** Release fa794c8d did not store this field or the following ones. */
   readonly term?: number;
   readonly electors?: readonly Address[];
   readonly pending?: readonly Address[];
@@ -53,7 +56,7 @@ export interface Need {
 const loan = { least: 49_152, maxParts: 64 };
 /** `first` and `perVoter` size the first claim for a sequence, which must give every node its reserve. */
 const claimed = { least: 2 * loan.least, first: 2 ** 20, perVoter: 2 ** 16 };
-/** How many numbers become used at a time. Each step costs a write, and cannot be lent any more. */
+/** How many numbers become used at a time. Each step costs a write, and its numbers can no longer be lent. */
 const steps = { least: 1024, most: 16_384 };
 /** The numbers of a SMALLSERIAL are few, and are lost with their owner. So they are handed out in small amounts. */
 export const small = { max: 32_767, claimedAlone: 256, lent: 2048, reserve: 1024 };
@@ -104,7 +107,6 @@ export class Ranges {
     this.pending = own?.pending ?? own?.roster ?? [];
   }
 
-  /** The last of the open votes. */
   get openVote(): OpenVote | null {
     return this.openVotes.at(-1) ?? null;
   }
@@ -146,8 +148,8 @@ export class Ranges {
   }
 
   /**
-   * What remains when the node enters a cluster that has claimed the same numbers (LN07): as under a fresh actor. With
-   * the peer in the roster, no claim is won before that cluster has said what it has granted.
+   * The state with which the node enters a cluster that has claimed the same numbers (LN07): it gives up its numbers and votes.
+   * With the peer in the roster, no claim is won before that cluster has said what it has granted.
    */
   yieldTo(peer: Address): Ranges {
     const ranges = new Ranges(this.actor);

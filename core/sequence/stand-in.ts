@@ -1,4 +1,7 @@
-/** Votes for a node whose store is stalled, in the claims that no witness can win without it (SQ13). */
+/**
+ * Votes on a claim to sequence numbers on behalf of a node whose store is stalled (SQ13). Only a cluster's first claim needs this.
+ * In later ones, the witnesses (the voters of the last won claim) can outnumber the stalled node and go on without it.
+ */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
 import type { Rng } from "../base/rng.ts";
@@ -7,7 +10,7 @@ import { type AllocatorView, Peers } from "./peers.ts";
 import { Ranges } from "./ranges.ts";
 import { Voter } from "./voter.ts";
 
-/** What such a vote needs of the stored state. */
+/** The part of the node's stored state that is needed to vote on its behalf. */
 export interface Mandate {
   readonly actor: ActorId;
   readonly granted: readonly Interval[];
@@ -25,7 +28,7 @@ export function mandateOf(ranges: Ranges, ownClaim?: number): Mandate | null {
   return { actor, granted: granted.ranges(), roster: [...roster] };
 }
 
-/** Whether the mandate still holds once a step with this view has been asked for. A node that is alone takes numbers unasked. */
+/** Whether the mandate still holds once a step with this view has been asked for. A lone node takes numbers without a vote. */
 export function keepsMandate({ up, stalled = [], hasJoined }: AllocatorView): boolean {
   return !hasJoined || up.length + stalled.length > 0;
 }
@@ -33,7 +36,7 @@ export function keepsMandate({ up, stalled = [], hasJoined }: AllocatorView): bo
 export interface StandIn {
   /** For the claimant. It is not stored. */
   readonly vote: RangeMessage<"vote">;
-  /** For the allocator's next step, after the claim itself. Its own claim thus ends with its process, or learns of this one. */
+  /** For the allocator's next step, after the claim. The node's own claim thus learns of this one, or ends with its process. */
   readonly reminder: RangeMessage<"lent">;
 }
 

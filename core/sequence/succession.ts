@@ -1,4 +1,7 @@
-/** Keeps the witnesses among the running nodes while hosts are replaced (SQ08, SQ09). Claims alone are too rare for that. */
+/**
+ * Keeps claims to sequence numbers possible while hosts are replaced (SQ08, SQ09). A claim needs a majority of the witnesses (the
+ * voters of the last won claim), so when members change, the leader renews the witnesses by claiming an empty range.
+ */
 import { backoffMs } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
 import { shuffle } from "../base/rng.ts";
@@ -17,9 +20,9 @@ export class Succession {
   hasLeft = false;
   readonly #peers: Peers;
   readonly #claimant: Claimant;
-  /** Those that have resigned, while membership still lists them as up. */
+  /** The nodes that have resigned as witnesses, for as long as membership still lists them as up. */
   #resigned: Address[] = [];
-  /** Those that have resigned with their vote for this claim open. They name each other as pending. */
+  /** The nodes that resigned without knowing the outcome of the claim `id`. They name each other as pending voters. */
   #together = { id: 0, voters: new Set<Address>() };
   /** The term in which another node last asked for a renewal. */
   #askedInTerm = -1;
@@ -69,7 +72,7 @@ export class Succession {
       ranges.pending.length > 0 ||
       [view.self, ...view.up].some((one) => !witnesses.has(one)) ||
       (leads && (this.#askedInTerm === ranges.term || away.some(hasLeft)));
-    // Otherwise hosts that are lost one by one would add up to a majority.
+    // A witness that is down causes a renewal too. Otherwise hosts that are lost one by one would add up to a majority.
     const hasLost =
       leads && view.up.length + 1 >= leastWitnesses && view.down.some((one) => witnesses.has(one));
     if (!(isStale || hasLost) || ranges.roster.size === 0 || ranges.granted.isEmpty) {

@@ -1,11 +1,14 @@
-/** Votes on claims, including the node's own (SQ02, SQ03, SQ14). */
+/**
+ * Votes on claims to ranges of sequence numbers, including the node's own claims (SQ02, SQ03, SQ14). This is dynamic voting: a
+ * claim may leave out absent nodes only if the witnesses (the voters of the last won claim) outnumber them (`DESIGN.md`).
+ */
 import { hashText } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
 import type { Peers } from "./peers.ts";
 import type { OpenVote } from "./ranges.ts";
 
-/** Overflow policy: the oldest is dropped. */
+/** The most votes kept whose outcome is unknown. Overflow policy: the oldest is dropped. */
 const maxOpenVotes = 8;
 
 export class Voter {

@@ -1,6 +1,6 @@
 /**
- * Decides who is asked to confirm a snapshot whose rows no signature proves, and when its sender is believed alone (CT11).
- * The host keeps the unconfirmed snapshots, and compares each further one with them.
+ * Protects a node that is being rebuilt from a forged snapshot (CT11). Rows that no signature proves must be confirmed by a second
+ * member's snapshot. This file decides whom to ask, and when nobody can confirm. The caller keeps and compares the snapshots.
  */
 import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
@@ -23,7 +23,7 @@ export interface Sender {
 }
 
 export interface Unconfirmed extends Sender {
-  /** Where it has rows of other members that no signature proves. */
+  /** The scopes in which the snapshot has rows of other members that no signature proves. */
   readonly unsigned: readonly Scope[];
 }
 
@@ -72,7 +72,7 @@ export class Confirmation<Kept extends Unconfirmed> {
 
   drop(isDropped: (kept: Kept) => boolean): void {
     const left = this.#kept.filter((one) => !isDropped(one));
-    // Those members were behind a snapshot that may have lied about its era.
+    // Those members were behind a snapshot that may have lied about its era (how many purges it has seen).
     if (left.length < this.#kept.length) this.#behind.clear();
     this.#kept = left;
   }

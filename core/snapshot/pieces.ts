@@ -1,6 +1,6 @@
 /**
- * Compares two members' states of a row, piece by piece (CT10). Values are compared as they are, since a member that lies
- * could find a collision of the state hash.
+ * Compares a row as two members hold it, cell by cell, to verify a snapshot (CT10). The values themselves are compared, since a
+ * member that lies could find a collision of the state hash.
  */
 import { normalise } from "../crdt/affinity.ts";
 import { joinValues, sameState } from "../crdt/custom-policy.ts";
@@ -21,7 +21,7 @@ export interface Side {
   readonly isCompared: (origin: Origin) => boolean;
 }
 
-/** A cell, a counter's total or a sibling. */
+/** A cell, one actor's total in a counter, or a sibling (one of the concurrent values of a column with a custom merge policy). */
 interface Piece {
   readonly origin: Origin;
   readonly value: Value;
@@ -59,7 +59,7 @@ function isSlotCovered(
 ): boolean {
   const isSame = (a: Origin, b: Origin): boolean =>
     compareOrigins(a, b) === 0 &&
-    // Releases without named generations dropped the number of a version with its content.
+    // Releases that did not record a row's inserter dropped the number of a version together with its content.
     (a.version === b.version || (slot.inserter === undefined && a.version * b.version === 0));
   const { sentinel } = slot;
   if (sentinel !== null && isCompared(sentinel)) {

@@ -1,5 +1,5 @@
 /**
- * Decides which peer is asked for a snapshot and which parts are kept, and resumes after an interruption. A partial
+ * Downloads a snapshot for a node that must be rebuilt: chooses the peer to ask, and resumes after an interruption. A partial
  * download is discarded only when another snapshot begins to arrive.
  */
 import { assert } from "../base/assert.ts";

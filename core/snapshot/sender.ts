@@ -1,4 +1,4 @@
-/** Decides when a copy of this node's database is made for peers, which ranges they get, and when it is removed. */
+/** Serves snapshots to peers that are being rebuilt: decides when to copy the database, what to send, and when to remove the copy. */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -49,7 +49,7 @@ export interface SenderOptions {
 interface Snapshot extends Copy {
   /** The peers that have not received the whole snapshot yet. */
   readonly receivers: Set<Address>;
-  /** Those of them that only compare it with another. */
+  /** The receivers that want this snapshot only to compare it with another. */
   readonly comparing: ReadonlySet<Address>;
   usedMs: number;
 }

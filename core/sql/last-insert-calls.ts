@@ -10,7 +10,7 @@ export interface LastInsertCall {
   readonly meansRowid: boolean;
 }
 
-/** Directly after a call, it asks for the rowid. */
+/** Written directly after a call, this comment makes it return the rowid. */
 export const rowidMark = "/* patina: rowid */";
 
 const rowidBefore = /(?:^| )(?:rowid|_rowid_) (?:==?|is|in)(?: \(| select)*$/;

@@ -1,4 +1,4 @@
-/** The outlines of CREATE in general, of indexes and of triggers (sqlite.org/lang.html). All take `wordsOf` a statement. */
+/** Parses CREATE statements into outlines (shallow syntax trees). The functions take a statement's tokens, from `wordsOf`. */
 import {
   findClause,
   findOuter,
@@ -87,7 +87,7 @@ export interface TriggerOutline {
   readonly event: string;
   /** The name of the table or view. */
   readonly table: string;
-  /** The same, with its schema if that is given. */
+  /** The tokens of that name, with its schema if that is given. */
   readonly target: Tokens;
   /** All that follows the trigger's name, up to and including BEGIN. */
   readonly head: Tokens;

@@ -1,4 +1,4 @@
-/** The outline of an expression (sqlite.org/lang_expr.html): its outermost operator, and the columns that it reads. */
+/** Parses an SQL expression (sqlite.org/lang_expr.html) just enough to find its outermost operator and the columns that it reads. */
 import {
   findClause,
   insideOf,
@@ -88,7 +88,7 @@ const synonyms = new Map([
   ["IS DISTINCT FROM", "IS NOT"],
   ["IS NOT DISTINCT FROM", "IS"],
 ]);
-/** That of IS NOT DISTINCT FROM, in tokens. */
+/** The length in tokens of the longest operator, IS NOT DISTINCT FROM. */
 const maxOperatorLength = 4;
 
 interface Operator {

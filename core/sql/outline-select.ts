@@ -1,4 +1,4 @@
-/** The outline of a query (sqlite.org/lang_select.html): its common table expressions, clauses and joined tables. */
+/** Parses a query (sqlite.org/lang_select.html) into an outline: its common table expressions, clauses and joined tables. */
 import { endsOperand } from "./outline-expression.ts";
 import { isPunctuation } from "./quoting.ts";
 import type { Token } from "./sql-tokens.ts";
@@ -36,7 +36,7 @@ export interface NamedQuery {
 export interface SelectOutline {
   readonly tokens: Tokens;
   readonly isDistinct: boolean;
-  /** For VALUES, those of its first row. */
+  /** The result columns. For VALUES, they are the values of the first row. */
   readonly results: readonly ResultColumn[];
   readonly from: readonly JoinedTable[];
   readonly where: Tokens;

@@ -1,4 +1,4 @@
-/** The outline of CREATE TABLE (sqlite.org/lang_createtable.html): its definitions, and the clauses of each. */
+/** Parses CREATE TABLE (sqlite.org/lang_createtable.html) into an outline: its definitions, and the clauses of each. */
 import {
   findClause,
   findOuter,
@@ -60,7 +60,7 @@ export function withoutName({ name, tokens }: ClauseOutline): Tokens {
   return name === undefined ? tokens : tokens.slice(2);
 }
 
-/** @param tokens `wordsOf` the statement */
+/** @param tokens the statement's tokens, from `wordsOf` */
 export function outlineTable(tokens: Tokens): TableOutline {
   const open = outlineCreate(tokens).afterName;
   return {

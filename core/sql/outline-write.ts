@@ -1,4 +1,4 @@
-/** The outlines of INSERT, UPDATE and DELETE (sqlite.org/lang.html). All take `wordsOf` one statement. */
+/** Parses INSERT, UPDATE and DELETE into outlines (shallow syntax trees), given one statement's tokens from `wordsOf`. */
 import { firstWord } from "./sql-text.ts";
 import { SchemaError, type Token } from "./sql-tokens.ts";
 import {

@@ -1,4 +1,4 @@
-/** The tokens of SQL (sqlite.org/lang_expr.html, tokenize.c). An operator or a variable may be several. */
+/** Splits SQL into tokens (sqlite.org/lang_expr.html, tokenize.c). An operator or a variable may consist of several tokens. */
 import { closing, endOfQuoted } from "./sql-text.ts";
 
 export type Token =

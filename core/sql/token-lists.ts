@@ -1,6 +1,6 @@
 /**
- * Finds the parts of a list of tokens. This is the one place that pairs parentheses, and that tells a keyword from a
- * name or a variable which is spelled like one. Nothing here fails: SQLite reports what is malformed.
+ * Helpers with which the SQL parsers navigate a list of tokens. This is the one place that pairs parentheses, and that tells a
+ * keyword from a name or a variable which is spelled like one. Nothing here fails: SQLite reports what is malformed.
  */
 import { isPunctuation } from "./quoting.ts";
 import { eachToken, type Token, tokenize, upperCase } from "./sql-tokens.ts";
@@ -31,7 +31,7 @@ export function textOf(sql: string, tokens: Tokens, base = 0): string {
   return first === undefined ? "" : sql.slice(first.at - base, (tokens.at(-1) as Token).end - base);
 }
 
-/** Without its quotes. SQLite accepts a string where it expects a name. */
+/** The name that a token spells, without its quotes. SQLite accepts a string where it expects a name. */
 export function nameOf(token: Token | undefined): string | null {
   return token?.kind === "name" || token?.kind === "string" ? token.name : null;
 }
@@ -120,7 +120,7 @@ export function listAt(tokens: Tokens, open: number): Tokens[] {
   return splitAt(insideOf(tokens, open), ",");
 }
 
-/** Without the parentheses around the whole. */
+/** Strips any parentheses that enclose all of the tokens. */
 export function unwrapped(tokens: Tokens): Tokens {
   let inner = tokens;
   while (isPunctuation(inner[0], "(") && closingOf(inner, 0) === inner.length - 1)

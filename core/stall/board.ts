@@ -1,6 +1,7 @@
 /**
- * Keeps each member's latest bulletin, and spreads it (ST02). News takes the routes of writes. While any bulletin is in
- * force, the node also compares editions with random members, which covers losses and nodes that forward nothing.
+ * Keeps and spreads each member's latest bulletin: its announcement of a stalled store, and of changes that others may lack
+ * (ST02). New bulletins are broadcast along the same routes as writes. While any is in force, the node also compares editions (the
+ * bulletins' serial numbers) with random members, which makes up for lost messages and nodes that forward nothing.
  */
 import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
@@ -17,9 +18,9 @@ import { type Members, repeatMs, type StallEffect } from "./port.ts";
 
 /** When all hosts stall at once, their bulletins are gathered for this long. The first does not wait. */
 const gatherMs = 50;
-/** The pause between two comparisons doubles while there is no news. */
+/** The pause between two comparisons doubles while no new bulletin arrives. */
 const pauseMs = { least: 500, most: 8000 };
-/** About so many nodes compare editions with a member that starts or returns, however large the cluster is. */
+/** About this many nodes compare editions with a member that starts or returns, however large the cluster is. */
 const greeters = 4;
 
 export class Board {

@@ -1,11 +1,11 @@
-/** Chooses who writes the rows that a stalled member has announced and cannot store (ST05). */
+/** Chooses the deputies: the healthy members that write, for a stalled member, the rows that it cannot store itself (ST05). */
 
 /** Longer than a version takes to reach every member. */
 const stepMs = 700;
 
 /**
- * How long a node leaves such a row to others. Each step doubles the number of deputies, so that few write the same row,
- * and members that fail to write it cost little time.
+ * How long a node waits for other deputies before it writes a stalled member's row itself. Each step doubles the number of
+ * deputies, so that few write the same row, and members that fail to write it cost little time.
  * @param able the addresses of the members that answer and are not stalled
  * @returns Infinity if the node is not among them
  */

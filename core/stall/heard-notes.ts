@@ -1,4 +1,7 @@
-/** Keeps the notes of all bulletins for as long as this node's file may lack their rows (ST04). */
+/**
+ * Keeps the row values (notes) that members announce in their bulletins during a stall, so that readers see those changes even
+ * while this node's database file lacks them (ST04, `DESIGN.md`).
+ */
 import type { ActorId, Address } from "../base/ids.ts";
 import { maxNotesSize, type Note, sizeOfNotes } from "../wire/bulletin-messages.ts";
 import type { Head } from "../wire/migration-messages.ts";
@@ -8,7 +11,7 @@ import { settleMs } from "./stall.ts";
 type Heard = Note & { readonly actor: ActorId };
 
 const sweepMs = 500;
-/** For one origin. Overflow policy: the oldest notes are dropped, and the file's rows show again. */
+/** The size limit for one member's notes. Overflow policy: the oldest notes are dropped, and the file's rows show again. */
 const maxSize = 4 * maxNotesSize;
 
 export class HeardNotes {
@@ -23,7 +26,10 @@ export class HeardNotes {
     this.#holds = holds;
   }
 
-  /** A stalled node keeps all notes: their rows may have been written by a deputy, in a version that no note names. */
+  /**
+   * A stalled node keeps all notes: their rows may have been written by a deputy (another member), in a version that no note
+   * names.
+   */
   setStalled(nowMs: number, isStalled: boolean): void {
     this.dueMs = this.#settledMs = isStalled ? Infinity : nowMs + settleMs;
   }

@@ -1,4 +1,7 @@
-/** Chooses the changes of this node's own rows that its bulletin carries: those that some member may not store soon (ST03). */
+/**
+ * Chooses which changes of this node's own rows are announced as notes in its bulletin, the status message that members keep in
+ * memory (ST03). A change needs a note if some member, such as a stalled one, may not store it soon.
+ */
 import { maxNotesSize, type Note, sizeOfNotes } from "../wire/bulletin-messages.ts";
 import { repeatMs } from "./port.ts";
 
@@ -16,7 +19,7 @@ interface Entry {
 
 /** A healthy cluster has stored a change by then, and needs no note. */
 export const announceAfterMs = 500;
-/** Overflow policy: the oldest change is discarded, and only its row tells of it. */
+/** Overflow policy: the oldest change is discarded, and members learn of it only when its row replicates. */
 const maxEntries = 32_768;
 
 export class OwnNotes {
@@ -54,8 +57,8 @@ export class OwnNotes {
   }
 
   /**
-   * While the store fails, no change counts as stored. A full disk still takes some small writes, but may lack a
-   * deputy's earlier write of the same row, which then wins on all other nodes.
+   * While the store fails, no change counts as stored. A full disk still takes some small writes, but may lack an earlier write of
+   * the same row by a deputy (a member that writes for a stalled one), which then wins on all other nodes.
    */
   setFailing(nowMs: number, isFailing: boolean): void {
     if (isFailing === this.#isFailing) return;

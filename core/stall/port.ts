@@ -1,4 +1,4 @@
-/** What the machines of this folder read from their node, and what they ask of its host. */
+/** The inputs and effects of the state machines that announce stalled stores to the cluster (`stalls.ts`). */
 import type { Address } from "../base/ids.ts";
 import type { Membership } from "../swim/membership.ts";
 import type { BulletinMessage } from "../wire/bulletin-messages.ts";
@@ -8,7 +8,7 @@ export type Members = Pick<
   "identity" | "identityOf" | "isPeer" | "aliveAddresses" | "aliveByRegion" | "regionOf" | "leaving"
 >;
 
-/** A bulletin that only tells of stored rows, or of the end of a stall, is repeated for this long. */
+/** A bulletin (a member's status message) that reports only stored rows, or the end of a stall, is repeated for this long. */
 export const repeatMs = 15_000;
 
 export type StallEffect =

@@ -1,6 +1,6 @@
 /**
- * Tells all members, without a disk, that this node is stalled and which of its rows they may lack. This state machine
- * runs beside the replica and only reads from it. See `DESIGN.md`.
+ * Tells all members that this node's store is stalled, and which changes of its rows (notes) they may lack. The message, called a
+ * bulletin, needs no disk. This state machine runs beside the replica and only reads from it. See `DESIGN.md`.
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -33,7 +33,7 @@ export class Stalls {
   readonly #board: Board;
   readonly #own = new OwnNotes();
   readonly #heard: HeardNotes;
-  /** Of the running members, this node included. */
+  /** The stalls of the running members, this node included. */
   readonly #stalls = new Map<Address, Stall>();
   #serial = 0;
   #isChanged = false;
@@ -47,13 +47,13 @@ export class Stalls {
     this.#heard = new HeardNotes(holds);
   }
 
-  /** For rights, which an overloaded node keeps: the migration that would relieve it needs one. */
+  /** A member's stall, ignoring overload: an overloaded node must still be able to run the migration that would relieve it. */
   readonly stallOf: StallOf = (member) => {
     const stall = this.announcedBy(member);
     return stall?.cause === "overloaded" ? null : stall;
   };
 
-  /** For problems and discovery. */
+  /** A member's stall, including overload. Used for the list of problems and for service discovery. */
   announcedBy(member: Address): Stall | null {
     return this.#stalls.get(member) ?? null;
   }

@@ -1,4 +1,4 @@
-/** The alive addresses of one member list: their count, their hash and, on demand, their sorted order. */
+/** Tracks a member list's alive members by count and hash, so that equal lists can share one sorted array (`alive-views.ts`). */
 import type { Address } from "../base/ids.ts";
 import { type AliveView, placeAmong } from "./alive-views.ts";
 import type { Directory } from "./directory.ts";
@@ -25,7 +25,7 @@ export class AliveSet {
     return this.#count - 1;
   }
 
-  /** Adds (1) or removes (−1) an address. */
+  /** Adds (1) or removes (−1) an address, given by its slot (its number in the `Directory`). */
   toggle(slot: number, by: 1 | -1): void {
     this.#count += by;
     this.#hi ^= this.#directory.addressHi(slot);

@@ -18,7 +18,7 @@ export function groupByRegion(all: readonly Pick<Identity, "address" | "region">
   return { names, members };
 }
 
-/** Every suspicion that is spreading doubles the number of opinions on who is alive. */
+/** Many views are cached, because every suspicion that is spreading doubles the number of opinions on who is alive. */
 export const aliveByRegion: ViewDefinition<ByRegion> = {
   of: "alive",
   maxCached: 64,

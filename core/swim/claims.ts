@@ -1,7 +1,7 @@
 /**
- * Evaluates claims about members and updates the member list. It asks three questions in turn: which identity holds the
- * address, which claim about that identity wins (`precedence.ts`), and whether a reported death may be believed at
- * once.
+ * Applies claims (SWIM's updates, such as "X is suspect") to the member list. It asks three questions in turn: which identity
+ * holds the address, which claim about that identity wins (`precedence.ts`), and whether a reported death may be believed at once.
+ * A `slot` is the number of an address, and an `entry` the number of an identity (`directory.ts`).
  */
 import { assert } from "../base/assert.ts";
 import type { Effect, MemberState, Now } from "../node/event.ts";
@@ -45,8 +45,9 @@ export class Claims {
   }
 
   /**
-   * Judges one record. `exchanged`: the record comes from the sender's member list, not from news, so a death in it is
-   * hearsay. Returns the member's slot, −1 for a short record of an unknown member, or −2 for a refused record.
+   * Judges one record. `exchanged`: the record comes from the sender's member list, not from gossip, so a death in it is only
+   * hearsay. Returns the member's slot, −1 if an unknown member is named only by its tag (identity hash), or −2 for a refused
+   * record.
    */
   judge(now: Now, batch: RecordBatch, index: number, exchanged: boolean, out: Effect[]): number {
     const { directory, memberList, counters } = this.#context;
@@ -76,7 +77,7 @@ export class Claims {
     return slot;
   }
 
-  /** Judges all records of a message, as news. */
+  /** Judges all records of a message as gossip, rather than as part of an exchange of member lists. */
   hear(now: Now, batch: RecordBatch, out: Effect[]): void {
     for (let i = 0; i < batch.length; i++) this.judge(now, batch, i, false, out);
   }
@@ -119,7 +120,7 @@ export class Claims {
     this.#armSuspicion(now, words.open ? 0 : expireTogetherMs, out);
   }
 
-  /** The suspects whose time is up, plus all that have been suspect for a while. A node that sheds work takes one. */
+  /** The suspects whose time is up, plus all that have been suspect for a while. An overloaded node takes only one. */
   #onTrial(now: Now): number[] {
     const { suspicions, config, pace } = this.#context;
     const slots: number[] = [];
@@ -314,9 +315,8 @@ export class Claims {
   }
 
   /**
-   * Whether to believe a death at once. It must come as news, and this node must have suspected that incarnation on
-   * more than hearsay, long enough for a refutation to arrive. The node that declared it waited the full minimum
-   * timeout.
+   * Whether to believe a death at once. It must come by gossip, and this node must have suspected that incarnation on more than
+   * hearsay, long enough for a refutation to arrive. The node that declared it waited the full minimum timeout.
    */
   #credible(now: Now, slot: number, incarnation: number, exchanged: boolean): boolean {
     const { memberList, suspicions, config } = this.#context;
@@ -370,7 +370,7 @@ export class Claims {
     } else {
       this.#become(now, slot, entry, state, incarnation, batch.agesSec[index] as number, out);
     }
-    // A member from a peer's list is not news. Nodes that lack it find it through digests.
+    // A member learned from a peer's list is not gossiped. Nodes that lack it find it through digests.
     if (!exchanged) this.#tell(slot, true);
   }
 
@@ -399,7 +399,7 @@ export class Claims {
     this.#tell(slot, batch.bodies[index] !== null);
   }
 
-  /** If `entry` takes the address from another member, lists that one at a placeholder (SW38). */
+  /** If `entry` takes the address from another member, lists the displaced member at a placeholder address (SW38). */
   #keepDisplaced(now: Now, slot: number, entry: number, out: Effect[]): void {
     const { directory, memberList, config } = this.#context;
     const { state, incarnation, ...held } = memberList.memberAt(slot);

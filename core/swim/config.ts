@@ -28,9 +28,7 @@ export interface SwimConfig {
   readonly suspicionMaxFactor: number;
   /** How many independent confirmations reduce the suspicion timeout to its minimum (Lifeguard's k). */
   readonly suspicionConfirmations: number;
-  /**
-   * How long suspects get final pings before they are declared down. Set to 0, as in SWIM, only to measure the benefit.
-   */
+  /** How long suspects get final pings before they are declared down. Set to 0, as in SWIM, only to measure the benefit. */
   readonly lastWordMs: number;
   /** Highest local health score; timeouts are multiplied by score + 1. */
   readonly localHealthMax: number;
@@ -42,11 +40,11 @@ export interface SwimConfig {
   readonly noticeStalls: boolean;
   /** How many times slower membership may run while timers or answers are late. 1 never slows it. */
   readonly paceMax: number;
-  /** The longest pause for which a member is not called silent. 0 turns the watch off. */
+  /** After a longer pause than this, the fast failure detector (`core/watch`) calls a member silent. 0 turns that detector off. */
   readonly silentAfterMs: number;
   /** The largest datagram that is known to get through. */
   readonly datagramBytes: number;
-  /** Minimum time between two exchanges of group digests started by one member. */
+  /** Minimum time between two exchanges of member list digests started by one member. */
   readonly exchangeIntervalMs: number;
   /** A list that changed this recently is expected to differ from others, as rumors are still spreading. */
   readonly settleMs: number;
@@ -59,14 +57,14 @@ export interface SwimConfig {
    * refused.
    */
   readonly maxMembers: number;
-  /** BootstrapNodes that do not answer are asked again after this long, doubled up to `joinRetryMaxMs`. */
+  /** Bootstrap nodes that do not answer are asked again after this long, doubled up to `joinRetryMaxMs`. */
   readonly joinRetryMs: number;
   readonly joinRetryMaxMs: number;
   /** A member's budget for replies to joiners. Beyond it they get a sample and find the rest through digests. */
   readonly joinReplyBytesPerSec: number;
   /** How long a leaving node keeps announcing that it leaves. */
   readonly leaveLingerMs: number;
-  /** Replaces the probe cycle. */
+  /** A custom failure detector that replaces SWIM's probe cycle. */
   readonly detector?: DetectorSetup;
 }
 

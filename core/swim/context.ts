@@ -1,6 +1,6 @@
 /**
- * State shared by the parts of one membership: the member list, suspicions, rumors and timers. Also the only place
- * where records and messages are written.
+ * State shared by the parts of one membership: the member list, suspicions, rumors and timers. Also the only place where records
+ * and messages are written. A member is named by its slot, the number of its address in the `Directory`.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -19,7 +19,7 @@ import { Rumors } from "./rumors.ts";
 import { areFew, retransmitLimit } from "./scale.ts";
 import { Suspicions } from "./suspicions.ts";
 
-/** The timers of membership; a token is (generation · 8 + timer) · 4, as machine 0's tokens are multiples of 4. */
+/** The timers of membership; a token is (generation · 8 + timer) · 4, as the replica gives membership the multiples of 4. */
 export const timerPeriod = 0;
 export const timerProbe = 1;
 export const timerGossip = 2;
@@ -59,7 +59,7 @@ export interface Counters {
   rejected: number;
   unknownKinds: number;
   unknownFields: number;
-  /** How many short records named an unknown member. The digest exchange fetches those members. */
+  /** How many records named an unknown member only by its tag (identity hash). The digest exchange fetches those members. */
   unknownTags: number;
   /** How many records of new members were refused because the list was full. */
   refused: number;
@@ -101,7 +101,6 @@ export class Context {
 
   /** Lifeguard's local health score: 0 is healthy. */
   health = 0;
-  /** Whether this node has begun to leave. */
   leaving = false;
   /** Whether there is news that has not been gossiped yet. */
   fresh = false;

@@ -54,8 +54,8 @@ export class Directory {
   #sortedSlots: Int32Array | null = null;
 
   /**
-   * A hash table by tag, with open addressing. Holds entry + 1, or 0 if free. Its size is a power of two, at most half
-   * used.
+   * A hash table of the entries by tag (identity hash), with open addressing. Holds entry + 1, or 0 if free. Its size is a power
+   * of two, at most half used.
    */
   #table = new Int32Array(initialCapacity * 2);
 
@@ -109,7 +109,7 @@ export class Directory {
     return this.#addressLos[slot] as number;
   }
 
-  /** The digest group of the slot's address: 0–255, the same in every process. */
+  /** The group (hash bucket) of the slot's address in member list digests: 0–255, the same in every process. */
   groupOf(slot: number): number {
     return this.#groups[slot] as number;
   }
@@ -144,7 +144,7 @@ export class Directory {
     return this.#tagHi[entry] as number;
   }
 
-  /** The entry of the identity with this tag; −1 if there is none. */
+  /** The entry of the identity with this tag (48-bit hash); −1 if there is none. */
   entryByTag(hi: number, lo: number): number {
     const mask = this.#table.length - 1;
     for (let at = mix32(lo) & mask; ; at = (at + 1) & mask) {
@@ -202,7 +202,6 @@ export class Directory {
     if (references === 1) this.#drop(entry);
   }
 
-  /** Clears all marks. */
   beginMarks(): void {
     if (this.#mark === 0xffff_ffff) {
       this.#marks.fill(0);

@@ -1,7 +1,7 @@
 /**
- * Anti-entropy of the member list. Every ping and ack carries the digest of the whole list. If two digests differ
- * although rumors had time to settle, the nodes exchange group digests, then the members of the differing groups, then
- * whatever either side lacks. A member that missed a rumor is found at its next ping, and comparing equal lists costs
+ * Anti-entropy of the member list. Every ping and ack carries the digest of the whole list. If two digests differ although rumors
+ * had time to settle, the nodes exchange a digest for each group (hash bucket) of members, then the members of the differing
+ * groups, then whatever either side lacks. A member that missed a rumor is found at its next ping, and comparing equal lists costs
  * four bytes.
  */
 import type { Address } from "../base/ids.ts";
@@ -13,7 +13,7 @@ import type { Context } from "./context.ts";
 import { digestGroups } from "./member-list.ts";
 import { beats } from "./precedence.ts";
 
-/** The sizes in bytes of a short record and, below, of a group's digest. */
+/** The sizes in bytes of a member's record without its full identity and, below, of a group's digest. */
 const recordBytes = 9;
 const digestBytes = 4;
 

@@ -10,9 +10,7 @@ import type { Context } from "./context.ts";
 /** Minimum time between two rounds of pings: a host's timers are no finer. */
 const shortestGapMs = 10;
 const questionsEach = 3;
-/**
- * Minimum pings in total, so that a lone suspect gets more of them: pings sent just before a partition ends are lost.
- */
+/** Minimum pings in total, so that a lone suspect gets more of them: pings sent just before a partition ends are lost. */
 const fewestQuestions = 15;
 
 /** About how many members of a large cluster ping each of a few suspects. An answer to one reaches the others by gossip. */
@@ -54,7 +52,7 @@ export class FinalProbes {
 
   begin(now: Now, slots: readonly number[]): void {
     const { config, pace, sparesSilent } = this.#context;
-    // A node that sheds work pings once, and waits as long as for a probe.
+    // A node that sheds work because of overload (`pace.ts`) pings once, and waits as long as for a probe.
     const lastWordMs = pace.sheds ? config.periodMs * pace.factor : config.lastWordMs;
     const rounds = pace.sheds || sparesSilent ? 1 : Math.floor(lastWordMs / shortestGapMs);
     this.#begunMs = now.monoMs;

@@ -1,7 +1,7 @@
 /**
- * Whom a member of a large cluster gossips to (rule SW36). A member that is picked at random among hundreds needs a
- * handshake first, which costs both sides as much as seven datagrams. Those that were probed last are just as random,
- * and connected. It also follows that a member that has just started is sent gossip only by degrees.
+ * Chooses whom a member of a large cluster gossips to (rule SW36). A member that is picked at random among hundreds needs a
+ * handshake first, which costs both sides as much as seven datagrams. The members that were probed last are just as random, and
+ * already connected. As a side effect, gossip to a new member builds up gradually.
  */
 import type { Rng } from "../base/rng.ts";
 import type { MemberList } from "./member-list.ts";

@@ -1,7 +1,7 @@
 /**
- * Spreads rumors to a few members every interval, as in SWIM, but allowance saved in a quiet spell may be spent at
- * once. So a lone rumor crosses the cluster in a few network delays, while a flood of rumors costs no more than the
- * interval allows.
+ * Spreads rumors to a few members every interval, as in SWIM, but limited by a token bucket (the allowance), which permits a
+ * burst. So a lone rumor crosses the cluster in a few network delays, while a flood of rumors costs no more than the interval
+ * allows.
  */
 import type { Effect, Now } from "../node/event.ts";
 import { beginNews } from "../wire/swim-messages.ts";
@@ -48,7 +48,7 @@ export class Gossiper {
     this.#spread(now, this.#context.config.gossipFanout, -1, out);
   }
 
-  /** Rumors then ride only on pings and acks. A node that leaves has no time for that. */
+  /** Whether overload suspends gossip, so that rumors travel only on pings and acks. A leaving node cannot wait for those. */
   get #isShed(): boolean {
     return this.#context.pace.sheds && !this.#context.leaving;
   }

@@ -14,7 +14,7 @@ import type { Writer } from "../wire/writer.ts";
 export interface Identity {
   readonly address: Address;
   readonly nodeId: NodeId;
-  /** A safe integer below `epochCeiling`. It increases with every start and renewal of the node. */
+  /** A safe integer below `epochCeiling`. It increases whenever the node starts or takes a new identity. */
   readonly epoch: number;
   readonly actor: ActorId;
   /** The node's name; at most 63 bytes of UTF-8. */
@@ -28,9 +28,7 @@ export function protocolOf({ protocol }: Pick<Identity, "protocol">): number {
   return protocol ?? protocolVersion;
 }
 
-/**
- * The limit for epochs. A claim above it is treated as corrupt, so that a correct node can always take a higher epoch.
- */
+/** The limit for epochs. A claim above it is treated as corrupt, so that a correct node can always take a higher epoch. */
 export const epochCeiling = 2 ** 52;
 
 /**

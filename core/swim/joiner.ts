@@ -23,7 +23,7 @@ const maxBootstrapAsked = 5;
 const sampleMembers = 32;
 
 /**
- * In a large cluster a node's turn to ping comes only every few minutes. It draws lots this often instead of waiting that
+ * In a large cluster a node's turn to ping comes only every few minutes. It decides at random this often instead of waiting that
  * long: all nodes begin to wait at the same moment, and a partition may raise the rate meanwhile.
  */
 const maxReconnectGapMs = 2000;
@@ -40,7 +40,7 @@ export class Joiner {
   /** Members known before the last stop and not met since. */
   #known: Address[] = [];
   #knownUntilMs = 0;
-  /** The stems of their node ids, by which they are recognized at other addresses. */
+  /** The stems of former members' node ids (the part that survives a rebuild), by which they are recognized at other addresses. */
   #former: ReadonlySet<unknown> = new Set();
   /** True until a bootstrap node has answered. */
   #joining = false;
@@ -109,7 +109,7 @@ export class Joiner {
     if (!this.#joining) return;
     const { timingRng, writer, memberList } = this.#context;
     const chosen = [...this.#some(this.#bootstrapNodes), ...this.#some(this.#known)];
-    // A bootstrap node that has left never answers. The members that brought that news are of its cluster.
+    // A bootstrap node that has left never answers. The members that reported this belong to its cluster, so ask one of them.
     if (
       memberList.peers > 0 &&
       (this.trustsPeers || chosen.some((bootstrapNode) => this.#hasLeft(bootstrapNode)))
@@ -249,7 +249,7 @@ export class Joiner {
     else this.#known = this.#known.filter((at) => memberList.entryAt(directory.slotOf(at)) < 0);
   }
 
-  /** The identity at this address is unknown, so the ping carries no valid tag. The answer will carry the identity. */
+  /** The identity at this address is unknown, so the ping carries no valid tag (identity hash). The answer will supply it. */
   #pingBootstrapNode(now: Now, bootstrapNode: Address, out: Effect[]): void {
     const { writer, memberList, selfTag } = this.#context;
     assert(bootstrapNode !== this.#context.self.address, "no node pings itself");

@@ -1,8 +1,7 @@
 /**
- * The member list of one node: a flat array of 20 bytes per member, indexed by the directory's slots, plus 4 bytes for
- * its place in the probe order. There is no object per member. A member's data is contiguous, because in a large
- * cluster every access is a cache miss. The probe order, the group digests and the alive set are updated with every
- * change.
+ * The member list of one node: a flat array of 20 bytes per member, indexed by slot (the address's number in the `Directory`),
+ * plus 4 bytes for its place in the probe order. There is no object per member. A member's data is contiguous, because in a large
+ * cluster every access is a cache miss. The probe order, the group digests and the alive set are updated with every change.
  */
 import { Arena } from "../base/arena.ts";
 import { assert } from "../base/assert.ts";
@@ -16,7 +15,7 @@ import { AliveSet } from "./alive-set.ts";
 import type { MemberSet, ViewDefinition } from "./member-views.ts";
 import { SlotList } from "./slot-list.ts";
 
-/** The number of groups in the finest digest. Coarser digests are sums of these groups. */
+/** The number of groups (hash buckets of members) in the finest digest. Coarser digests are sums of these groups. */
 export const digestGroups = 256;
 
 const states: readonly MemberState[] = ["alive", "suspect", "down", "left"];
@@ -37,7 +36,7 @@ const suspect = 1;
 const down = 2;
 const left = 3;
 
-/** The tag of an identity has 48 bits. */
+/** The tag (hash) of an identity has 48 bits. */
 const tagRange = 2 ** 48;
 
 /** A member as shown to users and tests. */
@@ -46,7 +45,7 @@ export interface Member extends Identity {
   readonly incarnation: number;
 }
 
-/** A member list right after seeding, kept as a template. */
+/** A member list right after `seedAll` has filled it with its initial members, kept as a template. */
 export interface SeededList {
   readonly entries: Int32Array;
   readonly cells: Int32Array;
@@ -99,7 +98,6 @@ export class MemberList {
     this.#living = new AliveSet(directory, this.selfSlot);
   }
 
-  /** This node's own entry. */
   get selfEntry(): number {
     return this.#selfEntry;
   }
@@ -337,7 +335,6 @@ export class MemberList {
     return this.#peers.at(this.#cursor++);
   }
 
-  /** How many other members are alive. */
   get aliveCount(): number {
     return this.#living.count;
   }

@@ -217,7 +217,7 @@ export class Membership {
     this.#settle(now, out);
   }
 
-  /** Sets the region. It takes effect at the next renewal of the node's identity. */
+  /** Sets the region. It takes effect when the node next takes a new identity. */
   move(region: string): void {
     this.#own.region = region;
   }
@@ -246,7 +246,7 @@ export class Membership {
     this.#settle(now, out);
   }
 
-  /** Pings a member for the watch. Every release answers, and silence accuses nobody. */
+  /** Pings a member for the watch (the fast failure detector, `core/watch`). Every release answers; silence raises no suspicion. */
   ping(now: Now, address: Address, out: Effect[]): void {
     if (this.isPeer(address))
       this.#prober.pingBare(now, this.#context.directory.slotOf(address), out);
@@ -263,7 +263,7 @@ export class Membership {
       this.#claims.reprieve(now, this.#context.directory.slotOf(address), out);
   }
 
-  /** Names a member that the watch misses. */
+  /** Asks that a member from which the watch has not heard be probed next. */
   probeNext(address: Address): void {
     this.#prober.probeNext(this.#context.directory.slotOf(address));
   }
@@ -272,7 +272,6 @@ export class Membership {
     return this.#context.self;
   }
 
-  /** This node's incarnation. */
   get incarnation(): number {
     return this.#context.memberList.incarnationAt(this.#context.memberList.selfSlot);
   }
@@ -307,7 +306,7 @@ export class Membership {
     return this.#joiner.joining;
   }
 
-  /** Call when anything has arrived from a peer, on whichever plane. */
+  /** Call when anything has arrived from a peer, whatever the class of the message. */
   heardPeer(now: Now): void {
     this.#heardPeerMs = now.monoMs;
   }
@@ -323,7 +322,6 @@ export class Membership {
     this.#joiner.trustsPeers = true;
   }
 
-  /** Whether the node was asked to leave. */
   get leaving(): boolean {
     return this.#context.leaving;
   }
@@ -367,7 +365,6 @@ export class Membership {
     return memberList.entryAt(slot) < 0 ? undefined : memberList.memberAt(slot);
   }
 
-  /** How many other members are alive. */
   get aliveCount(): number {
     return this.#context.memberList.aliveCount;
   }
@@ -491,7 +488,7 @@ export class Membership {
   #setPace(now: Now, out: Effect[]): void {
     const { pace, config } = this.#context;
     pace.tick(now);
-    // Refutations travel at the slower pace, so suspicions run at it too.
+    // Refutations travel more slowly while membership is slowed down, so suspicion timeouts are extended to match.
     if (pace.sheds) this.#claims.postpone(now, config.periodMs * (1 - 1 / pace.factor), out);
   }
 

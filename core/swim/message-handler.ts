@@ -1,4 +1,4 @@
-/** Handles and answers each kind of membership message. */
+/** Dispatches each incoming SWIM message to the part of membership that handles it, and sends the answers. */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
@@ -46,7 +46,7 @@ export class MessageHandler {
     this.#parts.claims.signOfLife(now, this.#context.directory.slotOf(from), out);
     this.#dispatch(now, from, m, out);
     if (this.#context.answers.length > 0) exchange.answer(now, from, out);
-    // What others say of a node may be from before its upgrade.
+    // Report a release that is too old only for the sender itself: what others say of a node may be from before its upgrade.
     const sender = this.#parts.claims.tooOld.splice(0).find(({ address }) => address === from);
     if (sender !== undefined) notify({ type: "tooOld", about: from, name: sender.name }, out);
   }
@@ -143,7 +143,7 @@ export class MessageHandler {
     this.#context.send(to, "gossip", false, out);
   }
 
-  /** Whether the identity held at the slot has the sender's tag. */
+  /** Whether the identity that the member list has at the sender's address matches the tag (identity hash) in its message. */
   #isKnown(slot: number, tag: number): boolean {
     const entry = this.#context.memberList.entryAt(slot);
     return entry >= 0 && this.#context.directory.tagLo(entry) === tag;

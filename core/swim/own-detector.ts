@@ -55,7 +55,7 @@ export class OwnDetector {
     this.#handle("detector.tick", now, out, () => this.#detector?.tick());
   }
 
-  /** Member lists are compared by pings, so a period without any gets one. */
+  /** Sends a ping if the detector has sent none in this period, because pings also serve to compare member lists. */
   period(now: Now, out: Effect[]): void {
     this.#prober.skip(now, !this.#hasPinged, out);
     this.#hasPinged = false;

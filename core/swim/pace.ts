@@ -1,7 +1,7 @@
 /**
- * Tells lateness from silence (rules SW31 to SW35). SWIM answers a missing ack with more messages, which is right for a
- * crash and fatal for a fleet that is short of CPU. A crashed member never answers and makes no timer late, so lateness
- * is evidence of overload alone. It slows this node down by a factor, its pace.
+ * Slows membership down under overload (rules SW31 to SW35). SWIM answers a missing ack with more messages, which is right for a
+ * crash and fatal for a fleet that is short of CPU. A crashed member never answers and makes no timer late, so lateness is
+ * evidence of overload alone. Lateness slows this node down by a factor, called its pace.
  */
 import type { Now } from "../node/event.ts";
 import type { SwimConfig } from "./config.ts";
@@ -23,12 +23,12 @@ const slowPeriods = 10;
 /** A member counts as slow from this many refutations on, unless `calmPeriods` lie between two. */
 const slowRefutations = 3;
 const calmPeriods = 30;
-/** For this many periods after late answers, a node that hears nobody blames itself. Then it takes itself for cut off. */
+/** For this many periods after late answers, a node that hears nobody blames itself. Then it assumes a partition. */
 const blockedPeriods = 60;
 /** The most members whose lateness is remembered. Overflow policy: the others are treated as punctual. */
 const maxRemembered = 256;
 
-/** The allowance that a kind of message needs. Less urgent kinds leave some for the more urgent. */
+/** How full the token bucket (allowance) must be for a kind of message. Less urgent kinds leave some for the more urgent. */
 const needs = { finalPing: 1, retry: 2, exchange: 2, reconnect: 3 } as const;
 export const maxAllowance = needs.reconnect;
 
@@ -51,7 +51,7 @@ class Lateness {
 }
 
 export class Pace {
-  /** How many times slower than configured membership runs. Above 1 the node sheds work. */
+  /** How many times slower than configured membership runs. Above 1 the node sheds work: it omits optional messages. */
   factor = 1;
   /** When a timer was last later than the pace allows for. */
   lateMs = -Infinity;
@@ -143,7 +143,7 @@ export class Pace {
     this.#heardMs = now.monoMs;
   }
 
-  /** Whether nothing arrives, as it did not before when the messages were only held up on this side. */
+  /** Whether nothing arrives although answers recently came late, which suggests that messages are held up on this side. */
   seemsBlocked(now: Now): boolean {
     const { periodMs } = this.#config;
     const wasBlocked = now.monoMs - this.#answeredLateMs < blockedPeriods * periodMs;

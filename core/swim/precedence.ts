@@ -1,4 +1,4 @@
-/** Which of two claims about one identity wins (SWIM, section 4.2, with *left* added). */
+/** Decides which of two membership updates (claims) about one member wins (SWIM, section 4.2, with *left* added). */
 import type { MemberState } from "../node/event.ts";
 
 /** At the same incarnation, the higher rank wins. */

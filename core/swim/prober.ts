@@ -13,9 +13,12 @@ import { untimedSeq } from "./pace.ts";
 
 const seqs = 0x1_0000;
 
-/** While the watch is calm, this many probes a second are left out. With their acks, they pay for its heartbeats. */
+/**
+ * While the watch (the fast failure detector, `core/watch`) is calm, this many probes a second are left out, to pay for its
+ * heartbeats.
+ */
 const savedProbesPerSec = 0.8;
-/** The longest time between two probes that this may cause. */
+/** The longest time between two probes when some are left out. */
 const relaxedPeriodMs = 5000;
 /** Pings also compare member lists, so they stay frequent for this many periods after a change. */
 const alertPeriods = 10;
@@ -26,7 +29,7 @@ export class Prober {
   readonly #context: Context;
   readonly #claims: Claims;
   #seq = 0;
-  /** The member being probed, or −1 once the probe is decided. */
+  /** The slot (number in the `Directory`) of the member being probed, or −1 once the probe is decided. */
   #slot = -1;
   #entry = -1;
   #probeSeq = 0;
@@ -36,7 +39,7 @@ export class Prober {
   #asked = 0;
   /** How many more periods to wait before the next probe. */
   #longer = 0;
-  /** The member that the watch misses, or −1. */
+  /** The slot of the member from which the watch has not heard, or −1. */
   #missed = -1;
   #relaxedPeriods = 0;
   /** The thousandths of a probe that may be left out. */
@@ -54,8 +57,8 @@ export class Prober {
   }
 
   /**
-   * The period timer fired. Poor health stretches a period to several times its length. A ping that accuses nobody is
-   * then sent in between, so that lists are still compared every period, unless the node sheds work.
+   * The period timer fired. Poor health stretches a period to several times its length. A ping that accuses nobody is then sent in
+   * between, so that lists are still compared every period, unless the node is overloaded.
    */
   tick(now: Now, out: Effect[]): void {
     this.#savings =
@@ -83,7 +86,7 @@ export class Prober {
     return (this.#relaxedPeriods + 1) * config.periodMs < relaxedPeriodMs;
   }
 
-  /** Makes up for the probes that relaxed members leave out. Where they leave out none, it would hasten a death. */
+  /** Probes this member next, to make up for omitted probes. If none are omitted, this would declare it down too early. */
   probeNext(slot: number): void {
     if (this.#context.config.periodMs < relaxedPeriodMs) this.#missed = slot;
   }
@@ -160,7 +163,7 @@ export class Prober {
     return suspicions.confirmations(memberList.noteAt(slot), wanted) >= wanted;
   }
 
-  /** Handles an ack with this sequence number and identity tag. Returns whether the current probe awaited it. */
+  /** Handles an ack with this sequence number and tag (identity hash). Returns whether the current probe awaited it. */
   acked(seq: number, tag: number): boolean {
     if (this.#slot < 0 || seq !== this.#probeSeq) return false;
     if (this.#context.directory.tagLo(this.#entry) !== tag) return false;

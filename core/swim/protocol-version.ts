@@ -5,10 +5,10 @@
 import type { Reader } from "../wire/reader.ts";
 import type { Writer } from "../wire/writer.ts";
 
-/** This release's. Release 0.6.0 speaks 1. Earlier ones do not send the byte, and count as 0. */
+/** The version that this release speaks. Release 0.6.0 speaks 1. Earlier ones do not send the byte, and count as 0. */
 export const protocolVersion = 2;
 
-/** A node with a lower version is no member (SW44). */
+/** A node with a lower version is not accepted as a member (SW44). */
 export const oldestProtocolVersion = 1;
 
 /** Release 0.6.0 takes a member for one of 0.5.0 unless the lowest bit is set. It gave the next bit a meaning of its own. */

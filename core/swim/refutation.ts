@@ -1,6 +1,6 @@
 /**
- * Handles other nodes' claims about this node. It refutes a suspicion with a higher incarnation, and takes a higher
- * epoch when another identity claims its address.
+ * Handles other nodes' claims about this node. It refutes a suspicion with a higher incarnation, and renews its identity (takes a
+ * higher epoch, see `identity.ts`) when another identity claims its address.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId, NodeId } from "../base/ids.ts";

@@ -41,7 +41,7 @@ export class Relays {
     out: Effect[],
   ): void {
     const { directory, memberList, config, writer, selfTag, pace } = this.#context;
-    // Without even a nack, the requester doubts its own health and slows down too.
+    // An overloaded node ignores the request. Without even a nack, the requester's health score worsens and it slows down too.
     if (pace.sheds) return;
     const entry = directory.entryByTag(targetHi, targetLo);
     const slot = entry < 0 ? -1 : directory.slotOfEntry(entry);

@@ -1,4 +1,4 @@
-/** The members that a node remembers for its next start (SW29). */
+/** Chooses the members that a node remembers, so that it can find the cluster through them at its next start (SW29). */
 import type { Address } from "../base/ids.ts";
 
 /** The most members remembered. A few are enough: any one of them leads to the others. */

@@ -1,7 +1,7 @@
 /**
- * The queue of members whose news this node still has to pass on, least-sent first (SWIM, section 4.1). A rumor is only
- * a slot and a count. Its content is read from the member list when it is sent, so newer news replaces older
- * automatically, and the queue is bounded by the number of members.
+ * The queue of members whose news this node still has to pass on, least-sent first (SWIM, section 4.1). A rumor is only a slot
+ * (the number of a member's address) and a count. Its content is read from the member list when it is sent, so newer news replaces
+ * older automatically, and the queue is bounded by the number of members.
  */
 import { assert } from "../base/assert.ts";
 import type { MemberList } from "./member-list.ts";
@@ -11,7 +11,7 @@ import { SlotList } from "./slot-list.ts";
 // has no rumor.
 const placeUnit = 256;
 const toldBit = 0x80;
-/** Send the whole identity: the member is new, so others do not know its tag. */
+/** Send the whole identity: the member is new, so others cannot recognize it by its tag (identity hash). */
 const fullBit = 0x40;
 const sentBits = 0x3f;
 
@@ -43,7 +43,6 @@ export class Rumors {
     return (this.#memberList.rumorAt(slot) & fullBit) !== 0;
   }
 
-  /** How many times the rumor was sent so far. */
   sent(slot: number): number {
     return this.#memberList.rumorAt(slot) & sentBits;
   }

@@ -1,6 +1,6 @@
 /**
- * A dense array of slots, for uniform random picks and constant-time removal. The owner tracks each slot's index, along
- * with its other data about the slot.
+ * A dense array of slots (the numbers that stand for members' addresses), for uniform random picks and constant-time removal. The
+ * owner tracks each slot's index, along with its other data about the slot.
  */
 import { assert } from "../base/assert.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Follows a member from one address to another (SW38, SW39). Lists and messages refer to members by address.
- * So a member whose address another has taken gets a placeholder, at which nothing listens.
+ * Follows a member from one address to another (SW38, SW39). Lists and messages refer to members by address. So a member whose
+ * address another has taken gets a placeholder, a made-up address at which nothing listens.
  */
 import { type Address, type NodeId, stemOf } from "../base/ids.ts";
 import { utf8Length } from "../base/utf8.ts";
@@ -15,7 +15,10 @@ export interface MemberKey {
 
 export type Listed = Pick<Member, "address" | "name" | "nodeId" | "epoch" | "state">;
 
-/** Neither part is enough: nodes on one machine share its name by default, and clones share a node id. */
+/**
+ * Compares both name and node id, since neither is enough alone: nodes on one machine share its name by default, and clones share
+ * a node id.
+ */
 export function isSameMember(known: MemberKey, other: MemberKey): boolean {
   const hasSameStem =
     known.nodeId === other.nodeId || stemOf(known.nodeId) === stemOf(other.nodeId);

@@ -3,16 +3,16 @@
  * of any further actor. So new hosts are refused well before that, and then the first write of each new actor.
  */
 
-/** It bounds the memory that a peer can fill by making up actors, and the lists of actors in messages. */
+/** This limit bounds the memory that a peer can fill by making up actors, and the lists of actors in messages. */
 export const maxActors = 65_536;
 
-/** A node with this many refuses to write as a new actor. The rest is for those that begin at the same time elsewhere. */
+/** A node that knows this many actors refuses to write as a new one. The margin is for actors that begin elsewhere meanwhile. */
 export const maxActorsForWrites = maxActors - 1024;
 
-/** An issuer with this many admits no host. The rest is for members that are rebuilt or restored. */
+/** A certificate issuer that knows this many actors admits no host. The margin is for members that are rebuilt or restored. */
 export const maxActorsForJoins = maxActors - 4096;
 
-/** From this many on, nodes list a problem. */
+/** From this many actors on, nodes report a problem to the operator. */
 export const manyActors = maxActors / 2;
 
 export const actorsRemedy = "move the data to a new cluster, with patina export and patina import";

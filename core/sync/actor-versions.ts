@@ -1,7 +1,7 @@
 /**
- * A node's record of one actor's versions: held in full, held in part, or in flight (being written by the store,
- * requested from a peer, staged, or waiting as markers). Everything is stored as ranges, so an absurdly high version number
- * costs no memory.
+ * Tracks for anti-entropy which of one actor's versions a node has: held in full, held in part, or in flight (being written by the
+ * store, requested from a peer, staged, or waiting as markers, which stand for overwritten versions). Everything is stored as
+ * ranges, so an absurdly high version number costs no memory.
  */
 import { assert } from "../base/assert.ts";
 import { getOrAdd } from "../base/get-or-add.ts";
@@ -40,7 +40,7 @@ export class ActorVersions {
   readonly actor: ActorId;
   /** A hash of the actor's id. It seeds the hash of its versions and selects its bucket. */
   readonly seed: Readonly<Lanes>;
-  /** The hash of the versions held whole. */
+  /** The hash of the version numbers that are held in full. */
   readonly hash: Lanes = { hi: 0, lo: 0 };
   readonly held = new IntervalSet();
   /** The version tracker's `heldVersions` when `held` last grew. */
@@ -192,7 +192,7 @@ export class ActorVersions {
     return this.#asked !== null && this.#asked.has(version);
   }
 
-  /** The ranges of `from`..`to` that are not held, on their way or refused. Ascending. */
+  /** The ranges of `from`..`to` that are not held, on their way or refused, in ascending order. */
   wanting(from: number, to: number): Interval[] {
     return this.#without(this.held.gaps(from, to));
   }

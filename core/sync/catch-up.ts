@@ -1,7 +1,7 @@
 /**
- * Tracks a joining node's catch-up: what its peers held when it joined, and how much of that it still lacks. Every peer
- * it compares with adds its holdings, until the host sees that nothing is missing. Later writes are not waited for, or
- * no node could ever finish joining a busy cluster.
+ * Tracks a joining node's catch-up: what its peers held when it joined, and how much of that it still lacks. Every peer it
+ * compares with adds its holdings (the versions that it holds), until the host sees that nothing is missing. Later writes are not
+ * waited for, or no node could ever finish joining a busy cluster.
  */
 import { getOrAdd } from "../base/get-or-add.ts";
 import type { Address } from "../base/ids.ts";
@@ -19,9 +19,9 @@ type Wanted = Map<ActorVersions, IntervalSet>;
 
 export class CatchUp {
   readonly #tracker: VersionTracker;
-  /** By the peer that has listed them. */
+  /** The awaited versions, keyed by the peer that has listed them. */
   readonly #wanted = new Map<Address | undefined, Wanted>();
-  /** The union of those, so that `total` counts each once. */
+  /** The union of `#wanted`, so that `total` counts each version once. */
   readonly #counted: Wanted = new Map();
   readonly #peers = new Set<Address>();
   #ranges = 0;

@@ -5,9 +5,7 @@ export interface SyncConfig {
   readonly digestIntervalMs: number;
   /** While nothing changes, the interval grows by half each time, up to this maximum. */
   readonly digestIntervalMaxMs: number;
-  /**
-   * How many digests per second the whole cluster sends to members believed to be down, to detect a healed partition.
-   */
+  /** How many digests per second the whole cluster sends to members believed to be down, to detect a healed partition. */
   readonly downDigestsPerSec: number;
   /** Versions that a periodic comparison finds missing may be on their way by broadcast: wait this long for them. */
   readonly graceMs: number;
@@ -38,7 +36,7 @@ export interface SyncConfig {
   readonly frameBytes: number;
   /** The most payload bytes that wait for the store. Default: 16 MiB. */
   readonly inboxBytes?: number;
-  /** How many members get a hint when a pull brought new versions. */
+  /** How many members get a hint (a notice that this node has new versions) after a pull has brought some. */
   readonly hintFanout: number;
   /** The minimum time between two rounds of hints. */
   readonly hintIntervalMs: number;
@@ -50,9 +48,9 @@ export interface SyncConfig {
   /** A failing store is asked again after this long, doubled up to the maximum. */
   readonly storeRetryMs: number;
   readonly storeRetryMaxMs: number;
-  /** Markers that cannot be released for this long are dropped and asked for again. */
+  /** Markers (stand-ins for overwritten versions) that cannot be stored for this long are dropped and asked for again. */
   readonly markerTimeoutMs: number;
-  /** Minimum time between two repairs started by this node; doubled while they fix nothing. */
+  /** Minimum time between two repairs of diverged rows started by this node; doubled while they fix nothing. */
   readonly repairIntervalMs: number;
   readonly repairIntervalMaxMs: number;
   /** Whether repair exchanges differing rows. Off if versions are signed, since nothing proves who wrote a row. */

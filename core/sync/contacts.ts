@@ -1,5 +1,5 @@
 /**
- * Decides which peers to compare holdings with, and when:
+ * Schedules anti-entropy: decides with which peers to compare holdings (the versions that each node holds), and when:
  * - a random member, periodically
  * - a member that appeared, came back or refuted a suspicion, at once
  * - a peer whose broadcast connection broke, a few times
@@ -16,7 +16,6 @@ import { areFew } from "../swim/scale.ts";
 import type { ActorVersions } from "./actor-versions.ts";
 import type { SyncConfig } from "./config.ts";
 
-/** The members that a replica knows of. */
 export interface Members {
   /** How many other members are alive. */
   readonly aliveCount: number;
@@ -30,9 +29,7 @@ export interface Members {
 export const maxUrgent = 32;
 /** The most down members remembered for a retry. Overflow policy: a random one is replaced. */
 export const maxDown = 256;
-/**
- * The most suspects remembered. Overflow policy: further suspects are not recorded, so they may be chosen for a digest.
- */
+/** The most suspects remembered. Overflow policy: further suspects are not recorded, so they may be chosen for a digest. */
 const maxSuspects = 1024;
 /** About how many nodes of the cluster contact a member that appeared. */
 const contactsPerJoin = 8;
@@ -84,7 +81,7 @@ export class Contacts {
     return this.#members.pace ?? 1;
   }
 
-  /** The pause between unscheduled contacts. A node that sheds work makes them no more often than periodic ones. */
+  /** The pause between unscheduled contacts. An overloaded node makes them no more often than periodic ones. */
   #pauseMs(usualMs: number): number {
     return this.#pace === 1 ? usualMs : this.#config.digestIntervalMs * this.#pace;
   }

@@ -1,6 +1,7 @@
 /**
- * What a peer has listed so far in one pull. Its markers are safe only under a later listing of the same database (SY30).
- * But questions go to an address, where a process may have started since with an empty or older database.
+ * Detects that a peer's database was replaced during a pull, by comparing its successive listings of the versions that it holds.
+ * Markers (stand-ins for overwritten versions) are safe only if a later listing comes from the same database (SY30). But requests
+ * go to an address, where a process may since have started with an empty or older database.
  */
 import type { Ranges } from "./marker-pool.ts";
 
@@ -11,7 +12,8 @@ export class EarlierListings {
 
   /**
    * Adds a listing.
-   * @param epoch the peer's, as far as this node knows. The listing may come before the news of a restart
+   * @param epoch the peer's epoch, which rises when it restarts, as far as this node knows. The listing may come before the news
+   *   of a restart
    * @param isWhole false if part of the listing may be missing
    * @returns false if the earlier listings may be another database's
    */

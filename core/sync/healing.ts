@@ -11,7 +11,7 @@ import { healingMs } from "../watch/timing.ts";
 import { isAbridged } from "../wire/changes.ts";
 import type { Members } from "./contacts.ts";
 
-/** What the watch knows of partitions. */
+/** What the watch (the fast failure detector, `core/watch`) knows of partitions. */
 export interface Sides {
   /** How many members are silent, but not down yet. */
   silentCount(): number;
@@ -60,7 +60,7 @@ export class Healing {
     if (now.monoMs >= this.#untilMs || !this.#sides.wasApart(now, peer)) return false;
     // Within a region round trips are so short that the duplicates would cost more than they save.
     if (this.#sides.isNear(peer)) return false;
-    // An abridged version is valid only together with all else that its sender holds (OR04).
+    // An abridged version (one without its overwritten values) is valid only together with all else that its sender holds (OR04).
     if (count > 1 || isAbridged(payload)) return false;
     this.#bytesLeft -= payload.length + versionCostBytes;
     return this.#bytesLeft >= 0;

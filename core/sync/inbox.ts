@@ -109,7 +109,7 @@ export class Inbox {
     return this.#failing;
   }
 
-  /** Whether staged versions are about to be dropped. Nothing may be released meanwhile, since it may rest on them. */
+  /** Whether staged versions are about to be dropped. `release` must not be called meanwhile: its versions may depend on them. */
   get isDropping(): boolean {
     return droppedBy(this.#orders).length + droppedBy(this.#batch?.orders ?? null).length > 0;
   }
@@ -124,8 +124,8 @@ export class Inbox {
   }
 
   /**
-   * Takes a chunk whose verdict is `new`. Returns false, and marks nothing, if the inbox is full or the store is
-   * failing.
+   * Takes a chunk for which `VersionTracker.verdict` has returned `new`. Returns false, and marks nothing, if the inbox is full or
+   * the store is failing.
    */
   take(chunk: Chunk, via: Via, nowMs = Infinity): boolean {
     if (this.#failing) return false;
@@ -158,7 +158,10 @@ export class Inbox {
     this.#sync.push(chunk);
   }
 
-  /** Hands markers and vouched versions to the store with its next call. The caller guarantees what `Delivery` asks. */
+  /**
+   * Hands the store, with its next call, markers and the staged versions that a peer has vouched for (`marker-pool.ts`). The
+   * caller guarantees what `Delivery` asks.
+   */
   release(overwritten: readonly VersionRange[], vouched = none): void {
     assert(!this.isDropping, "nothing is released while staged versions are being dropped");
     for (const range of this.#valid(vouched)) this.#nextOrders.vouched.push(range);

@@ -1,18 +1,18 @@
 /**
- * Holds markers until it is safe to count them as held. A version that a peer serves as *overwritten* has no content:
- * the writes that beat it reached that peer in other versions. A node may count the marker as held only once it holds
- * everything the peer held when it answered. Otherwise its rows would lack writes that its holdings claim, and it would
- * repeat that claim to others.
+ * Holds markers until it is safe to count them as held. A version that a peer serves as *overwritten* has no content: the writes
+ * that beat it reached that peer in other versions. A node may count the marker as held only once it holds everything the peer
+ * held when it answered. Otherwise its rows would lack writes that its holdings (the versions that it lists as held) claim, and it
+ * would repeat that claim to others.
  *
- * A group is the markers that one peer served between two listings of its holdings. The second listing closes the
- * group, which then waits for every listed version that this node lacks. Closed groups may wait for each other's
- * markers (each peer had overwritten what the other served whole). So the releasable groups are a greatest fixed point:
- * start with all, and repeatedly remove those that wait for a version that is neither held nor a marker of a remaining
- * group. This is sound because each cell of a marker is beaten by a larger timestamp in its peer's holdings. Timestamps cannot
- * rise for ever along markers, so every such chain ends in a version held with its content.
+ * A group is the markers that one peer served between two listings of its holdings. The second listing closes the group, which
+ * then waits for every listed version that this node lacks. Closed groups may wait for each other's markers (each peer had
+ * overwritten what the other served whole). So the releasable groups are a greatest fixed point: start with all, and repeatedly
+ * remove those that wait for a version that is neither held nor a marker of a remaining group. This is sound because each cell of
+ * a marker is beaten by a larger timestamp in its peer's holdings. Timestamps cannot rise for ever along markers, so every such
+ * chain ends in a version held with its content.
  *
- * A staged version counts like a held one here, and is applied together with the markers: the peer's holdings are a whole
- * state, so the peer *vouches* for it (OR04). A listing that names staged versions makes a group even without markers.
+ * A staged version counts like a held one here, and is applied together with the markers: the peer's holdings are a whole state,
+ * so the peer *vouches* for it (OR04). A listing that names staged versions makes a group even without markers.
  */
 import { assert } from "../base/assert.ts";
 import { getOrAdd } from "../base/get-or-add.ts";
@@ -42,8 +42,8 @@ export interface Release {
 }
 
 /**
- * How long a group that may not be whole waits for what it lacks, by the state of the actor in question (OR07). An
- * actor that is alive has all its versions, and one that is gone never brings them.
+ * How long a group waits if the peer's listing skips some of an actor's versions, by the state of that actor's node (OR07). A node
+ * that is alive has all its own versions, and one that is gone will never supply them.
  */
 const patienceMs = { alive: Infinity, suspect: 20_000, down: 20_000, left: 2000 };
 /** The most groups without markers. Overflow policy: a new one replaces the newest. */

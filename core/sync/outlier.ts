@@ -1,6 +1,6 @@
 /**
- * Detects that this node's data is the wrong one: for some time, two peers with the same versions have agreed with each
- * other but not with this node, and no peer has agreed with it. By then exchanging rows should have fixed the
+ * Detects that in a divergence it is this node's data that is wrong: for some time, two peers with the same versions have agreed
+ * with each other but not with this node, and no peer has agreed with it. By then exchanging rows should have fixed the
  * difference.
  */
 import type { Address } from "../base/ids.ts";
@@ -15,7 +15,7 @@ const maxPeers = 64;
 export class Outlier {
   /** Digests of the peers' rows, all for the same versions. */
   readonly #states = new Map<Address, WireHash>();
-  /** The holdings hash of the versions that `#states` refers to. */
+  /** The hash of the set of versions that `#states` refers to. */
   #holdings: WireHash = { hi: 0, lo: 0 };
   /** Since when two peers agree with each other and not with this node. */
   #sinceMs = Infinity;

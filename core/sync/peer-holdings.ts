@@ -1,6 +1,7 @@
 /**
- * What peers hold, for a node that arrives or departs. A report is an ordinary listing of holdings that was asked for
- * with a token from a range of its own. The peer adds its `Condition` to the token, so that both are of the same moment.
+ * Finds out which versions peers hold (their holdings), for a node that is joining or leaving. A report is an ordinary listing of
+ * holdings, requested with a token (request id) from a reserved range. The peer encodes its `Condition` in the token that it
+ * returns, so that listing and condition describe the same moment.
  */
 import type { Lanes } from "../base/hash.ts";
 import type { Address } from "../base/ids.ts";
@@ -12,12 +13,15 @@ import type { VersionTracker } from "./version-tracker.ts";
 import { VersionSet } from "./version-set.ts";
 import type { KnownMember } from "../wire/known-members.ts";
 
-/** Tokens of pulls are below both. */
+/** Where the reserved tokens begin: for a move to another region, and for reports. The tokens of ordinary pulls are lower. */
 export const firstToken = { ofMove: 2 ** 40, ofReport: 2 ** 41 };
 /** The hash of an empty version tracker. It differs from the peer's, so the peer lists all its holdings. */
 export const emptyBuckets = new Int32Array(2);
 
-/** The bits of a token, lowest first. `awaits`: it misses a bootstrap node or a member. `listsAsker`: as one of its bootstrap nodes. */
+/**
+ * The bits of a token, lowest first. `awaits`: the peer still waits for a bootstrap node or a member. `listsAsker`: the asker is
+ * one of the peer's bootstrap nodes.
+ */
 const flags = ["isIncomplete", "isLeaving", "awaits", "listsAsker"] as const;
 /** Leaves room for further flags. */
 const tokenStep = 256;
@@ -38,7 +42,7 @@ export interface Report extends Condition {
   readonly isRegional?: boolean;
 }
 
-/** Overflow policy: the peer that was heard longest ago is dropped. */
+/** The most peers in `copies`. Overflow policy: the peer that was heard longest ago is dropped. */
 const maxCopies = 8;
 
 type Tell = Extract<SyncMessage, { type: "tell" }>;
@@ -69,13 +73,13 @@ export class PeerHoldings {
     this.#token = firstToken.ofReport + rng.uint32() * tokenStep;
   }
 
-  /** Also voids the answers that are on their way. */
+  /** Discards the reports received so far, and invalidates those that are still on their way. */
   discardReports(): void {
     this.reports.clear();
     this.#token += tokenStep;
   }
 
-  /** The question also makes the peer fetch what it lacks. */
+  /** Asks a peer for a report. The request also makes the peer fetch what it lacks. */
   ask(to: Address, out: Effect[]): void {
     const token = this.#token + (this.introductions?.isWanted() === true ? wantsMembers : 0);
     const bytes = encodeAsk(token, this.tracker.hash, emptyBuckets);

@@ -1,4 +1,4 @@
-/** The state of one pull from one peer: what it offered, what was requested, and the progress so far. */
+/** The state of one pull (an anti-entropy fetch from one peer): the versions that the peer offered, the requests, and progress. */
 import type { Address } from "../base/ids.ts";
 import { IntervalSet } from "../base/interval-set.ts";
 import type { WireHash } from "../wire/wire-hash.ts";
@@ -22,14 +22,14 @@ export interface OpenRequest {
 
 export class Pull {
   readonly peer: Address;
-  /** Identifies the awaited listing of the peer's holdings. Listings with another token are ignored. */
+  /** Identifies the awaited listing of the peer's holdings (the versions that it holds). Listings with another token are ignored. */
   token: number;
   stage: "telling" | "fetching" = "telling";
   /** Whether to skip the grace period for versions that may be on their way by broadcast. */
   urgent: boolean;
   /** The versions that the peer holds in full and this node does not. */
   offered: Ranges = new Map();
-  /** The versions that the peer has listed as stranded, and that are new to this node. */
+  /** The versions that the peer lists as stranded (staged, with their actor gone; `stalls.ts`), and that are new here. */
   stranded: Ranges = new Map();
   readonly earlier = new EarlierListings();
   readonly parts: PartOffer[] = [];
@@ -37,7 +37,7 @@ export class Pull {
   nextPage = 0;
   /** How often the current listing was asked for again. */
   repeats = 0;
-  /** When it is asked for again, unless its first page has come. */
+  /** When to ask for the listing again, unless its first page has arrived. */
   repeatAtMs = Infinity;
   /** Whether part of the listing may be missing, so that the offer need not be all that the peer holds. */
   incomplete = false;

@@ -1,8 +1,8 @@
 /**
- * Fetches missing versions from a few peers at once. No two peers are asked for the same version, because every request
- * is marked in the version tracker. A peer is asked for its holdings, then for versions in windows of bounded size. If it served
- * markers, it is asked for its holdings again, since only then is it known what the markers must wait for
- * (`marker-pool.ts`).
+ * Fetches missing versions from a few peers at once. No two peers are asked for the same version, because every request is marked
+ * in the version tracker. A peer is asked for its holdings (the versions that it holds), then for versions in windows of bounded
+ * size. If it served markers (stand-ins for overwritten versions), it is asked for its holdings again, since only then is it known
+ * what the markers must wait for (`marker-pool.ts`).
  */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
@@ -31,7 +31,6 @@ const maxEmptyAnswers = 3;
 /** A stalled peer that can still read, as on a full disk, answers within this time. */
 const stalledAnswerMs = 500;
 
-/** How a pull ended. */
 export interface PullEnd {
   readonly peer: Address;
   readonly versions: number;
@@ -141,7 +140,7 @@ export class Pulls {
     pull.repeatAtMs = monoMs + askAgainMs * (1 << pull.repeats);
   }
 
-  /** The token stays, so a slow answer still counts. */
+  /** Repeats the request for a listing. It keeps its token, so a slow answer to the first request still counts. */
   #askAgain(pull: Pull, out: Effect[]): void {
     pull.repeats++;
     pull.repeatAtMs = Infinity;
@@ -173,12 +172,13 @@ export class Pulls {
       this.#markers.close(now.monoMs, from, pull.offered);
       this.#stalls.told(from, pull.offered);
     }
-    // Only now, since the peer does not vouch for these.
+    // Stranded versions are offered only now: the peer has not applied them, so its markers must not wait for them.
     for (const [tracker, versions] of pull.stranded)
       for (const [low, high] of versions.ranges()) pull.offerRange(tracker, low, high);
     const { graceVersions, graceMs } = this.#config;
     const onTheirWay = graceVersions + this.#batching.delayedVersions(now);
-    // Even an urgent pull leaves batches their time. What sync fetches is not forwarded, so the nodes further down the
+    // Even an urgent pull waits for broadcast to send its batches. What sync fetches is not forwarded, so the nodes further down
+    // the
     // tree would have to fetch it too.
     const waitMs = (pull.urgent ? 0 : graceMs) + this.#batching.delayMs(now);
     pull.askFromMs = pull.offeredVersions <= onTheirWay ? now.monoMs + waitMs : 0;
@@ -270,7 +270,7 @@ export class Pulls {
     this.#relieveStalled(now);
     for (const pull of this.#pulls) {
       if (pull.stage !== "fetching" || now.monoMs < pull.askFromMs) continue;
-      // Such a pull ends, to leave its place to a peer with a free link. A later digest starts it again.
+      // A pull from a peer with queued pushes ends, to leave its place to a peer with a free link. A later digest starts it again.
       const isPushing = now.monoMs < (this.#pushing.get(pull.peer) ?? -Infinity);
       while (pull.requests.length < this.#config.requestsPerPeer) {
         if (isPushing || !this.#request(now, pull, out)) break;
@@ -380,9 +380,7 @@ export class Pulls {
     return true;
   }
 
-  /**
-   * Puts markers in the pool until this node holds all that the peer held. Markers that were not requested are ignored.
-   */
+  /** Puts markers in the pool until this node holds all that the peer held. Markers that were not requested are ignored. */
   #mark(
     now: Now,
     pull: Pull,

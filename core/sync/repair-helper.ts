@@ -1,4 +1,4 @@
-/** The answering side of a repair (`repair.ts`): compares digests, merges the peer's rows and returns its own. */
+/** The answering side of the repair of diverged rows (`repair.ts`): compares digests, merges the peer's rows and returns its own. */
 import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now, StoreRequest, StoreResponse } from "../node/event.ts";
@@ -27,7 +27,7 @@ interface Help {
   step: Asking | null;
   /** The digests of the ranges computed so far; null for an empty range. */
   digests: (RangeDigest | null)[];
-  /** Whether this node's holdings equalled the peer's throughout the step. */
+  /** Whether this node's holdings (the versions that it holds) equalled the peer's throughout the step. */
   comparable: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Sends repair messages, for both sides of a repair. */
+/** Sends the messages with which two nodes repair diverged rows (`repair.ts`, `repair-helper.ts`). */
 import type { Address } from "../base/ids.ts";
 import type { Effect } from "../node/event.ts";
 import { encodeRepair, type RepairMessage } from "../wire/repair-messages.ts";

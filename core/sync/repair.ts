@@ -1,11 +1,11 @@
 /**
- * The initiating side of the repair of a divergence: equal holdings and schema, but unequal rows. That means a bug or
- * corruption, so it is reported first. It is then narrowed down (tables, then key ranges of about equal size, down to a
+ * The initiating side of the repair of a divergence: equal holdings (sets of versions) and schema, but unequal rows. That means a
+ * bug or corruption, so it is reported first. It is then narrowed down (tables, then key ranges of about equal size, down to a
  * handful of rows) and fixed by exchanging row states, which both sides merge.
  *
- * Every step carries its sender's holdings as of its store's answer. Digests are compared only if the holdings were
- * equal, and rows are merged only if the receiver holds everything the sender held. So concurrent writes cause neither
- * a false alarm nor rows that are ahead of the version tracker.
+ * Every step carries its sender's holdings as of its store's answer. Digests are compared only if the holdings were equal, and
+ * rows are merged only if the receiver holds everything the sender held. So concurrent writes cause neither a false alarm nor rows
+ * that are ahead of the version tracker.
  */
 import { Backoff } from "../base/backoff.ts";
 import { assert, unreachable } from "../base/assert.ts";

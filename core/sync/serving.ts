@@ -1,8 +1,7 @@
 /**
- * The answering side of anti-entropy: lists this node's holdings and serves versions in windows. It keeps no state
- * about a peer between requests; the answer names the versions that did not fit the window. Overflow policy: at most
- * `maxServing` requests are running in the store or waiting for it. Another is refused at once, and the peer asks
- * elsewhere.
+ * The answering side of anti-entropy: lists this node's holdings (the versions that it holds) and serves versions in windows. It
+ * keeps no state about a peer between requests; the answer names the versions that did not fit the window. Overflow policy: at
+ * most `maxServing` requests are running in the store or waiting for it. Another is refused at once, and the peer asks elsewhere.
  */
 import type { Address } from "../base/ids.ts";
 import { type Interval, IntervalSet } from "../base/interval-set.ts";
@@ -101,14 +100,14 @@ export class Serving {
     out.push({ type: "store", id, request: { type: "serve", wants, maxBytes } });
   }
 
-  /** The peer then asks elsewhere, or later. */
+  /** Refuses a request. The peer then asks elsewhere, or later. */
   refuse(from: Address, message: Of<"request">, out: Effect[]): void {
     sendDone(from, encodeDone(message.id, true, [], []), out);
   }
 
   /**
    * Handles the store's answer to request `id`. Returns false if it is not a serve request.
-   * @param drops those that the store's markers may rest on (RG12)
+   * @param drops hashes of the dropped regional tables and columns, on which the store's markers may depend (RG12)
    */
   stored(
     id: number,

@@ -19,7 +19,7 @@ export function addRange(hash: Lanes, seed: Readonly<Lanes>, from: number, to: n
   toggleMark(hash, seed, to + 1);
 }
 
-/** BootstrapNodes of recently seen ids, in a direct-mapped cache: a pure memo, shared by the nodes of one simulation. */
+/** The hash seeds of recently seen ids, in a direct-mapped cache: a pure memo, shared by the nodes of one simulation. */
 const seedSlots = 1024;
 const knownSeeds: (Readonly<Lanes> | null)[] = Array.from({ length: seedSlots }, () => null);
 const knownIds: string[] = Array.from({ length: seedSlots }, () => "");

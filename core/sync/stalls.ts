@@ -1,7 +1,8 @@
 /**
- * Sees to it that staged versions do not wait for ever. While an actor's versions are staged and none is applied, the
- * node asks peers for their holdings: these either have what is missing, or vouch for the versions (OR04). If no member
- * holds them and their actor is gone, they are *stranded*: the node offers them to its peers, and then gives them up (OR06).
+ * Ensures that staged versions (received, but waiting for earlier writes) do not wait for ever. While an actor's versions are
+ * staged and none is applied, the node asks peers which versions they hold. A peer either has what is missing, or vouches for the
+ * staged versions by having applied them (OR04). If no member holds them and their actor is gone, they are *stranded*: the node
+ * offers them to its peers, and then gives them up (OR06).
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { MemberState, Now } from "../node/event.ts";
@@ -22,13 +23,16 @@ export interface Actors {
   awaitsMember(now: Now): boolean;
 }
 
-/** This many peers, or all, must have nothing of the actor that this node lacks. Digests would have found any other. */
+/**
+ * Versions are given up only when this many peers, or all, have nothing new of their actor. Digests would have found any other
+ * peer that has.
+ */
 const denialsNeeded = 8;
 /** For this many digest intervals stranded versions are offered, so that every member lists the same. */
 const offeredIntervals = 4;
 /** The most peers that are asked at one time. One listing serves all actors. */
 const maxAsked = 2;
-/** If all members wait for the same, about this many ask the actor at a time. The others learn from them. */
+/** If all members wait for the same version, about this many ask the actor at a time. The others learn from them. */
 const maxAskingActor = 16;
 
 interface Stall {
@@ -86,7 +90,7 @@ export class Stalls {
     for (const actor of staging) {
       const held = actor.held.count;
       if (this.#stalls.get(actor)?.held === held) continue;
-      // A gap is first asked about by SY12. Other waits may need a peer's word.
+      // A gap is first asked about by SY12. Other waits may need a peer to vouch for the versions.
       const hasGap = actor.staged?.has(held + 1) !== true;
       const pauseMs =
         (hasGap ? 2 * this.#config.gapDelayMs : this.#config.hintIntervalMs) + delayMs;

@@ -1,13 +1,13 @@
-/** The hashes of a replica's rows and schema, as of the store's last answer. */
+/** Caches the hashes of a replica's rows and schema as of the store's last answer, for the digests of anti-entropy. */
 import type { StoreSummary } from "../node/store.ts";
 import { hashOfSummary } from "../crdt/state-summary.ts";
 import type { WireHash } from "../wire/wire-hash.ts";
 
 export class StateView {
   schema: WireHash;
-  /** Whether any versions are in quarantine. If so, equal holdings need not mean equal rows. */
+  /** Whether any versions are in quarantine. If so, nodes with the same versions need not have the same rows. */
   quarantined = false;
-  /** The result of `regionalDropsIn`. Empty for shared versions, whose listings name the drops themselves. */
+  /** Hashes of the dropped regional tables and columns. Empty for shared versions, whose listings name the drops themselves. */
   drops: readonly number[] = [];
   #summary: StoreSummary;
   #hash: WireHash | null = null;

@@ -1,8 +1,8 @@
 /**
- * The anti-entropy state machine. Digests find peers that differ, pulls fetch what is missing, serving answers other
- * nodes, and repair fixes unequal rows under equal holdings. A node that receives an unknown digest pulls. If the
- * digest matches its own past holdings, it replies with its current digest, so that the sender pulls. Equal digests end
- * the exchange after one message.
+ * The anti-entropy state machine. Digests find peers that differ, pulls fetch what is missing, serving answers other nodes, and
+ * repair fixes unequal rows under equal holdings (sets of versions). A node that receives an unknown digest pulls. If the digest
+ * matches its own past holdings, it replies with its current digest, so that the sender pulls. Equal digests end the exchange
+ * after one message.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -43,7 +43,7 @@ import type { StallOf } from "../stall/stall.ts";
 
 /** An unreadable version is requested again after this long, in case this node or the peer has been upgraded. */
 const forgiveAfterMs = 10_000;
-/** How long the markers from a departed peer may still wait for release before they are dropped. */
+/** How long markers (stand-ins for overwritten versions) from a departed peer may wait to be stored before they are dropped. */
 const goneMarkersMs = 2000;
 
 type Serves = (now: Now, from: Address, wants: readonly Want[], out: Effect[]) => boolean;
@@ -253,7 +253,6 @@ export class Sync {
     this.#work(now, out);
   }
 
-  /** Sizes of the bounded queues. */
   stats(): SyncStats {
     return {
       pulls: this.#pulls.size,
@@ -306,7 +305,7 @@ export class Sync {
           if (this.#healing.forwards(now, from, chunk)) this.#forward(now, chunk, out);
         });
       case "done": {
-        // The markers are asked for again later, when the drops have come with the shared versions (RG12).
+        // The markers are asked for again later, when this node has the schema changes that dropped their rows (RG12).
         const failed = message.failed || !this.#state.hasDropped(message.drops);
         return this.#pulls.done(now, from, { ...message, failed }, out);
       }

@@ -74,7 +74,6 @@ export class VersionSet {
     if (this.#byActor.has(actor)) this.#intervalsOf(actor).remove(from, to);
   }
 
-  /** The intersection of the two sets. */
   common(other: VersionSet): VersionSet {
     const both = new VersionSet();
     this.#byActor.forEach((versions, actor) => {

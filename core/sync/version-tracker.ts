@@ -1,8 +1,8 @@
 /**
- * A replica's record of which versions it holds, lacks or is receiving, per actor. It keeps a 64-bit hash of the
- * holdings, per bucket of actors and in total, so one comparison shows whether two nodes hold the same. The version tracker
- * mirrors the store: it changes when the store has answered, in the order of the store's operations. A version that is
- * held in full stays held.
+ * A replica's record of which versions it holds, lacks or is receiving, per actor. It keeps a 64-bit hash of the versions held
+ * (the holdings), per bucket of actors and in total, so one comparison shows whether two nodes hold the same. The version tracker
+ * mirrors the store: it changes when the store has answered, in the order of the store's operations. A version that is held in
+ * full stays held.
  */
 import { assert } from "../base/assert.ts";
 import type { Lanes } from "../base/hash.ts";
@@ -22,13 +22,11 @@ const bucketCount = 1 << bucketBits;
 /** The most partial versions tracked. Beyond it, chunks of further versions are dropped; sync fetches them later. */
 export const maxPartials = 4096;
 
-/**
- * How many past holdings hashes are remembered: enough to recognise what this node held some seconds ago under load.
- */
+/** How many past holdings hashes are remembered: enough to recognise what this node held some seconds ago under load. */
 const historyLength = 256;
 
 export class VersionTracker {
-  /** Versions that are never taken. Absent unless a member is revoked. */
+  /** The versions that a revocation has cancelled, which are never accepted. Absent unless a member is revoked. */
   voided?: Pick<VoidVersions, "has" | "among"> | undefined;
   readonly #actors = new Map<ActorId, ActorVersions>();
   readonly #staging = new Set<ActorVersions>();
@@ -83,7 +81,6 @@ export class VersionTracker {
     return this.#heldVersions;
   }
 
-  /** The actors that have staged versions. */
   get staging(): ReadonlySet<ActorVersions> {
     return this.#staging;
   }
@@ -98,7 +95,7 @@ export class VersionTracker {
     return this.#actors.get(actor);
   }
 
-  /** The version tracker of `actor`, created if needed. Null if there are too many actors or this tracker does not cover it. */
+  /** The record of `actor`'s versions, created if needed. Null if there are too many actors or this tracker does not cover it. */
   open(actor: ActorId): ActorVersions | null {
     const known = this.#actors.get(actor);
     if (known !== undefined) return known;
@@ -143,9 +140,7 @@ export class VersionTracker {
     return tracker === undefined ? "new" : tracker.verdict(version, index, count);
   }
 
-  /**
-   * Marks a chunk as handed to the store. Returns false if the version tracker cannot take its actor or another partial version.
-   */
+  /** Marks a chunk as handed to the store. Returns false if the tracker cannot take its actor or another partial version. */
   setPending(actor: ActorId, version: number, index: number, count: number): boolean {
     assert(version >= 1 && version <= maxVersion, "the version was checked");
     const tracker = this.open(actor);

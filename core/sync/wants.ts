@@ -1,6 +1,6 @@
 /**
- * Chooses what to request from a peer next: offered versions that are neither held nor on their way, each actor's
- * oldest first. A request takes at most one slice, so that several peers share the work.
+ * Chooses what anti-entropy requests from a peer next: offered versions that are neither held nor on their way, each actor's
+ * oldest first. A request takes only a limited number of versions (a slice), so that several peers share the work.
  */
 import type { Interval } from "../base/interval-set.ts";
 import type { Want } from "../node/store.ts";

@@ -1,4 +1,4 @@
-/** A version's chunks as the `changes` and the `census` of a `commit` line. */
+/** Decodes a version's chunks into the `changes` and `census` fields of a trace's `commit` line. */
 import type { Chunk } from "../node/store.ts";
 import { decodeCensus, isCensus } from "../wire/census.ts";
 import { decodeChanges, type RowChange } from "../wire/changes.ts";
@@ -10,7 +10,7 @@ export function traceChanges(chunks: readonly Chunk[]): TraceChange[] {
   return chunks.flatMap((chunk) => decodeChanges(chunk.payload, chunk).map(traceChange));
 }
 
-/** Empty unless the version is a census (CT25). @throws WireError on a malformed payload. */
+/** Empty unless the version is a census, a list of the rows that are still alive (CT25). @throws WireError on a malformed payload. */
 export function traceCensus(chunks: readonly Chunk[]): { readonly census?: TraceCensus } {
   const parts = chunks.flatMap(({ payload }) => (isCensus(payload) ? decodeCensus(payload) : []));
   if (parts.length === 0) return {};

@@ -140,7 +140,7 @@ export class LiveMerge {
     else
       for (const node of described)
         if (node.n >= known) this.#write(connection.offset, { k: "join", ...node });
-    // A move begins with a restart, and may be over before the reader has connected again.
+    // A move to another region begins with a restart, and may be over before the reader has connected again.
     const { region, actor } = list.find(({ n }) => n === 0) ?? {};
     const { self: n, offset } = connection;
     if (this.#regions.has(n) && this.#regions.get(n) !== region)

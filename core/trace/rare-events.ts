@@ -1,6 +1,6 @@
 /**
- * Decides when a host writes `collect` and `outdated` lines: the replica repeats these effects, but a trace shows each
- * once.
+ * Decides when to write a trace's `collect` line (tombstones may be purged) and `outdated` line (the node needs a snapshot). The
+ * replica repeats these effects, but a trace shows each once.
  */
 import type { PurgeState } from "../node/purge-state.ts";
 import type { OutdatedReason } from "./trace-event.ts";
@@ -10,7 +10,7 @@ export class RareEvents {
   #freeEra: number;
   #isOutdated = false;
 
-  /** @param collection what the store has at the start */
+  /** @param collection the store's purge state when the node starts */
   constructor({ era, free }: PurgeState) {
     this.#freeEra = free ? era : 0;
   }

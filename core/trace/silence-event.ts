@@ -1,4 +1,4 @@
-/** The trace's event for a failure report of the watch, the same in the simulator and on real nodes. */
+/** Builds the trace event for a member that the fast failure detector (`core/watch`) reports as silent, or as silent no longer. */
 import type { Address } from "../base/ids.ts";
 import type { Silence } from "../node/event.ts";
 import type { TraceEvent } from "./trace-event.ts";

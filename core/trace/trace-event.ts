@@ -42,7 +42,7 @@ export type DropReason = "loss" | "partition" | "cut" | "dead" | "corrupt" | "ov
 /** Why a node needs a snapshot: the others purged tombstones without it, or its rows differ from theirs. */
 export type OutdatedReason = "forgotten" | "outlier";
 
-/** A row that a commit changed: `[table, primary key, causal length, cells written]`, and who inserted a named generation. */
+/** A row that a commit changed: `[table, primary key, causal length, cells written]`, and its inserter, if known. */
 export type TraceChange = readonly [
   table: string,
   pk: readonly TaggedValue[],
@@ -51,7 +51,7 @@ export type TraceChange = readonly [
   inserter?: string,
 ];
 
-/** Of the generations that were inserted in these versions, only the survivors are alive. These have no cells. */
+/** States that of the rows inserted in `versions`, only the `survivors` are still alive. They are listed without cells. */
 export interface TraceCensus {
   readonly versions: readonly (readonly [actor: string, from: number, to: number])[];
   readonly survivors: readonly TraceChange[];
@@ -105,7 +105,7 @@ export type TraceEvent =
       readonly epoch: number;
     })
   | (At & {
-      /** The node keeps a member out of its answers, by the failure report of `watcher` and `witness`. */
+      /** The node leaves a member out of service discovery, because `watcher` and `witness` have reported it as silent. */
       readonly k: "silent";
       readonly about: number;
       readonly cause: Silence["cause"];

@@ -1,4 +1,4 @@
-/** Selects the members that a wait must ask. */
+/** Selects the members that must confirm a write when a client waits for it to replicate (`wait=N|all|decided`). */
 import { hashText } from "../base/hash.ts";
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";

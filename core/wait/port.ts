@@ -1,4 +1,4 @@
-/** What the machines for clients' waits ask of their host, and what they tell it. */
+/** The messages, effects and results of the state machines that let clients wait for replication (`waits.ts`). */
 import type { Address } from "../base/ids.ts";
 import type { Reach } from "../migration-lock/reach.ts";
 import type { HostMessage } from "../wire/host-messages.ts";

@@ -1,6 +1,7 @@
 /**
- * The versions that a transaction may have read, and that a peer has not confirmed yet (WT12). A peer's first question
- * names every actor. Later ones name only the actors that have written since.
+ * A peer that confirms a client's write must also hold what the transaction may have read (WT12). This file tracks which of those
+ * versions each peer has confirmed. The first question to a peer names every actor. Later ones name only the actors that have
+ * written since.
  */
 import type { Address } from "../base/ids.ts";
 import type { Replica } from "../node/replica.ts";

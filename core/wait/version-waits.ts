@@ -1,4 +1,4 @@
-/** Pending waits, each for a version to arrive. */
+/** Indexes by actor the requests that wait for a version to arrive on this node, to find them quickly when versions are applied. */
 import type { ActorId } from "../base/ids.ts";
 
 export interface Awaited {

@@ -1,7 +1,6 @@
 /**
- * What a node's clients wait for: a version to be applied here, or a write to be applied by peers
- * (`wait=N|all|decided`). Also answers the peers' questions. This state machine runs beside the replica and only reads
- * from it.
+ * Tracks what a node's clients wait for: a version to be applied here, or a write to be applied by peers (`wait=N|all|decided`).
+ * Also answers the peers' questions. This state machine runs beside the replica and only reads from it.
  */
 import { Backoff } from "../base/backoff.ts";
 import type { ActorId, Address } from "../base/ids.ts";
@@ -42,8 +41,8 @@ interface Wait extends WaitRequest {
   /** False for a `wait=decided` write that was made without knowing of earlier decisions, and so can never succeed. */
   readonly canBeMet: boolean;
   /**
-   * The members asked so far, each with its run. Null until the version is here: the client may get its response before
-   * the replica sees the commit.
+   * The members asked so far, each with the id of its current process (`SeenVersions.runOf`). Null until the version is here: the
+   * client may get its response before the replica sees the commit.
    */
   asked: Map<Address, string> | null;
   /** What this node held when it first asked, if the peers must hold that too. */
@@ -362,7 +361,10 @@ export class Waits {
   }
 }
 
-/** From then on all members are asked: only a few may be reachable, or have the schema that the version needs. */
+/**
+ * The middle of a wait's timeout. From then on all members are asked, since only a few may be reachable, or have the schema that
+ * the version needs.
+ */
 function halfTimeMs({ untilMs, timeoutMs }: Wait): number {
   return untilMs - timeoutMs / 2;
 }

@@ -1,6 +1,6 @@
 /**
- * Decides whether a silent region is back as a whole. That is so after a cut, but hosts that have crashed return one by
- * one, and the first must not bring back its dead neighbours.
+ * Decides whether a region that was reported as silent is back as a whole. That is so after a partition, but hosts that have
+ * crashed return one by one, and the first must not bring back its dead neighbours.
  */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";

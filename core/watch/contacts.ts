@@ -1,4 +1,4 @@
-/** What this node knows first-hand of its peers: when each was last heard, and how long an answer may take. */
+/** Records for the watch (the fast failure detector) when each peer was last heard, and how long an answer may take. */
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";
 import type { Membership } from "../swim/membership.ts";
@@ -7,7 +7,7 @@ import { freshMs } from "./timing.ts";
 
 /** Assumed for a region until a round trip is measured: more than the longest way through fibre. */
 const unknownRttMs = 400;
-/** For the scheduler and the garbage collector. */
+/** Added to timeouts, for delays by the scheduler and the garbage collector. */
 const slackMs = 50;
 /** How quickly shorter round trips lower a region's estimate, as in TCP (RFC 6298, section 2). */
 const fallWeight = 1 / 8;

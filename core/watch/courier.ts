@@ -1,7 +1,7 @@
 /**
- * Carries failure reports along the routes of writes, and a little later along the ring, which the watchers keep whole. A report
- * goes only to a member that has just been heard; any other is pinged first. So hosts that can send but not receive
- * convince nobody, and no report waits in a queue for a cut to heal.
+ * Spreads the watch's failure reports along the routes of writes, and a little later along the ring of watchers (`ring.ts`). A
+ * report goes only to a member that has just been heard; any other is pinged first. So hosts that can send but not receive
+ * convince nobody, and no report waits in a queue for a partition to heal.
  */
 import type { Address } from "../base/ids.ts";
 import { type RouteHealth, Routes } from "../gossip/routes.ts";
@@ -11,7 +11,7 @@ import type { WatchParts } from "./probe.ts";
 import { freshMs, pingGapMs } from "./timing.ts";
 import type { SilentMembers } from "./silent-members.ts";
 
-/** The latest failure report of one watcher on one subject. */
+/** The latest failure report of one watcher on one subject (a host or a region). */
 interface Seen {
   failureReport: FailureReport;
   /** When it came; −Infinity once it is discarded. */

@@ -1,4 +1,4 @@
-/** Finds the gap that a watcher is responsible for: the members after it in the ring, up to the first that answers. */
+/** Finds the members that this node must probe as a watcher (its gap): those after it in the ring, up to the first that answers. */
 import type { Address } from "../base/ids.ts";
 import type { Now } from "../node/event.ts";
 import { hostSubject, regionSubject, type Subject } from "../wire/watch-messages.ts";
@@ -7,7 +7,10 @@ import type { Seat } from "./ring.ts";
 import { answeringMs } from "./timing.ts";
 
 export interface Gap {
-  /** Those without a failure report, nearest first. A region in which nobody answers is one subject. */
+  /**
+   * The hosts and regions in the gap that have no failure report yet, nearest first. A region in which nobody answers is one
+   * subject.
+   */
   readonly subjects: readonly Subject[];
   /** The first member that answers; null if the search has not come to one. */
   readonly end: Address | null;

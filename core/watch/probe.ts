@@ -1,4 +1,4 @@
-/** The pings with which a watcher or a witness finds out whether a subject is silent. */
+/** Pings a subject (a host or a region) to find out whether it is silent, for its watcher or for the witness that confirms that. */
 import type { Address } from "../base/ids.ts";
 import type { Rng } from "../base/rng.ts";
 import type { Effect, Now } from "../node/event.ts";

@@ -1,6 +1,7 @@
 /**
- * The order in which members watch each other: by region, and within a region by a hash of the address. So nearly all
- * watchers are close to their hosts, and a failed rack or subnet leaves many short gaps instead of a long one.
+ * The ring in which members watch each other for failures, each its successor. It is ordered by region, and within a region by a
+ * hash of the address. So nearly all watchers are close to their hosts, and a failed rack or subnet leaves many short gaps (runs
+ * of silent members) instead of a long one.
  */
 import { assert } from "../base/assert.ts";
 import { countBefore } from "../base/bisect.ts";
@@ -81,7 +82,7 @@ export class Ring {
     return seats[(this.#own + 1 + index) % seats.length];
   }
 
-  /** The other members that the subject covers, if they are alive or suspect. */
+  /** The other members that the subject (a host or a region) covers, if they are alive or suspect. */
   membersOf(subject: Subject): readonly Address[] {
     const members = this.#members;
     const name = nameOf(subject);

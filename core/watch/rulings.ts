@@ -1,6 +1,7 @@
 /**
- * The failure reports that this node has made. Each is sent at once, and again at growing intervals as in Trickle (RFC
- * 6206). It holds for a few intervals, so a lost datagram is soon made up for, and no report outlives its watcher long.
+ * Sends, repeats and withdraws the failure reports that this node has made as a watcher. Each is sent at once, and again at
+ * growing intervals as in Trickle (RFC 6206). It holds for a few intervals, so a lost datagram is soon made up for, and no report
+ * outlives its watcher long.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -48,7 +49,7 @@ export class Rulings {
     this.#courier.prepare(now, out);
   }
 
-  /** Call in every round in which the subject is proven silent. Only then is its failure report repeated. */
+  /** Call in every round in which the subject (a host or region) is proven silent. Only then is its failure report repeated. */
   confirm(now: Now, subject: Subject, witness: Address): void {
     assert(witness !== this.#self, "a watcher is not its own witness");
     const known = this.#rulings.get(subject);

@@ -1,4 +1,4 @@
-/** The members that this node keeps out of its answers, by whose failure report, and until when. */
+/** Tracks the members that failure reports call silent, which service discovery leaves out: who reported each, and until when. */
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now, Silence } from "../node/event.ts";
 import type { Membership } from "../swim/membership.ts";
@@ -51,7 +51,7 @@ export class SilentMembers {
     return entry?.state === "silent" || entry?.state === "held" ? entry.silence : null;
   }
 
-  /** Whether the member is, or has just been, on the other side of a cut. Each side's failure reports are false on the other. */
+  /** Whether the member is, or has just been, beyond a partition. Each side's failure reports are false on the other. */
   wasApart(now: Now, member: Address): boolean {
     const entry = this.#entries.get(member);
     if (entry === undefined) return false;

@@ -1,6 +1,6 @@
-/** The times that the parts of the watch share. No profile changes them: what depends on the network is measured. */
+/** The time constants of the watch (the fast failure detector). No profile changes them: network delays are measured instead. */
 
-/** As rare as a failure report within two seconds allows: this, a tolerated pause of a second, and the way around the world. */
+/** This interval, a tolerated pause of a second and a message's way around the world must fit into the two seconds for a report. */
 export const heartbeatMs = 650;
 
 /** A member counts as answering for this long after any packet from it. */
@@ -13,11 +13,11 @@ export const slowRoundMs = 500;
 /** The least time between two pings of one member. Pings in a burst would be lost together. */
 export const pingGapMs = 40;
 
-/** How long a finding holds, and a witness remembers an inquiry. Two of them in a row may be lost. */
+/** How long a witness's finding holds, and how long it remembers a watcher's inquiry. Two messages in a row may be lost. */
 export const findingMs = 3.5 * slowRoundMs;
 
 /** No failure report is made on a shorter silence, so a packet this recent is newer than what the watcher knew. */
 export const freshMs = 1000;
 
-/** For this long after a cut has healed, some watchers may not have noticed yet. */
+/** For this long after a partition has healed, some watchers may not have noticed yet. */
 export const healingMs = 3000;

@@ -1,6 +1,7 @@
 /**
- * The watch says within two seconds whether a request may be sent to a member. Whether it is still a member is SWIM's
- * slower question. `DESIGN.md` gives the reasons; the rules are section WA of `core/SPEC.md`.
+ * The watch is a fast failure detector: it says within two seconds whether a request may be sent to a member. Each member watches
+ * its successor in a ring, and reports it as silent if a second member, the witness, agrees. Whether it is still a member is
+ * SWIM's slower question. `DESIGN.md` gives the reasons; the rules are section WA of `core/SPEC.md`.
  */
 import { unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -163,14 +164,14 @@ export class Watch {
   #beat(now: Now, out: Effect[]): void {
     const { members, ring, contacts } = this.#parts;
     const { predecessor } = ring;
-    // An overloaded node leaves it to its watcher to ping it, which that does only if it has time to spare.
+    // An overloaded node sends no heartbeat. Its watcher pings it instead, unless the watcher is overloaded too.
     if (predecessor !== null && !members.isOverloaded)
       contacts.send(predecessor, { kind: "heartbeat" }, out);
     this.#beatDueMs = now.monoMs + heartbeatMs;
     contacts.sweep(now);
     this.#witness.sweep(now);
     this.#courier.sweep(now);
-    // A node that hears nobody misses the repetitions, which says nothing about their subjects.
+    // A node that hears nobody misses the repetitions of failure reports, so it must not let the reports expire.
     if (!contacts.isAlone(now)) this.#silent.sweep(now, out);
   }
 

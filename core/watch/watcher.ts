@@ -1,6 +1,7 @@
 /**
- * Watches the next member of the ring. When its heartbeat is missing, the watcher pings it, searches the ring for the
- * end of the gap, and asks witnesses. A failure report needs the member at the end of the gap to agree, and nobody to object.
+ * Detects failures of the next member of the ring. When its heartbeat is missing, the watcher pings it, searches for the end of
+ * the gap (the run of silent members), and asks other members (witnesses) to ping too. A failure report needs the member at the
+ * end of the gap to agree, and nobody to object.
  */
 import { assert } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -28,7 +29,7 @@ import { Comeback } from "./comeback.ts";
 
 interface Case {
   readonly probe: Probe;
-  /** When a subject that had only paused would have been heard. */
+  /** When a subject (a host or a region) that had only paused would have been heard. */
   readonly overdueMs: number;
   /** When each witness last found the subject silent. */
   readonly agreedMs: Map<Address, number>;

@@ -1,6 +1,6 @@
 /**
- * Answers a watcher's inquiries. Each one causes a round of pings, and is answered at once with what the earlier rounds
- * have found. So a witness needs no timer, and stops when the watcher does.
+ * Gives a watcher a second opinion on whether a host or region is silent. Each inquiry causes a round of pings, and is answered at
+ * once with what the earlier rounds have found. So a witness needs no timer, and stops when the watcher does.
  */
 import type { Address } from "../base/ids.ts";
 import type { Effect, Now } from "../node/event.ts";

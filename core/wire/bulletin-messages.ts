@@ -1,9 +1,9 @@
-/** What a node announces without its disk, and the two messages of the `host` channel that spread it (`core/stall`). */
+/** Encodes bulletins, in which a node announces a stall and the changes that others may lack, without using a disk (`core/stall`). */
 import type { Address } from "../base/ids.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
 
-/** The order is the format: only append. */
+/** A cause is sent as its index in this list, so only append. */
 export const stallCauses = [
   "busy",
   "merging",
@@ -20,9 +20,9 @@ export interface Stall {
    * finishes one piece of work after the other, but too slowly.
    */
   readonly cause: (typeof stallCauses)[number];
-  /** For people. */
+  /** A description for the operator. */
   readonly detail: string;
-  /** By the monotonic clock of the node that has this object. */
+  /** When the stall began, by the monotonic clock of the node that has this object. */
   readonly sinceMs: number;
 }
 
@@ -34,7 +34,7 @@ export interface Note {
   readonly version: number | null;
 }
 
-/** Names a bulletin. Within an epoch, the one with the higher serial replaces the other. */
+/** Identifies a bulletin. Within one epoch (run) of its origin, the one with the higher serial replaces the other. */
 export interface Edition {
   readonly origin: Address;
   readonly epoch: number;

@@ -1,6 +1,7 @@
 /**
- * The payloads of a census (CT25): a format byte, ranges of versions, and then a payload of `changes.ts` that names
- * surviving generations, without cells. A census may have many chunks, whose ranges and survivors add up.
+ * Encodes a census: a version in which a rebuilt node lists the rows that are still alive, so that deleted ones cannot come back
+ * (CT25). A payload is a format byte, ranges of versions, and then a payload of `changes.ts` that names surviving generations,
+ * without cells. A census may have many chunks, whose ranges and survivors add up.
  */
 import type { ActorId } from "../base/ids.ts";
 import type { VersionRange } from "../node/store.ts";
@@ -16,7 +17,7 @@ import { Reader } from "./reader.ts";
 import { WireError } from "./wire-error.ts";
 import { Writer } from "./writer.ts";
 
-/** Of the generations that were born in these versions, only the survivors are alive. */
+/** Of the generations (rows) that were inserted in these versions, only the survivors are alive. */
 export interface CensusContent {
   readonly versions: readonly VersionRange[];
   readonly survivors: readonly RowChange[];

@@ -1,11 +1,11 @@
 /**
- * The payload of chunks: the row changes of one version, split by its actor. Layout: a format byte, then rows; a row
- * begins with a flag that says whether a new table begins (its name and the number of key columns follow). Columns are
- * named once per table and payload and then referred to by number. Each payload is readable by itself, given the actor
- * and number of its version.
+ * The payload of chunks: the row changes of one version, split by its actor. Layout: a format byte, then rows; a row begins with a
+ * flag that says whether a new table begins (its name and the number of key columns follow). Columns are named once per table and
+ * payload and then referred to by number. Each payload is readable by itself, given the actor and number of its version.
  *
- * In format 2, the flag also says whose slot the row changes (CR36), and whether it is an insert. Another inserter than
- * the version's actor is named once per payload. A generation without a name can only begin in format 1 (CR39).
+ * A generation (a row from its insert to its delete) is *named* by the actor and version of its insert, and a row has one *slot*
+ * for each inserter (CR36). In format 2, the flag also says whose slot the row changes, and whether it is an insert. Another
+ * inserter than the version's actor is named once per payload. A generation without a name can only begin in format 1 (CR39).
  */
 import { assert } from "../base/assert.ts";
 import { filledArray } from "../base/arrays.ts";
@@ -63,7 +63,7 @@ export interface CellAdd {
 
 /** Which generation of a key a change writes or ends. */
 export interface Generation {
-  /** The actor of a named generation's insert. Absent for the key's common slot. */
+  /** The actor of a named generation's insert. Absent for the common slot, which holds the generations without a name. */
   readonly inserter?: ActorId | undefined;
   /** Odd: alive; even: deleted. At least 1. For a named generation, twice the number of the insert's version, less 1. */
   readonly causalLength: number;

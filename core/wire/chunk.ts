@@ -34,9 +34,7 @@ export function writeChunk(w: Writer, chunk: Chunk): void {
   w.bytes(chunk.payload);
 }
 
-/**
- * Payloads live as long as a store keeps their versions. Separate slabs stop them from keeping whole messages alive.
- */
+/** Payloads live as long as a store keeps their versions. Separate slabs stop them from keeping whole messages alive. */
 const payloads = new Slab(16 * 1024);
 
 /** @throws WireError */
@@ -52,7 +50,7 @@ export function readChunk(r: Reader): Chunk {
   return { actor, version, index, count, hlc, payload: ownPayload(r.bytes(maxPayloadBytes)) };
 }
 
-/** Seals are stored in their own slabs, like payloads. */
+/** Seals (the signature data of chunks) are stored in their own slabs, like payloads. */
 const seals = new Slab(16 * 1024);
 
 /** Reads the seal that follows a chunk and attaches it, unless it is empty. @throws WireError */

@@ -1,9 +1,9 @@
-/** Decrees as bytes, and the three messages of the `host` channel that spread them (`core/decree`). */
+/** Encodes decrees (statements signed by the CA for all members, such as API tokens) and their messages (`core/decree`). */
 import { Reader } from "./reader.ts";
 import { maxProofBytes } from "./revocation-messages.ts";
 import { Writer } from "./writer.ts";
 
-/** What the authority signs. */
+/** The part of a decree that the certificate authority (CA) signs. */
 export interface Ruling {
   /** What it is about. One decree is in force for each subject. */
   readonly subject: string;

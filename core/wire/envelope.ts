@@ -23,7 +23,7 @@ export function beginMessage(w: Writer, kind: MessageKind): void {
 /** Reads the fields of one kind. Throws WireError, and nothing else, on malformed bytes. */
 export type Decoder<Message> = (r: Reader) => Message;
 
-/** Decoders by kind number: what one plane understands. */
+/** Decoders by kind number: what one plane (class of messages, such as `gossip` or `sync`) understands. */
 export type DecoderTable<Message> = readonly (Decoder<Message> | undefined)[];
 
 export function decoderTable<Message>(

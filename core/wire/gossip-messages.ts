@@ -1,7 +1,7 @@
 /**
- * Messages of the broadcast plane (Plumtree: Leitão, Pereira, Rodrigues, SRDS 2007). A push is a hop count, a byte of
- * flags, a chunk and, if a flag says so, its seal. With this order a forwarder only copies the bytes and patches the
- * hop count, and a duplicate is recognised without reading the payload.
+ * The messages that broadcast new versions (Plumtree: Leitão, Pereira, Rodrigues, SRDS 2007). A push is a hop count, a byte of
+ * flags, a chunk and, if a flag says so, its seal (signature data). With this order a forwarder only copies the bytes and patches
+ * the hop count, and a duplicate is recognised without reading the payload.
  */
 import type { ActorId } from "../base/ids.ts";
 import { Slab } from "../base/slab.ts";
@@ -36,7 +36,7 @@ export type GossipMessage =
   /** Makes the link lazy, so that it carries only announcements. */
   | { readonly type: "prune" };
 
-/** The hop count of a spare copy. */
+/** The hop count of a spare copy: a second copy of a push, sent to another member of a region in case the first is late. */
 export const expressHops = 0;
 
 /** Higher hop counts are clamped to this. */
@@ -233,5 +233,5 @@ export const gossipDecoders: DecoderTable<GossipMessage> = decoderTable<GossipMe
   prune: () => ({ type: "prune" }),
 });
 
-/** Longest message of this plane. */
+/** The longest broadcast message. */
 export const maxGossipBytes = maxFrameBytes;

@@ -1,6 +1,6 @@
 /**
- * Messages between hosts outside the protocol, on the channel `host`. Byte 0 is the channel's version and byte 1 the
- * kind. Unknown kinds are ignored, so that different releases can work together.
+ * Messages that bypass the replica, such as those for waits, locks and snapshots, on the channel `host`. Byte 0 is the channel's
+ * version and byte 1 the kind. Unknown kinds are ignored, so that different releases can work together.
  */
 import type { ActorId } from "../base/ids.ts";
 import { type RangeMessage, readRangeMessage, writeRangeMessage } from "./range-messages.ts";
@@ -69,9 +69,7 @@ export type HostMessage =
   /** An operator's question, and its answer. Only the hosts read the bodies. An empty answer means: I am busy. */
   | { readonly kind: "question"; readonly id: number; readonly body: Uint8Array }
   | { readonly kind: "answer"; readonly id: number; readonly body: Uint8Array }
-  /**
-   * Requests a snapshot of the peer's database from this byte offset. `id` identifies the snapshot; 0 starts a new one.
-   */
+  /** Requests a snapshot of the peer's database from this byte offset. `id` identifies the snapshot; 0 starts a new one. */
   | { readonly kind: "askSnapshot"; readonly id: number; readonly from: number }
   /** One part of a snapshot. Id 0 means that there is no snapshot (`total` 0), or that it is still being created. */
   | {

@@ -1,4 +1,4 @@
-/** The members at the end of a report of holdings. Only a node that has asked for them gets any. */
+/** Encodes the members that a peer appends to its listing of versions, when a new node asks to learn of them (RD13). */
 import type { Address, NodeId } from "../base/ids.ts";
 import type { AbsentMember } from "../node/event.ts";
 import { protocolOf } from "../swim/identity.ts";

@@ -27,9 +27,7 @@ export const targetChunkBytes = 32 * 1024;
  */
 export const maxPayloadBytes = maxValueBytes + 32 * 1024;
 
-/**
- * The longest seal of a chunk: a key id, a link to the previous chunk, and a signature on P-384.
- */
+/** The longest seal (signature data) of a chunk: a key id, a link to the previous chunk, and a signature on P-384. */
 export const maxSealBytes = 129;
 
 /** The most chunks in one version. At the target size that is 32 GiB, far more than one transaction should hold. */

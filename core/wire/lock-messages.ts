@@ -1,4 +1,4 @@
-/** The messages by which the sessions of different nodes exclude each other (`core/locks`). */
+/** The messages by which nodes agree on which PostgreSQL session may hold a lock (`core/locks`). */
 import type { Address } from "../base/ids.ts";
 import type { Reader } from "./reader.ts";
 import { type Head, readHeads, readNames, writeHeads, writeNames } from "./migration-messages.ts";
@@ -6,8 +6,8 @@ import { WireError } from "./wire-error.ts";
 import type { Writer } from "./writer.ts";
 
 /**
- * `tries`: it gives up if it is refused. `queues` and `overtakes`: it waits, behind earlier waiters or only behind
- * holders. `holds` and `holdsCutOff`: it has the locks already, in the latter case from a minority.
+ * How a request behaves. `tries`: it gives up if it is refused. `queues` and `overtakes`: it waits, behind earlier waiters or only
+ * behind holders. `holds` and `holdsCutOff`: it has the locks already, in the latter case from a minority.
  */
 const stances = ["tries", "queues", "overtakes", "holds", "holdsCutOff"] as const;
 export type Stance = (typeof stances)[number];
@@ -17,7 +17,7 @@ export interface LockAsk {
   readonly kind: "ask";
   /** Identifies the request among those of its node. */
   readonly request: number;
-  /** The same only if the question is repeated. */
+  /** Identifies the question. It stays the same only if the question is repeated. */
   readonly question: number;
   /** A Lamport time. Of two requests, the one with the lower rank goes first. */
   readonly rank: number;
@@ -33,7 +33,7 @@ export interface LockAnswer extends Pick<LockAsk, "request" | "question"> {
   readonly kind: "answer";
   /** The member's locks that are in the way, and others of the same tables. Empty if it does not object. */
   readonly taken: readonly string[];
-  /** If it does not object: what the asker must hold. */
+  /** If it does not object: the versions that the asker must hold. */
   readonly heads: readonly Head[];
   /** The number of the last grant that the member got while another was absent; 0 if there was none. */
   readonly takeovers: number;
@@ -44,7 +44,7 @@ export interface LockFreed extends Pick<LockAsk, "request" | "question"> {
   readonly kind: "freed";
 }
 
-/** Follows who waits for whom, from a request of `origin`. The sender waits for `locks`. */
+/** A probe for deadlocks: it follows who waits for whom, starting from a request of `origin`. The sender waits for `locks`. */
 export interface LockProbe extends Pick<LockAsk, "request" | "rank" | "locks"> {
   readonly kind: "probe";
   readonly origin: Address;
@@ -52,9 +52,9 @@ export interface LockProbe extends Pick<LockAsk, "request" | "rank" | "locks"> {
 
 export type LockMessage = LockAsk | LockAnswer | LockFreed | LockProbe;
 
-/** The order is the format: only append. */
+/** A kind is sent as its index in this list, so only append. */
 const kinds = ["ask", "answer", "freed", "probe"] as const;
-/** Leaves room for the next ones in a varint. */
+/** The limit on received counters, low enough that they can still be incremented and sent as varints. */
 const maxCount = 2 ** 48;
 const maxAddressBytes = 1024;
 

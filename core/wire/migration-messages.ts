@@ -10,7 +10,10 @@ export interface Head {
   readonly version: number;
 }
 
-/** The members among which a migration needs a majority, each as a hash of its identity, in ascending order. */
+/**
+ * A roll lists the members (electors) among which a migration needs a majority, each as a hash of its identity, in ascending
+ * order.
+ */
 export interface Roll {
   readonly term: number;
   readonly electors: readonly number[];
@@ -22,7 +25,7 @@ export interface Rolls {
   readonly pending: readonly Roll[];
 }
 
-/** Requests a grant, changes its fence or renews its lease. */
+/** Asks a member to grant the lock, to change the grant's fence (see `names`), or to renew its lease. */
 export interface MigrationAsk {
   readonly kind: "ask";
   /** Identifies the asker's process. */
@@ -33,9 +36,9 @@ export interface MigrationAsk {
   readonly rank: number;
   /** By the asker's clock. The answer repeats it, so that the asker knows when the lease ends. */
   readonly sentMs: number;
-  /** What the member's clients must leave alone. */
+  /** The fence: the names of the objects that the member's clients must leave alone. */
   readonly names: readonly string[];
-  /** What the member must hold before its fence changes. */
+  /** The versions that the member must hold before its fence changes. */
   readonly after: readonly Head[];
   /** A digest of what the asker holds of absent actors; 0 if it has compared that already. */
   readonly digest: number;
@@ -51,7 +54,7 @@ const answerStates = ["granted", "pending", "busy", "yield"] as const;
 export interface MigrationAnswer extends Pick<MigrationAsk, "id" | "round" | "sentMs"> {
   readonly kind: "answer";
   readonly state: (typeof answerStates)[number];
-  /** With `granted`: what the asker must hold. */
+  /** With `granted`: the versions that the asker must hold. */
   readonly heads: readonly Head[];
   /** With `granted`: the nodes whose announced commits have an unknown outcome. */
   readonly doubts: readonly Address[];
@@ -91,7 +94,7 @@ export interface RollOffer extends Pick<MigrationAsk, "id" | "round"> {
 /** The member has stored the offer's rolls. */
 export interface RollReceipt extends Pick<MigrationAsk, "id" | "round"> {
   readonly kind: "receipt";
-  /** Its own, if it knows more than the offer. */
+  /** The member's own rolls, if it knows more than the offer. */
   readonly rolls: Rolls | null;
   /** Whether it holds `after`, and knows the outcome of every commit that was announced to it. */
   readonly isCurrent: boolean;
@@ -109,7 +112,7 @@ export type MigrationMessage =
   | MigrationInquiry
   | MigrationOutcome;
 
-/** The order is the format: only append. */
+/** A kind is sent as its index in this list, so only append. */
 const kinds = [
   "ask",
   "answer",

@@ -34,7 +34,7 @@ export interface HeldPart {
 /** The regional versions that a node reports in a round. */
 export interface HeldOfRegion {
   readonly mark: RegionMark;
-  /** The era of the node's regional rows. */
+  /** The era (the last purge round) of the node's regional rows. */
   readonly era: number;
   readonly actors: readonly HeldOfActor[];
 }
@@ -68,7 +68,7 @@ export interface Standing {
   readonly closing: number;
   /** In an answer: the round that the asking node had agreed to. 0 if there was none, or nobody asked. */
   readonly about: number;
-  /** That of the latest round that the sender has agreed to. It is added for a node that is behind the sender. */
+  /** The history of the latest round that the sender has agreed to. It is added for a node that is behind the sender. */
   readonly history?: RoundHistory;
   /** A round of the receiver's that does not count, since the sender has an older history. */
   readonly overrules?: number;
@@ -92,7 +92,7 @@ export type PurgeOrder =
       readonly regions: readonly RegionRound[];
       /** The order for the receiver's region; null if the round does not cover its regional rows. */
       readonly region: RegionOrder | null;
-      /** The earliest that any member reported. */
+      /** The earliest `beganMs` that any member reported. */
       readonly beganMs?: number;
     }
   | { readonly type: "begin" | "free" | "cancel"; readonly round: number };
@@ -106,7 +106,7 @@ export type PurgeAnswer =
       readonly region: HeldOfRegion | null;
       /** See `PurgeState`. */
       readonly beganMs?: number;
-      /** Shared and regional. Sent only with `beganMs`, and not by earlier releases. */
+      /** The versions held in part, both shared and regional. Sent only with `beganMs`, and not by earlier releases. */
       readonly parts?: readonly HeldPart[];
     }
   | { readonly type: "agreed" | "begun"; readonly round: number }
@@ -380,7 +380,7 @@ export function isIntact(bytes: Uint8Array): boolean {
   return new Reader(bytes, at).u32() === checksum(bytes.subarray(at + 4));
 }
 
-/** FNV-1a. */
+/** The checksum is 32-bit FNV-1a. */
 function checksum(bytes: Uint8Array): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < bytes.length; i++) {

@@ -7,10 +7,10 @@ import { WireError } from "./wire-error.ts";
 import type { Writer } from "./writer.ts";
 
 const fieldsOf = {
-  /** Asks for at least `count` numbers. `mayClaim` tells the leader to claim some if it has too few. */
+  /** Asks for a loan of at least `count` numbers. `mayClaim` tells the leader to claim some if it has too few. */
   borrow: { id: "number", from: "number", max: "number", count: "number", mayClaim: "flag" },
   lent: { id: "number", ranges: "ranges", granted: "ranges" },
-  /** `hash` covers the voters and the `absent`. `roster` is empty unless hashes have differed. */
+  /** Asks for a vote on unowned ranges. `hash` covers the voters and the `absent`. `roster` lists the voters if hashes differed. */
   claim: {
     id: "number",
     hash: "number",
@@ -29,11 +29,11 @@ const fieldsOf = {
     granted: "ranges",
     roster: "addresses",
     term: "number",
-    /** The absent that cannot be witnesses, as far as the voter knows. */
+    /** The absent nodes that cannot be witnesses (voters of the last won claim), as far as the voter knows. */
     excused: "addresses",
     /** How many witnesses there may be, including absent and forgotten ones. */
     witnesses: "number",
-    /** The absent whose nodes are in the roster under another address. */
+    /** The absent addresses whose nodes are in the roster under another address. */
     vacated: "addresses",
   },
   won: { id: "number", hash: "number", term: "number" },
@@ -57,7 +57,7 @@ export type RangeMessage<Kind extends keyof Fields = keyof Fields> = {
   };
 }[Kind];
 
-/** The order of kinds and of fields is the format: only append. */
+/** Kinds and fields are identified on the wire by their order in `fieldsOf`, so only append. */
 const kinds = Object.keys(fieldsOf) as (keyof Fields)[];
 const maxItems = 65_536;
 

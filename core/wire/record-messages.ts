@@ -1,4 +1,4 @@
-/** The message that spreads the records of members (`core/members`). */
+/** The message by which nodes tell each other which members are absent, and which are gone for good (`core/members`). */
 import type { Address, NodeId } from "../base/ids.ts";
 import type { RetiredMember } from "../node/event.ts";
 import { type KnownMember, readKnownMember, writeKnownMember } from "./known-members.ts";
@@ -15,11 +15,11 @@ export interface HandedAbsence extends KnownMember {
 
 export interface RecordMessage {
   readonly type: "retired";
-  /** Ends of members. */
+  /** The members that are gone for good. Such a record is called an end. */
   readonly members: readonly RetiredMember[];
-  /** A `round` carries news and one digest. A receiver that differs may `ask` with more digests, and gets an `answer`. */
+  /** A `round` carries new records and one digest. A receiver that differs may `ask` with more digests, and gets an `answer`. */
   readonly step: (typeof steps)[number];
-  /** Of the sender's ends, by group. There are none, or a power of two. */
+  /** Digests of the sender's ends, one for each group (hash bucket). Their number is 0 or a power of two. */
   readonly digests?: readonly number[];
   /** In a round: the sender has absences to hand on. In a question: it needs none. */
   readonly hasAbsent?: boolean;

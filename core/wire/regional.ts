@@ -1,6 +1,6 @@
 /**
- * A message about regional tables is an ordinary message behind a header. The header's region mark stops a node that
- * has left the region from mistaking the message for something else.
+ * A message about regional tables is an ordinary message behind a header. The header's region mark (a short id of the region)
+ * stops a node that has left the region from mistaking the message for something else.
  */
 import type { RegionMark } from "../node/region.ts";
 import { beginMessage, envelopeBytes, regionalHeadBytes, wireVersion } from "./envelope.ts";
@@ -8,7 +8,7 @@ import { messageKinds } from "./kinds.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
 
-/** Which regional tombstones the sender may have purged (`purge/region-admission.ts`); 0 means none. */
+/** The sender's purge rounds, which say what regional tombstones it may have purged (`purge/region-admission.ts`); 0 means none. */
 export interface RegionStanding {
   readonly era: number;
   /** The round that the sender takes part in, or has agreed to. */

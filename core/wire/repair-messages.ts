@@ -1,7 +1,7 @@
 /**
- * Messages by which two nodes with the same versions but different rows find and repair the difference: digests of
- * tables, digests of key ranges, row states. Each carries the sender's holdings hash from the moment its store
- * answered, because rows can be compared only if holdings are equal.
+ * Messages by which two nodes with the same versions but different rows find and repair the difference: digests of tables, digests
+ * of key ranges, row states. Each carries a hash of the sender's holdings (its set of versions) as of its store's answer, because
+ * rows can be compared only if holdings are equal.
  */
 import type { RangeDigest, RowState } from "../node/store.ts";
 import { beginMessage, type Decoder } from "./envelope.ts";

@@ -1,4 +1,4 @@
-/** Revocations as bytes, and the two messages of the `host` channel that spread them (`core/revoke`). */
+/** Encodes revocations, which shut a host out of the cluster, and the messages that spread them (`core/revoke`). */
 import type { ActorId } from "../base/ids.ts";
 import type { VersionRange } from "../node/store.ts";
 import { Reader } from "./reader.ts";
@@ -8,10 +8,10 @@ import { Writer } from "./writer.ts";
 /** What an operator signs. */
 export interface Statement {
   readonly name: string;
-  /** 0: only the host's connections are refused. From 1 on, its versions outside `kept` are void too. */
+  /** 0: only the host's connections are refused. From 1 on, its versions outside `kept` are void (cancelled) too. */
   readonly generation: number;
   readonly atMs: number;
-  /** The mark of the one region whose regional versions `kept` covers. */
+  /** The mark (short id) of the one region whose regional versions `kept` covers. */
   readonly region: string;
   /** The host's actors, for nodes that lack their credentials. */
   readonly actors: readonly ActorId[];
@@ -36,7 +36,7 @@ export type RevocationMessage =
     }
   | {
       readonly kind: "answer";
-      /** Both repeat the question's. */
+      /** `digest` and `about` repeat those of the question. */
       readonly digest: string;
       readonly about: string;
       readonly verdict: (typeof verdicts)[number];

@@ -1,7 +1,7 @@
 /**
- * Encodes rows with their merge metadata, for repair by range and for snapshots: causal length, the timestamp of the insert
- * or delete, and each column's value and timestamp. A timestamp (clock and actor) is written once per row and then referred to
- * by number, as most cells of a row share one. A row with a named generation is a list of slots, each with such a state.
+ * Encodes rows with their merge metadata, for repair by range and for snapshots: causal length, the timestamp of the insert or
+ * delete, and each column's value and timestamp. A timestamp (clock and actor) is written once per row and then referred to by
+ * number, as most cells of a row share one. A row that records its inserters has one such state (a slot) for each inserter.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -32,7 +32,10 @@ export interface CellState {
   readonly column: string;
   /** The value that the cell was last set to; null if it was not set since the insert, and so has its default. */
   readonly base: { readonly value: Value; readonly timestamp: Timestamp } | null;
-  /** For a `counter` column: what each actor has added since the insert, sorted by actor. For a custom policy: the siblings. */
+  /**
+   * For a `counter` column: what each actor has added since the insert, sorted by actor. For a custom policy: the concurrent
+   * values (siblings).
+   */
   readonly totals: readonly CounterTotal[];
 }
 
@@ -51,7 +54,7 @@ export interface RowCells {
 
 /** One slot of a row (CR36). */
 export interface SlotState extends RowCells {
-  /** Absent for the common slot. */
+  /** Absent for the common slot, which holds the inserts whose actor is not recorded. */
   readonly inserter?: ActorId | undefined;
   readonly causalLength: number;
 }

@@ -84,9 +84,7 @@ function word(b: Uint8Array, at: number): number {
 const writtenIds: string[] = Array.from({ length: idSlots }, () => "");
 const writtenBytes = new Uint8Array(idSlots * 16);
 
-/**
- * Writes the 16 bytes of `id` at `at`; false if it is not 32 lower-case hex digits. The caller ensures that they fit.
- */
+/** Writes the 16 bytes of `id` at `at`; false if it is not 32 lower-case hex digits. The caller ensures that they fit. */
 export function writeCachedId(id: string, target: Uint8Array, at: number): boolean {
   // The last digits of an id are as random as the first and also distinguish synthetic test ids.
   const hash = Math.imul(

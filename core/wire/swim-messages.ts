@@ -37,7 +37,7 @@ export const flagReliable = 1;
 export const flagRelayed = 1;
 /** ack, gossip: the sender does not know the receiver, which should introduce itself. */
 export const flagIntroduce = 2;
-/** memberGroups: these are all members of the groups listed; answer with what differs. */
+/** memberGroups: these are all members of the groups (hash buckets) listed; answer with what differs. */
 export const flagListing = 4;
 
 /** log2 of the most groups that a digest has. */

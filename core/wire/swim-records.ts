@@ -1,8 +1,7 @@
 /**
- * Records about members, as piggybacked on every membership message. A member that the receiver is expected to know is
- * named by its identity's 48-bit tag, which makes a rumor of 9 to 22 bytes; a newcomer's record carries the whole
- * identity. Decoded into flat arrays that are reused for every message, so that a rumor heard for the twentieth time
- * costs no allocation.
+ * Records about members, as piggybacked on every membership message. A member that the receiver is expected to know is named by
+ * its identity's 48-bit hash (its tag), which makes a rumor of 9 to 22 bytes; a newcomer's record carries the whole identity.
+ * Decoded into flat arrays that are reused for every message, so that a rumor heard for the twentieth time costs no allocation.
  */
 import type { MemberState } from "../node/event.ts";
 import { maxAccusers } from "../swim/suspicions.ts";

@@ -1,6 +1,6 @@
 /**
- * Messages of anti-entropy. Two nodes that agree exchange one digest. Otherwise one sends a hash per bucket of actors,
- * gets back the holdings of the actors in the buckets that differ, and then requests versions in windows of bounded
+ * Messages of anti-entropy. Two nodes that agree exchange one digest. Otherwise one sends a hash per bucket of actors, gets back
+ * the holdings (the versions held) of the actors in the buckets that differ, and then requests versions in windows of bounded
  * size.
  */
 import type { ActorId } from "../base/ids.ts";
@@ -29,7 +29,7 @@ export interface Digest {
   readonly reply: boolean;
   /** Whether the sender's new versions came by sync, so that no broadcast will bring them. */
   readonly news: boolean;
-  /** Whether the sender has stranded versions, which its holdings do not show. */
+  /** Whether the sender has stranded versions (see `HoldingsEntry.stranded`), which its holdings do not show. */
   readonly hasStranded?: true;
 }
 
@@ -81,7 +81,7 @@ export type SyncMessage =
       readonly overwritten: readonly VersionRange[];
       /** Versions that the peer holds but that did not fit in `maxBytes`. They must be requested again. */
       readonly rest: readonly Want[];
-      /** The drops that the markers may rest on (RG12). Absent if there are none. */
+      /** Hashes of the dropped regional tables and columns on which the markers may depend (RG12). Absent if there are none. */
       readonly drops?: readonly number[];
     }
   | RepairMessage;
@@ -184,7 +184,7 @@ export function encodeRequest(id: number, maxBytes: number, wants: readonly Want
   return writer.finish();
 }
 
-/** Whether any chunk has a seal. Sealed chunks travel in a message kind of their own. */
+/** Whether any chunk has a seal (signature data). Sealed chunks travel in a message kind of their own. */
 export function hasSeals(chunks: readonly Chunk[]): boolean {
   return chunks.some(({ seal }) => seal !== undefined);
 }
@@ -367,5 +367,5 @@ export const syncDecoders: DecoderTable<SyncMessage> = decoderTable<SyncMessage>
   ...repairDecoders,
 });
 
-/** Longest message of this plane. */
+/** The longest anti-entropy message. */
 export const maxSyncBytes = maxFrameBytes;

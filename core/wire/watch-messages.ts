@@ -1,4 +1,4 @@
-/** The messages of the watch (`core/watch`). All are datagrams on the plane of membership. */
+/** The messages of the fast failure detector (`core/watch`). All are datagrams, sent like those of membership. */
 import { type Address, address } from "../base/ids.ts";
 import { intern } from "../base/intern.ts";
 import { memoize } from "../base/memoize.ts";

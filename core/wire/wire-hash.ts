@@ -28,7 +28,6 @@ export function hashOfHex(hex: string): WireHash {
   return { hi: parseInt(hex.slice(0, 8), 16) | 0, lo: parseInt(hex.slice(8, 16), 16) | 0 };
 }
 
-/** Formats the hash as 16 hex digits. */
 export function hexOfHash(hash: WireHash): string {
   const hi = (hash.hi >>> 0).toString(16).padStart(8, "0");
   return hi + (hash.lo >>> 0).toString(16).padStart(8, "0");

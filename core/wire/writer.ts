@@ -130,7 +130,6 @@ export class Writer {
     this.#length += n;
   }
 
-  /** Appends the contents of another writer. */
   append(other: Writer): void {
     const n = other.#length;
     if (this.#length + n > this.#bytes.length) this.#grow(n);

@@ -1,4 +1,4 @@
-/** Counts in messages. */
+/** Formats counts for messages that people read. */
 import { groupDigits } from "../../core/base/group-digits.ts";
 
 /** 1234567 → "1,234,567". */

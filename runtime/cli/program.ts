@@ -78,12 +78,10 @@ const groups: CommandGroups = {
   "Other commands:": [jsonSchema, completion],
 };
 
-/** Runs one command line (without the program's own name) and returns the exit code. */
 export function runCommandLine(args: readonly string[]): Promise<number> {
   return runCommands(groups, args);
 }
 
-/** The program with all its commands. */
 export function buildProgram(done: Done): Command {
   return programOf(groups, done);
 }

@@ -1,4 +1,4 @@
-/** Node addresses. An address may include a path, if a proxy serves the node under one. */
+/** Turns the node addresses given to the client into URLs. An address may include a path, if a proxy serves the node under one. */
 import { PatinaError } from "./patina-error.ts";
 
 /** @returns a URL whose path ends in a slash. @throws PatinaError */

@@ -547,7 +547,7 @@ export class PatinaClient {
     return (await this.#get("/v1/tokens/uses")) as TokenUseList;
   }
 
-  /** Lists the decrees of the cluster's authority, after publishing the given ones. `patina token --cluster` signs them. */
+  /** Publishes the given decrees (statements that the cluster's CA has signed, as for `patina token --cluster`), and lists all. */
   async decrees(signed: readonly SignedDecree[] = []): Promise<DecreesAnswer> {
     return (await this.#order("/v1/decrees", { decrees: signed })) as DecreesAnswer;
   }

@@ -54,10 +54,7 @@ type Send = (url: URL, request: SentRequest) => Promise<SocketAnswer>;
 const usualStallSeconds = 10;
 /** A live query's first run may wait 30 s for a reader, and take 15 s. */
 const firstRunMs = 45_000;
-/**
- * The slowest upload rate that timeouts allow for, in characters per ms, and the longest that a
- * node waits for an upload.
- */
+/** The slowest upload rate that timeouts allow for, in characters per ms, and the longest that a node waits for an upload. */
 const upload = { slowest: 10, longestMs: 300_000 };
 /** With this many requests in flight, a browser may delay a probe until one of them ends. */
 const crowd = 5;
@@ -71,7 +68,7 @@ export class Connection {
   readonly #transport: Transport;
   readonly #hasSockets: boolean;
   readonly #stallMs: number;
-  /** When each node answered its last request, if it did. */
+  /** When each node last answered, by `performance.now()`. A node whose last request failed has no entry. */
   readonly #heardMs = new Map<URL, number>();
   readonly #probes = new Map<URL, Promise<string | null>>();
   readonly #withoutLivez = new Set<URL>();

@@ -1,4 +1,4 @@
-/** A request, and the ways to read its response. */
+/** The client's type for an HTTP request to a node, and functions that read the response as text or line by line. */
 import { brokenOff, isCutShort } from "./patina-error.ts";
 import type { SocketAnswer } from "./socket-answer.ts";
 import type { Answer } from "./transport.ts";

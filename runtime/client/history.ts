@@ -1,27 +1,27 @@
-/** The question of `PatinaClient.history`. */
+/** The options of `PatinaClient.history`, and their translation into a query string. */
 import { type Parameter, parameterText } from "./parameter-text.ts";
 import type { ValueOptions } from "./values.ts";
 
 /** Which transactions to list. All conditions that are given must hold. */
 export interface HistoryOptions extends ValueOptions {
-  /** Those that changed this table. */
+  /** Only transactions that changed this table. */
   readonly table?: string | undefined;
-  /** With `table`: those that changed the row with these values of the primary key. */
+  /** With `table`: only transactions that changed the row with these values of the primary key. */
   readonly key?: readonly Parameter[] | undefined;
-  /** Those of the API token with this name. */
+  /** Only transactions made with the API token of this name. */
   readonly by?: string | undefined;
-  /** Those that this node ran. */
+  /** Only transactions that the node of this name ran. */
   readonly node?: string | undefined;
-  /** Only the one with this id, such as `"web-3:1042"`. */
+  /** Only the transaction with this id, such as `"web-3:1042"`. */
   readonly id?: string | undefined;
   /** A date, a time in ISO 8601, or a time before now such as `"10m"`. */
   readonly since?: Date | string | undefined;
   readonly until?: Date | string | undefined;
-  /** Those that are older than the one with this id, for the next page. */
+  /** Only transactions that are older than the one with this id, for the next page. */
   readonly before?: string | undefined;
-  /** The most transactions. Default: 20. */
+  /** The maximum number of transactions. Default: 20. */
   readonly limit?: number | undefined;
-  /** The most changed rows of each. Default: 10. */
+  /** The maximum number of changed rows to list for each transaction. Default: 10. */
   readonly rows?: number | undefined;
 }
 

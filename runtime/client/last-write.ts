@@ -13,7 +13,7 @@ const carriedCall =
 
 export class LastWrite {
   #key: number | bigint = 0;
-  /** It differs from the key if that is serial. */
+  /** The rowid of the last inserted row. It differs from `#key` if the table has a serial primary key. */
   #rowid: number | bigint = 0;
   #changes: number | bigint = 0;
 

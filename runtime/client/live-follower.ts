@@ -42,14 +42,11 @@ interface Home {
 
 const headers = { "x-patina-errors": "full" };
 
-/** Corrosion does not mark the end of a batch of changes. There a batch counts as complete after this much silence. */
+/** Corrosion, a server with the same API, does not mark the end of a batch of changes. Its batches end after this much silence. */
 const momentMs = 4;
 /** A stream that lasted this long resets the failure counts. */
 const steadyMs = 10_000;
-/**
- * The client gives up on a query that the node ends more often than this, each time soon after it
- * started.
- */
+/** The client gives up on a query that the node ends more often than this, each time soon after it started. */
 const maxEndings = 4;
 
 export class LiveFollower<Row> {

@@ -1,6 +1,4 @@
-/**
- * Parses the lines of a subscription. A row is kept as raw text: it is compared as text, and parsed only when shown.
- */
+/** Parses the lines of a subscription. A row is kept as raw text: it is compared as text, and parsed only when shown. */
 import type { Value } from "../../core/crdt/value.ts";
 import { JsonText } from "./wire/json-text.ts";
 import { readList } from "./answer-lines.ts";

@@ -1,4 +1,4 @@
-/** A lock of the whole cluster. `docs/discovery/locks.md` has its guarantees, and `docs/reference/agreement.md` the requests. */
+/** Acquires and renews cluster-wide locks. See `docs/discovery/locks.md` (guarantees) and `docs/reference/agreement.md` (API). */
 import { nameOf } from "./address.ts";
 import type { Connection } from "./connection.ts";
 import { brokenOff, PatinaError, withOutcome } from "./patina-error.ts";
@@ -34,7 +34,7 @@ const verdictMs = 6000;
 /** How long a failed wait delays its error for the release, which goes on if the voters are out of reach. */
 const releaseGraceMs = 500;
 
-/** The locks that one client holds. They follow it from node to node, and carry what it writes. */
+/** The locks that one client holds. Each moves with the client on a failover, and records its writes for the next holder. */
 export class HeldLocks {
   readonly #holders = new Set<Contender>();
 
@@ -47,7 +47,7 @@ export class HeldLocks {
     return lock;
   }
 
-  /** Runs a statement's request when its node has what the locks' holders have written. @throws PatinaError */
+  /** Runs a statement's request once the node has applied the writes made under the held locks. @throws PatinaError */
   at<T>(node: URL, request: () => Promise<T>): Promise<T> {
     if (this.#holders.size === 0) return request();
     return Promise.all(Array.from(this.#holders, (holder) => holder.moveTo(node))).then(request);
@@ -67,7 +67,7 @@ class Contender {
   readonly #stepMs: number;
   readonly #ended = new AbortController();
   #session: string | null = null;
-  /** A TTL after the last successful renewal was sent: its answer may have been delayed. */
+  /** When the lock expires: one TTL after the last successful renewal was sent, since its answer may have been delayed. */
   #heldUntilMs = 0;
   #whyNotRenewed = "";
   /** The node that last granted the lock, and so has the writes of all holders so far. */
@@ -105,7 +105,7 @@ class Contender {
     let released: Promise<void> | undefined;
     return {
       token,
-      // Timers do not run while the program is busy.
+      // Check for expiry on each access, because timers do not run while the program is busy.
       get signal() {
         return current();
       },
@@ -136,7 +136,7 @@ class Contender {
   async #wait(waitMs: number, signal: AbortSignal): Promise<number> {
     const endMs = performance.now() + waitMs;
     let hasReachedNode = false;
-    // A node may have no room for requests that block, and a free lock needs none.
+    // The first request does not block: the node may be at its limit of blocking requests, and the lock may be free.
     let blockMs = 0;
     const attempt = async (node: URL): Promise<LockState> => {
       const ttl = this.#ttlMs / 1000;

@@ -50,9 +50,7 @@ export class PatinaError extends Error {
   readonly sqlite: string | null;
   /** The 0-based index of the transaction's failed statement; null if no statement is at fault, or it is unknown. */
   readonly statement: number | null;
-  /**
-   * Whether the request may have reached the node and its response was lost. If so, a transaction may have committed.
-   */
+  /** Whether the request may have reached the node and its response was lost. If so, a transaction may have committed. */
   readonly mayHaveRun: boolean;
 
   constructor(code: string, message: string, status: number, more: ErrorDetails = {}) {
@@ -108,10 +106,7 @@ function jsonOf(text: string): unknown {
 /** Statuses with which a proxy refuses the request itself, so that another attempt would fare no better. */
 const refusals: ReadonlySet<number> = new Set([401, 403, 407, 413, 414, 431]);
 
-/**
- * The error for a response that did not come from a node. A proxy may send any page in place of a
- * response that it has lost.
- */
+/** The error for a response that did not come from a node. A proxy that has lost a response may send any page instead. */
 export function notOfNode(status: number, what: string, node = "the node"): PatinaError {
   return new PatinaError("unreachable", `${node} cannot be reached: ${what}`, status, {
     hint: "is this the address of the node's API, is the node running, and can the proxy reach it?",
@@ -119,10 +114,7 @@ export function notOfNode(status: number, what: string, node = "the node"): Pati
   });
 }
 
-/**
- * @param text the body of an error response, from a node or from something in front of it, such as
- * a proxy.
- */
+/** @param text the body of an error response, from a node or from something in front of it, such as a proxy. */
 export function errorOf(status: number, text: string, node = "the node"): PatinaError {
   const body = (jsonOf(text) ?? {}) as ErrorFields & { readonly results?: readonly ErrorFields[] };
   const result = Array.isArray(body.results) ? ((body.results as ErrorFields[]).at(-1) ?? {}) : {};

@@ -138,9 +138,7 @@ export interface AskedRows<Row = List> extends Promise<QueryRows<Row>>, AsyncIte
   objects<Named = RowObject>(): AskedRows<Named>;
 }
 
-/**
- * Runs a query and hands its rows to `use`. If the response breaks off before `use` has returned, both are repeated.
- */
+/** Runs a query and hands its rows to `use`. If the response breaks off before `use` has returned, both are repeated. */
 export type Asking<Row> = <T>(use: (rows: QueryRows<Row>) => Promise<T>) => Promise<T>;
 
 /** @param again reruns the query after its first response broke off with this error. */

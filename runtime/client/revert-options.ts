@@ -1,4 +1,4 @@
-/** What `PatinaClient.revert` takes. */
+/** The options of `PatinaClient.revert`, which undoes selected transactions. */
 import type { ValueOptions } from "./values.ts";
 
 /** Give either `transactions`, or `since` with a `token` or a `node`. */

@@ -20,7 +20,7 @@ export interface Once<T> {
 
 interface Target {
   readonly node: URL;
-  /** The only actor that may run the request; null if the node has not said which it is. */
+  /** The actor (writer id) of the only node that may run the request; null if the node has not reported it. */
   readonly actor: string | null;
   readonly isBalanced: boolean;
 }
@@ -87,7 +87,7 @@ export class OnceSender {
   ): Promise<T> {
     const connection = this.#connection;
     connection.leave(target.node);
-    // A proxy that reports the loss may have several nodes behind it. Only the actor keeps the others from running it.
+    // A proxy that reports the loss may have several nodes behind it. Only the actor header keeps the others from running a retry.
     const isSafe = hasKey && !target.isBalanced && (target.actor !== null || lost.status === 0);
     if (!isSafe) throw lost;
     for (let tries = 0; tries < retries && !connection.closed; tries++) {

@@ -1,6 +1,6 @@
 /**
- * Carries all streams of a page to one node on one WebSocket (`/v1/streams`). Where a proxy passes no WebSocket, the
- * streams that are opened together share a response instead.
+ * Multiplexes all streams between a browser page and a node, such as live queries, on one WebSocket (`/v1/streams`). Where a proxy
+ * passes no WebSocket, the streams that are opened together share one HTTP response instead.
  */
 import { linesOf, type Request, type Stream } from "./exchange.ts";
 import { Mailbox } from "./mailbox.ts";
@@ -35,10 +35,7 @@ interface Carrier {
   readonly channels: Map<number, Channel>;
   readonly stop: AbortController;
   send: ((message: string) => void) | null;
-  /**
-   * How many of a response's streams were closed. The node cannot be notified, and keeps sending
-   * them.
-   */
+  /** How many of a response's streams were closed. The node cannot be notified, and keeps sending them. */
   closed: number;
 }
 

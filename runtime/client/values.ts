@@ -5,9 +5,7 @@ import { PatinaError } from "./patina-error.ts";
 export type { Value } from "../../core/crdt/value.ts";
 
 export interface ValueOptions {
-  /**
-   * If true, a whole REAL is returned as `{ real: 1 }`, to distinguish it from the INTEGER 1. Otherwise it is a number.
-   */
+  /** If true, a whole REAL is returned as `{ real: 1 }`, to distinguish it from the INTEGER 1. Otherwise it is a number. */
   readonly exact?: boolean;
   /** `bigint` returns every INTEGER as a bigint. The default, `number`, does so only for those beyond 2^53. */
   readonly integers?: "bigint" | "number";

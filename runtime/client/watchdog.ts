@@ -1,4 +1,4 @@
-/** Bounds the waits for one response. A node can hang, and a connection can die, without any error. */
+/** Times out the client's wait for a response, because a node can hang, and a connection can die, without any error. */
 
 export interface Patience {
   /** How long both the response and `probe` may stay without an answer. 0 turns the watchdog off. */
@@ -13,10 +13,7 @@ export interface Patience {
 const ticksOfStall = 10;
 const ticksBeforeProbe = 3;
 
-/**
- * Settles as `waiting` does, unless a timeout expires first. @param stalled returns the error to
- * throw then.
- */
+/** Settles as `waiting` does, unless a timeout expires first. @param stalled returns the error to throw then. */
 export function watched<T>(
   waiting: Promise<T>,
   { stallMs, limitMs, probe }: Patience,

@@ -103,7 +103,7 @@ export interface Agent {
   reload(): Promise<readonly string[]>;
   /** See `LocalNode.pulse`. Reports an idle store during a rebuild. */
   pulse(): Promise<{ readonly storeBusyMs: number }>;
-  /** Ends running requests, hands over, leaves the cluster and closes the database. See `node.handedOver`. */
+  /** Ends running requests, hands its last writes to peers, leaves the cluster and closes the database. See `node.handedOver`. */
   stop(): Promise<void>;
 }
 
@@ -113,9 +113,9 @@ const leaveGraceMs = 3000;
 /** The time allowed for leaving before an immediate restart. Peers that miss the leave message see the node rejoin. */
 const briefLeaveMs = 50;
 const spanGraceMs = 1000;
-/** The limit on reader processes of the main process. */
+/** The most reader processes that the main process starts. */
 const maxReaders = 8;
-/** Without its files, a node may be unable to finish stopping. */
+/** The time limit for a stop after the database's files were lost, since the node may then be unable to finish stopping. */
 const lostFileStopMs = 25_000;
 const expiryCheckMs = 12 * 3_600_000;
 const dayMs = 86_400_000;
@@ -171,7 +171,7 @@ export async function startAgent(given: AgentOptions): Promise<Agent> {
   }
 }
 
-/** An orderly stop saves what can be saved: it passes the last writes to the peers, and copies the log into the file. */
+/** An orderly stop saves what can be saved: it passes the last writes to the peers, and checkpoints the write-ahead log. */
 async function stopForLostFile(
   agent: Agent | null,
   file: string,

@@ -1,4 +1,4 @@
-/** The main thread's part in questions between members: it writes and reads them, and calls their handlers. */
+/** The main thread's side of the requests that one member sends to all others: encodes and decodes them, and calls handlers. */
 import { fromValueJson, toValueJson } from "../base/value-json.ts";
 import { olderRelease } from "../engine/replication/thread/peers/member-poll.ts";
 import {

@@ -1,4 +1,4 @@
-/** API tokens would protect nothing if every user of the host could read the database's file. */
+/** Restricts the permissions of the database's files. API tokens would protect nothing if every user could read the files. */
 import type { Logger } from "../engine/observe/logger.ts";
 import { closeFilesOf } from "../engine/store/copies/backup-access.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Keeps a node from being ready once any of its processes has met damage (`engine/store/file/damage-note.ts`). A
+ * Keeps a node from being ready once any of its processes has found the database corrupt (`engine/store/file/damage-note.ts`). A
  * suspicion is checked first, so that no client's statement can take an intact node out of service.
  */
 import { existsSync } from "node:fs";
@@ -13,7 +13,7 @@ import { damageNoteOf } from "../engine/store/file/damage-note.ts";
 import { damagedText } from "./problems/host.ts";
 
 const lookMs = 1000;
-/** Between two checks, each of which reads the whole file. */
+/** The pause between two checks, each of which reads the whole file. */
 const restMs = 60_000;
 
 export class DamageWatch {
@@ -32,7 +32,7 @@ export class DamageWatch {
     this.#log = log;
   }
 
-  /** Call once the database is open. A note from before is never taken as proof: the file may have been replaced. */
+  /** Call once the database is open. A damage note from an earlier run only causes a check: the file may have been replaced. */
   start(): void {
     if (!existsSync(this.#note)) return this.#lookAfter(lookMs);
     this.unready = "the node is checking its database, because it met damage before this start";

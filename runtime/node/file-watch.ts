@@ -30,7 +30,7 @@ function isGone(file: string, identity: string): boolean {
   return now !== null && (now === "" || isCopy(identity, now));
 }
 
-/** A failing disk or a closed folder does not prove that the file is gone. */
+/** Null if the file cannot be examined. A failing disk or an unreadable folder does not prove that the file is gone. */
 function identityIfKnown(file: string): string | null {
   return unlessThrown(() => fileIdentity(file), null);
 }

@@ -1,6 +1,6 @@
 /**
- * The front ends that a node can run. The agent, `patina config check` and `patina doctor` all read this list, so a
- * front end's server code is imported only when it starts.
+ * The front ends (servers for client protocols) that a node can run. The agent, `patina config check` and `patina doctor` all read
+ * this list, so a front end's server code is imported only when it starts.
  */
 import type { Catalog } from "../engine/catalog/catalog.ts";
 import type { NodeConfig, PgConfig } from "../engine/config/node-config.ts";

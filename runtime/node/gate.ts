@@ -50,7 +50,7 @@ export class Gate {
     return () => void this.#listeners.delete(changed);
   }
 
-  /** Refuses writes before the life cycle begins its hand-over. @returns the function that undoes this */
+  /** Refuses writes from now on, before the node hands its last writes to its peers. @returns the function that undoes this */
   close(): () => void {
     this.#closings++;
     for (const wake of [...this.#held.writes, ...this.#held.reads]) wake();

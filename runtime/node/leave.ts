@@ -123,7 +123,7 @@ function makeFinal(dbPath: string, force: boolean): string[] {
   }
 }
 
-/** Also at a node without a vote, which must not be given that of another node that leaves. */
+/** Also runs on a node that is no voter, so that it is not given the vote of another node that leaves. */
 async function giveUpVote(node: LocalNode, force: boolean): Promise<string[]> {
   if (node.agreement.group === null || node.agreement.catalog === null) return [];
   try {

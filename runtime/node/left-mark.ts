@@ -1,6 +1,6 @@
 /**
- * A node that has left says so in a file beside its database, because supervisors start whatever exits. It takes no
- * flag to come back, since a flag would stay in the supervisor's command: the operator removes the file.
+ * Keeps a node from starting after `patina leave`, by a file beside its database, because supervisors restart whatever exits. To
+ * bring the node back, the operator removes the file. There is no flag for that, since it would stay in the supervisor's command.
  */
 import { existsSync } from "node:fs";
 import type { Ruling } from "../../core/wire/decree-messages.ts";
@@ -29,7 +29,10 @@ export function whyLeft(dbPath: string): string | null {
   return `this node has left its cluster with patina leave; remove its service, or, to let it join again, remove ${mark}`;
 }
 
-/** The members would refuse the node, which could only serve its outdated rows. @throws ConfigError */
+/**
+ * Refuses to start with a key that a leave has voided. Peers would refuse the node, so its rows would be stale. @throws
+ * ConfigError
+ */
 export function refuseVoidKey({ name, gossip }: NodeConfig, decrees: readonly Ruling[]): void {
   if (gossip.tls === null || decrees.length === 0) return;
   if (!hasVoidKey(parseCertificate(checkedTls(gossip.tls).cert), decrees)) return;

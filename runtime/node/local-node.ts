@@ -1,6 +1,4 @@
-/**
- * The node's service on the main thread. Passes each request of the HTTP API to the thread or process that handles it.
- */
+/** The node's service on the main thread. Passes each client request to the thread or process that handles it. */
 import type { NodeAgreement } from "../engine/agreement/node-agreement.ts";
 import type { CatalogApi } from "../engine/catalog/catalog-api.ts";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -178,7 +176,7 @@ export class LocalNode implements NodeService {
       : this.migrationLock.fences.transact(request));
     if (result.type === "committed" && result.version !== null) {
       this.#parts.commits.add(result.author ?? this.actorId, result.version);
-      // Locks carry what clients write, and not the node's own records.
+      // A lock's next holder must first receive what clients have written here, but not the node's own records.
       if (isByClient) {
         const actor = (result.author ?? this.actorId) as ActorId;
         this.agreement.wrote({ actor, version: result.version });
@@ -311,7 +309,7 @@ export class LocalNode implements NodeService {
     return publishDecrees(this.#parts, signed, awaitsMembers);
   }
 
-  /** Signs again the decrees and revocations of former authorities. */
+  /** Signs again the revocations and decrees (signed facts, such as API tokens) of former certificate authorities. */
   readonly endorse = this.#ofNet("endorse");
 
   leave(force: boolean): Promise<readonly string[]> {
@@ -399,7 +397,7 @@ export class LocalNode implements NodeService {
     void rebuilt.joined.then(() => this.#state.join.resolve());
   }
 
-  /** Has another snapshot fetched. @param path where the last one is kept, if it is unconfirmed */
+  /** Reports that a snapshot was not installed, so that another is fetched. @param path where it is kept, if unconfirmed */
   snapshotUnused(verdict: Unused, path: string): void {
     this.#net.send({ type: "snapshotUnused", verdict, path });
   }

@@ -1,4 +1,4 @@
-/** How this node answers each kind of question of `service/member-questions.ts`. */
+/** This node's handlers for the requests that one member sends to all others. `service/member-questions.ts` defines them. */
 import { searchHistory } from "../engine/service/history/search-history.ts";
 import type { AnswerOf, QuestionKind, RequestOf } from "../engine/service/member-questions.ts";
 import type { LocalNode } from "./local-node.ts";

@@ -39,7 +39,6 @@ export class MemberList {
     return since === undefined || performance.now() - since < newMs;
   }
 
-  /** Whether the member is alive or suspect. */
   isHere(addr: string): boolean {
     const state = this.#members.get(addr)?.state;
     return state === "alive" || state === "suspect";
@@ -50,7 +49,6 @@ export class MemberList {
     return [...this.#members.keys()].filter((addr) => addr !== own && this.isHere(addr));
   }
 
-  /** All members, sorted by address. */
   all(): MemberInfo[] {
     return shownMembers(this.#sorted());
   }

@@ -38,7 +38,7 @@ const liveWorthEnding = 48 * mib;
 const bytesPerMs = mib;
 const soonestMs = 20;
 const latestMs = 10_000;
-/** Their work is redone or refused if they are killed. "rights" is the process that inspects statements. */
+/** The processes that may be killed: their work is redone or refused. "rights" is the process that inspects statements. */
 const restartable: ReadonlySet<string> = new Set(["readers", "live", "postgres", "rights"]);
 /** These processes may be serving clients at any time. API workers get requests without this process knowing. */
 const neverCalm: ReadonlySet<string> = new Set([...restartable, "workers"]);
@@ -93,7 +93,6 @@ export class MemoryGuard {
     this.#options = options;
   }
 
-  /** Counters for the metrics. */
   get counts(): Readonly<Record<string, number>> {
     return {
       memory_bytes: this.#options.measure()?.bytes ?? this.#bytes,

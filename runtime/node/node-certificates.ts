@@ -1,4 +1,7 @@
-/** A running node's part in joining: it renews its certificate, keeps the decrees, directs hosts to the issuers, and may be one. */
+/**
+ * Manages a running node's certificates. It renews the node's own, stores the decrees (facts signed by the certificate authority,
+ * such as API tokens), directs joining hosts to the issuers, and issues certificates if this node is an issuer.
+ */
 import type { X509Certificate } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Decree, Ruling } from "../../core/wire/decree-messages.ts";
@@ -50,7 +53,7 @@ import { joiningProblems } from "./problems/joining.ts";
 import { actorCount } from "./problems/actors.ts";
 import { refuseVoidKey } from "./left-mark.ts";
 
-/** Besides the issuer itself. */
+/** How many bootstrap nodes a joining host is given, besides the issuer itself. */
 const bootstrapCount = 3;
 /** Refusals are all counted, but anybody can cause them, so few are logged. */
 const refusalLogMs = 1000;
@@ -171,7 +174,7 @@ export class NodeCertificates implements MainCalls {
     }
   }
 
-  /** What fails is tried again at the next decree or start. */
+  /** On an issuer, extends the decrees that void the keys of departed nodes. A failure is retried at the next decree or start. */
   #prolongVoidKeys(): void {
     const node = this.#node;
     if (node === null || !isIssuing(this.#reloading.config)) return;

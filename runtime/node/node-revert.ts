@@ -1,4 +1,4 @@
-/** Connects reverts to this node: its history, its writer and the other members. */
+/** Connects the code of `patina revert`, which undoes transactions, to this node's history, its writer and the other members. */
 import { markOfActor, transactionIdText } from "../client/wire/transaction-id.ts";
 import { RevertMember } from "../engine/revert/revert-member.ts";
 import type { NodeService } from "../engine/service/node-service.ts";

@@ -43,7 +43,7 @@ export interface NodeSchemaOptions {
 
 /** How long a command waits for the migration lock. Longer than the lock waits for a member that is behind. */
 const lockWaitMs = 90_000;
-/** The pause after listed increments could not be added. */
+/** The pause before another attempt to apply left-out counter increments. */
 const addAgainMs = 30_000;
 
 export class NodeSchema {
@@ -147,7 +147,7 @@ export class NodeSchema {
     return given.options.destructive ? [...news, ...notes] : news;
   }
 
-  /** Other nodes may list the same writes, so these run once as a migration does (TU10, TU11). */
+  /** Other nodes may list the same left-out writes, so the migration lock ensures that they are applied once (TU10, TU11). */
   async #applyLeftOut(
     command: Extract<OperatorCommand, { type: "applyLeftOut" }>,
     claim: Claim,
@@ -164,7 +164,7 @@ export class NodeSchema {
     return await this.#run(command, false);
   }
 
-  /** Applies listed increments without an operator (CT40). The store reports them again if this fails. */
+  /** Applies left-out counter increments without an operator (CT40). The store reports them again if this fails. */
   async addIncrements(ids: readonly number[]): Promise<void> {
     if (performance.now() < this.#addsAfterMs) return;
     this.#addsAfterMs = Infinity;
@@ -228,13 +228,13 @@ export class NodeSchema {
     return reply.news;
   }
 
-  /** A client that got its answer must see the new tables, whichever process it reaches next. */
+  /** Records a new schema and waits until all API processes know it, so that a client that got its answer sees the new tables. */
   changed(schema: StoredSchema, isOther = true): Promise<void> {
     this.take(schema, isOther);
     return this.#options.settled();
   }
 
-  /** The store knows other nodes only by their ids. */
+  /** Replaces a node's id in a refusal with its name and address, since the store knows other nodes only by their ids. */
   #named({ why, mentions = null }: Extract<MigrateReply, { type: "refused" }>): string {
     if (mentions === null) return why;
     const { id, text } = mentions;

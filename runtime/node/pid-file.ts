@@ -8,7 +8,6 @@ import { commandLineOf } from "../base/process/process-table.ts";
 import { processExists } from "../base/process/exists.ts";
 import { workingFileMode } from "../engine/store/file/private-files.ts";
 
-/** The outcome of a reload. */
 export interface ReloadOutcome {
   /** One line per change. */
   readonly changes: readonly string[];
@@ -48,7 +47,6 @@ export function writePid(dbPath: string): void {
   write(dbPath, `${process.pid}\n`);
 }
 
-/** Records the outcome of this process's latest reload. */
 export function noteReload(dbPath: string, outcome: ReloadOutcome): void {
   const count = (lastReload(dbPath, process.pid)?.count ?? 0) + 1;
   const noted: NotedReload = { count, ...outcome };

@@ -1,4 +1,4 @@
-/** Puts what the protocol says about a purge into the operator's terms: it knows members by their addresses. */
+/** Builds the report of `patina purge`. The protocol knows members only by their addresses, so this adds their names. */
 import type { MemberErasure } from "../../core/purge/inquiry.ts";
 import type { PurgeReport } from "../client/wire/node-status.ts";
 import type { MemberInfo } from "../engine/service/node-service.ts";

@@ -52,7 +52,7 @@ export class RebuildingAgent implements Agent {
   #stopping = false;
   #stopped: Promise<void> | null = null;
   #rebuilds = 0;
-  /** Numbers the files of unconfirmed snapshots. */
+  /** Numbers the files of the snapshots that are kept until another member's snapshot confirms them. */
   #kept = 0;
 
   constructor(first: StartedAgent, options: RebuildOptions) {

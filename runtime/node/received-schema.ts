@@ -1,4 +1,6 @@
-/** The schema that a host received when it joined. It ages, so it serves only a database that has none yet. */
+/**
+ * Reads the schema that the host received when it joined. That copy goes out of date, so only a database without a schema uses it.
+ */
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import type { SchemaSource } from "../../core/schema/schema-source.ts";

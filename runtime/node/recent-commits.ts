@@ -1,10 +1,10 @@
 /**
- * The versions that this node has acknowledged, and that its network thread may not know yet. The writer answers a
- * client before it reports the version to that thread, from which the status takes its heads and its state hash.
+ * Tracks the versions that this node has acknowledged to clients, so that a status request can wait until it includes them. The
+ * status takes its heads and state hash from the network thread, and the writer answers a client before it tells that thread.
  */
 import type { NodeService } from "../engine/service/node-service.ts";
 
-/** The report of a large version may be stuck behind the writer's next transaction, which can take any time. */
+/** The wait is limited, because the report of a large version may be stuck behind the writer's next transaction for any time. */
 const maxWaitMs = 1000;
 
 export class RecentCommits {

@@ -106,7 +106,7 @@ export class Reloading {
     const { config } = loaded;
     const next = inForce(before, loaded);
     const schema = configuredSchema(next.config);
-    // A list of listeners may have been reordered, so theirs are the certificates in force.
+    // The file may have reordered the PostgreSQL listeners, so their certificates are taken from the running listeners' settings.
     const served = { ...config, api: { ...config.api, pg: next.config.api.pg ?? [] } };
     const certificates = certificatesOf(served, fronts);
     const changes: string[] = [];
@@ -199,14 +199,14 @@ function awaitingRestart(before: LoadedConfig, after: LoadedConfig): ReadonlySet
   return new Set(changed.map(({ key }) => key));
 }
 
-/** Between true and false, `gossip.plaintext` only says who is admitted. Otherwise it changes with the address or TLS. */
+/** Whether a reload can apply `gossip.plaintext`. Without TLS, a change between true and false only affects who is admitted. */
 function isPlaintextLive(...both: readonly LoadedConfig[]): boolean {
   return both.every(
     ({ config: { gossip } }) => gossip.tls === null && gossip.plaintext !== "force",
   );
 }
 
-/** What the node runs with after a reload. A rebuild restarts it with this, so it must not have a new `db.path`. */
+/** The configuration in force after a reload. A rebuild restarts the node with it, so it must not contain a changed `db.path`. */
 function inForce(before: LoadedConfig, after: LoadedConfig): LoadedConfig {
   const [old, next] = [before.config, after.config];
   const filesOf = <T>(was: T | null, is: T | null): T | null => (was === null ? null : (is ?? was));

@@ -1,6 +1,6 @@
 /**
- * The files in which a node remembers what its database does not hold. Each may be missing, so a node that could not
- * read one would start without it and then overwrite it. A run as root leaves such files behind.
+ * Checks that a node can read the state files beside its database. Each file is optional, so a node that could not read one would
+ * start without it and then overwrite it. Files become unreadable when the node has once been run as root.
  */
 import { closeSync, existsSync, openSync } from "node:fs";
 import { ConfigError } from "../engine/config/config-error.ts";

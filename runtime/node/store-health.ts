@@ -1,6 +1,7 @@
 /**
- * Decides whether this node is stalled (ST01), and replaces a writer process that hangs. Readiness, problems and the
- * watchdog read the verdict here, and the network thread announces it.
+ * Decides whether this node is stalled, that is, whether its database makes no progress (ST01), and replaces a hung writer
+ * process. The readiness check, the list of problems and the watchdog read the result here, and the network thread announces it to
+ * peers.
  */
 import { cannotStore, stalledAfterMs } from "../../core/stall/stall.ts";
 import { classOfCode, isFileTrouble } from "../base/sqlite/error-class.ts";
@@ -11,7 +12,7 @@ import type { WriterState } from "../engine/writer/client/store-client.ts";
 import type { TransactionClient } from "../engine/writer/client/transaction-client.ts";
 
 type Verdict = NonNullable<MemberInfo["stall"]>;
-/** With the age of the network thread's oldest work. */
+/** The writer's state, and how long the network thread's oldest request to the writer has waited. */
 type Writer = WriterState & { readonly waitedMs: number };
 
 export interface StoreHealthOptions {
@@ -22,15 +23,15 @@ export interface StoreHealthOptions {
     TransactionClient,
     "waitedMs" | "silentMs" | "activity" | "transact" | "replaceWriter"
   >;
-  /** Asks the network thread. */
+  /** Asks the network thread for the writer's state. */
   writer(): Promise<Writer>;
   nameOf(actor: string): string;
   changed(stall: Verdict | null): void;
 }
 
-/** While work waits, or the node is stalled. */
+/** The interval between checks ("looks") of the writer, which run while work is waiting or the node is stalled. */
 const lookMs = 250;
-/** Between two looks. A writer that polls for a lock uses less processor time. */
+/** The processor time between two checks that counts as work. A writer that only polls for a lock uses less. */
 const leastWorkMs = 10;
 const probeMs = 1000;
 /** Peers' changes are retried more often than this, so without a new failure none of them waits any more. */
@@ -42,13 +43,16 @@ export class StoreHealth {
   readonly #clientLog: StoreFailures;
   #peerFailure: { readonly why: string; readonly atMs: number } | null = null;
   #clientFailure: string | null = null;
-  /** What the last look found, if work had waited too long. */
+  /** The stall that the last check found, if work had waited too long. */
   #delay: Verdict | null = null;
-  /** The writer's processor time at the last look, and for how long looks have found the same. */
+  /** The writer's processor time at the last check, and for how long it has not changed. */
   #workedMs: number | null = null;
   #frozenMs = 0;
   #hasWorked = false;
-  /** Doubles with each replacement that has not helped, so that a very slow disk gets its work done in the end. */
+  /**
+   * How long a writer may hang before it is replaced. It doubles with each futile replacement, so that a very slow disk can
+   * finish.
+   */
   #patienceMs: number;
   #isSlow = false;
   #timer: NodeJS.Timeout | null = null;
@@ -68,7 +72,7 @@ export class StoreHealth {
     );
   }
 
-  /** Why the node is not ready. One that is at work stays ready: a large transaction occupies all nodes at once. */
+  /** Why the node is not ready. A node that is merely busy stays ready, because a large transaction occupies all nodes at once. */
   get unready(): string | null {
     return cannotStore(this.stall) ? (this.stall as Verdict).detail : null;
   }
@@ -78,7 +82,7 @@ export class StoreHealth {
     return this.#peerFailure?.why ?? this.#clientFailure ?? this.unready;
   }
 
-  /** For how long the writer has stayed hung since it was found so. */
+  /** How long the writer has remained hung since it was declared hung. */
   get hungMs(): number {
     return Math.max(0, this.#frozenMs - this.#options.hungAfterMs);
   }
@@ -144,13 +148,13 @@ export class StoreHealth {
     const isSilent = silentMs > lookMs;
     this.#isSlow = waitedMs > lookMs;
     const isStill = writer.workedMs !== null && writer.workedMs === this.#workedMs;
-    // Counting looks, not time, keeps a pause of the whole machine from being blamed on the writer.
+    // Counting checks, not time, keeps a pause of the whole machine from being blamed on the writer.
     const isFrozen = isSilent && isStill && activity !== "kept migration";
     this.#frozenMs = isFrozen ? this.#frozenMs + lookMs : 0;
     this.#hasWorked ||=
       writer.workedMs === null || writer.workedMs - (this.#workedMs ?? Infinity) >= leastWorkMs;
     this.#workedMs = writer.workedMs;
-    // Each change is announced to all members, so a queue of about that length must not begin and end stalls in turn.
+    // A stall ends at a lower limit than it begins. Each change is announced to all members, so the state must not flap.
     const limitMs = this.#delay === null ? stalledAfterMs : stalledAfterMs / 2;
     this.#delay = waitedMs < limitMs ? null : this.#causeOf(writer, silentMs, activity);
     if (!isSilent) {
@@ -184,7 +188,7 @@ export class StoreHealth {
     return { cause: "merging", detail: `the writer is merging changes of ${whose}` };
   }
 
-  /** A node that is not ready gets no clients' writes, which could show that the disk works again. */
+  /** Tries a write to find out whether the disk works again, since a node that is not ready gets no writes from clients. */
   async #probe(): Promise<void> {
     if (performance.now() < this.#probeDueMs) return;
     this.#probeDueMs = Infinity;

@@ -9,7 +9,7 @@ import type { ClientService } from "../engine/service/client-service.ts";
 import type { TokenUse } from "../engine/service/member-questions.ts";
 import type { ApiWorkers } from "../front/workers/api-workers.ts";
 
-/** A crash loses the uses of this long. */
+/** A crash loses the token uses of at most this interval. */
 const saveEveryMs = 5 * 60_000;
 
 const storedUses = v.record(v.string(), v.pipe(v.number(), v.minValue(0), v.maxValue(2 ** 48)));

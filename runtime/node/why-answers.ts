@@ -1,4 +1,4 @@
-/** What this node tells a member that asks for `patina why`. It answers even if its writer does not. */
+/** Describes a row or service as this node sees it, for a member that runs `patina why`. It works even if the writer is stuck. */
 import { hash } from "node:crypto";
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
@@ -19,11 +19,11 @@ import { shownValue, type StoredRowState } from "../engine/store/merge/row-state
 import { replicatedIn } from "../engine/store/schema/rebuilt.ts";
 import type { LocalNode } from "./local-node.ts";
 
-/** Both together stay within the time for which the asking member waits. */
+/** The timeouts for the writer and for the fallback query. Their sum is less than the time for which the asking member waits. */
 const writerMs = 2000;
 const readerMs = 1500;
 
-/** @param region that of the member that asks @throws ServiceError */
+/** @param region the region of the member that asks @throws ServiceError */
 export async function rowView(
   node: LocalNode,
   region: string,
@@ -61,7 +61,7 @@ function requireKey(table: TableSchema, key: readonly Value[]): void {
   );
 }
 
-/** As a query finds it. */
+/** Reads the row with an ordinary query, which yields its values but none of its replication metadata. */
 async function readRow(
   node: LocalNode,
   table: TableSchema | undefined,

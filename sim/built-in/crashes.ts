@@ -1,4 +1,4 @@
-/** Processes and disks that fail. */
+/** Built-in scenarios in which processes and disks fail. */
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, range, writes } from "./parts.ts";
 
@@ -38,7 +38,7 @@ export const crashScenarios: readonly BuiltIn[] = [
       faults: [
         { kind: "leave", atMs: 8000, node: 0 },
         { kind: "restart", atMs: 12_000, node: 0 },
-        // Without its disk the seed knows no members; the others must find it through their seed list.
+        // Without its disk the bootstrap node knows no members; the others must find it through their bootstrap list.
         { kind: "crash", atMs: 20_000, node: 0, disk: "lost" },
         { kind: "restart", atMs: 35_000, node: 0 },
         { kind: "leave", atMs: 45_000, node: 0 },

@@ -1,4 +1,4 @@
-/** Data that strains merge, versions and bookkeeping. */
+/** Built-in scenarios whose data puts stress on merging and on the tracking of versions. */
 import type { BuiltIn } from "./built-in.ts";
 import { halves, ordinaryNetwork, range, writes } from "./parts.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The default faults for applications, by tests and by `patina sim` alike. A plan is a few small numbers that fit any
- * cluster, so that fast-check shrinks each of them and the number of nodes independently.
+ * Draws the faults that tests and `patina sim` inject by default when they run a user's application. A plan describes one fault by
+ * a few small numbers that fit any cluster, so that fast-check can shrink each number and the number of nodes independently.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import { pick } from "../kernel/rng.ts";
@@ -21,7 +21,7 @@ export const timedKinds = [
 
 export type TimedKind = (typeof timedKinds)[number];
 
-/** Times lie on a coarse grid: things often happen at once, and shrinking has few values to try. */
+/** Faults start and end on a grid of this many steps, so that they often coincide, and shrinking has few values to try. */
 export const steps = 30;
 export const usualDurationMs = 3000;
 /** Programs need several round trips for each piece of work, and the faults must still be there when they come to it. */
@@ -53,21 +53,21 @@ export interface TimedPlan {
   readonly from: number;
   readonly length: number;
   readonly node: number;
-  /** Below four times the number of nodes. */
+  /** Selects details, such as the size of a partition or of a clock jump. It is less than four times the number of nodes. */
   readonly variant: number;
-  /** One of `leastLengthsMs`. */
+  /** The minimum duration of the fault: one of `leastLengthsMs`. */
   readonly leastMs: number;
 }
 
 export type Aim = Pick<CallFault, "on" | "action" | "forMs" | "op" | "holdsLock">;
 
-/** Each leads to an outcome that the API documents. The plainest come first. */
+/** The faults that can strike a client's call ("aims"). Each leads to an outcome that the API documents. The simplest come first. */
 export const clientAims = weighted<Aim>(
   // A write's outcome is unknown, and it has committed.
   [1, { op: "execute", on: "answer", action: "drop", forMs: 0 }],
   [5, { op: "execute", on: "answer", action: "drop", forMs: beyondRetriesMs }],
   [2, { op: "execute", on: "answer", action: "crash", forMs: beyondRetriesMs }],
-  // It is unknown, and it has not.
+  // A write's outcome is unknown, and it has not committed.
   [2, { op: "execute", on: "request", action: "drop", forMs: beyondRetriesMs }],
   [1, { on: "request", action: "crash", forMs: beyondRetriesMs }],
   // Other calls fail too.
@@ -82,7 +82,7 @@ export const clientAims = weighted<Aim>(
   [1, { on: "request", action: "pause", forMs: beyondWaitMs }],
 );
 
-/** With those that concern only processes, live queries and locks. */
+/** The faults of `clientAims`, plus the faults that concern only programs: their processes, live queries and locks. */
 export const programAims = clientAims.concat(
   weighted<Aim>(
     [2, { op: "execute", on: "answer", action: "kill-program", forMs: 0 }],
@@ -99,10 +99,10 @@ export const programAims = clientAims.concat(
   ),
 );
 
-/** Most faults wait from the start, since a program may do all its work at once. */
+/** The step from which a fault waits for a matching call. Most wait from the start, since a program may do all its work at once. */
 export const callStarts = weighted([20, 0], [1, 5], [1, 10], [1, 15], [1, 20]);
 export const callSkips = weighted([12, 0], [2, 1], [1, 2], [1, 3]);
-/** Striking each statement once reaches the rare ones, which are the ones that programs get wrong. */
+/** How many distinct calls a fault strikes. Striking each statement once reaches the rare statements, which programs get wrong. */
 export const callTimes = weighted([1, 1], [4, 8]);
 
 export interface CallPlan {
@@ -154,7 +154,7 @@ function leastMsOf({ kind, leastMs }: TimedPlan): number {
   return kind === "clock" || !lasts(kind) ? 0 : leastMs;
 }
 
-/** @param spanMs the time within which they begin to wait */
+/** @param spanMs the period within which the faults begin to wait for a matching call */
 export function callFaultsOf(plans: readonly CallPlan[], spanMs: number): CallFault[] {
   return plans.map(({ aim, from, skip, times }) => ({
     kind: "call",

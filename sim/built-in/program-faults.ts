@@ -1,4 +1,4 @@
-/** The default scenario for a module with programs. It has the faults of a default test. */
+/** The default scenario for a user's module that runs client programs. It draws the same faults as a test does by default. */
 import { createRng, pick } from "../kernel/rng.ts";
 import { defineScenario } from "../scenario/parse.ts";
 import type { Scenario } from "../scenario/scenario.ts";

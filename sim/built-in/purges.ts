@@ -1,4 +1,4 @@
-/** A scenario that is dense in what a purge could get wrong (CT22). */
+/** A built-in scenario that often provokes the cases that a purge of tombstones could get wrong (CT22). */
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, range } from "./parts.ts";
 
@@ -11,7 +11,7 @@ const schema = [
   "CREATE TABLE marks (k TEXT NOT NULL PRIMARY KEY)",
 ];
 
-/** Later writes hide what went wrong with a row. So most keys are left alone once the three parts are about to meet. */
+/** Later writes hide what went wrong with a row. So most keys are left alone from just before the partition heals. */
 function writers(table: string, ratePerSec: number): object[] {
   const mix = { insert: 5, update: 4, delete: 3, replace: 2, reset: 1 };
   const often = { kind: "random", table, mix, ratePerSec };

@@ -1,4 +1,4 @@
-/** Slow, frozen, deaf and hostile nodes, and bad networks. */
+/** Built-in scenarios with bad networks, and with nodes that are slow, frozen, hostile or unable to receive. */
 import type { BuiltIn } from "./built-in.ts";
 import { ordinaryNetwork, range, writes } from "./parts.ts";
 

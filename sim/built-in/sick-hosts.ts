@@ -1,6 +1,7 @@
 /**
- * The random search on whole nodes. Each seed draws a few workloads, the faults that their judges need, and a few other
- * faults: with many at once, nearly every failure would have an excuse.
+ * Builds the scenarios of the random search on whole nodes (the real node's code on virtual time). Each seed draws a few
+ * workloads, the faults that their judges (checkers) need, and only a few others: with many faults, one would excuse nearly every
+ * failure.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import { createRng, pick } from "../kernel/rng.ts";
@@ -62,7 +63,7 @@ export function sickHostsScenario(seed: string, nodes?: number): Scenario {
   });
 }
 
-/** Each is drawn from a stream of its own, so that a new workload does not move the others to other seeds. */
+/** Each workload is drawn from its own random stream, so that adding a workload does not change which seeds get the others. */
 function drawWorkloads(rng: Rng): readonly WorkloadName[] {
   const drawn = workloadNames.filter((name) => rng.fork(name).unit() < workloadPlans[name].share);
   const alone = drawn.filter((name) => workloadPlans[name].alone === true);
@@ -74,7 +75,7 @@ function runsAlone(workloads: readonly WorkloadName[]): boolean {
   return workloads.some((name) => workloadPlans[name].alone === true);
 }
 
-/** Each order of magnitude is as likely as any other, so that few runs are dear. */
+/** Each order of magnitude is as likely as any other, so that few runs are expensive. */
 function drawSizes(rng: Rng): ApplicationSizes {
   const upTo = (bits: number): number => {
     const least = 2 << rng.below(bits - 1);

@@ -1,4 +1,4 @@
-/** A scenario for the watch: first faults that must silence nobody, then real outages. */
+/** A scenario for the watch (the fast detector of silent hosts): first faults that must get no host reported, then real outages. */
 import type { BuiltIn } from "./built-in.ts";
 import { range, writes } from "./parts.ts";
 
@@ -39,7 +39,7 @@ function scheduleFor(nodes: number): Schedule {
     ]),
   );
   for (const node of few) schedule.stop(node, pause, 1000, 700);
-  // One of these links is that between node 0 and its watcher, or the member that it watches.
+  // One of these links connects node 0 to the member that watches it, or to the member that it watches.
   for (const other of few.slice(1, 4)) {
     schedule.add(3000, 500, (atMs, untilMs) => [
       { kind: "link", atMs, untilMs, from: 0, to: other, cut: true },

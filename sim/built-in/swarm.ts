@@ -1,4 +1,4 @@
-/** The default scenario for a protocol of one's own. */
+/** The default scenario for a module that implements the user's own protocol in place of Patina's. */
 import { createRng, pick } from "../kernel/rng.ts";
 import { defineScenario } from "../scenario/parse.ts";
 import { maxNodes, type Scenario } from "../scenario/scenario.ts";
@@ -11,7 +11,7 @@ export const swarm = {
 };
 
 const durationMs = 10_000;
-/** The rest of the run is calm, so that clients get to see what the faults have done. */
+/** The fraction of the run in which faults occur. The rest is calm, so that clients get to see what the faults have done. */
 export const faultsShare = 0.9;
 
 /**
@@ -46,7 +46,7 @@ export function swarmScenario(seed: string | number, nodes?: number): Scenario {
   });
 }
 
-/** Adds faults of calls, for the clients of Patina's own nodes, at whose requests and replies the nemesis cannot strike. */
+/** Adds faults that strike clients' calls. Runs of Patina's own nodes need them, since the nemesis cannot strike at those calls. */
 export function withCallFaults(scenario: Scenario, seed: string): Scenario {
   const plans = drawCallPlans(createRng(seed).fork("calls"), clientAims);
   return { ...scenario, faults: [...scenario.faults, ...callFaultsOf(plans, scenario.durationMs)] };

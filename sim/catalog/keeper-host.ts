@@ -1,4 +1,4 @@
-/** Runs the catalog's state machine in one process of a simulated node, on the node's replicated store. */
+/** Runs the service catalog's state machine (the keeper) in one process of a simulated node, on the node's replicated store. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";
 import type { KeeperConfig } from "../../core/catalog/config.ts";
@@ -33,7 +33,7 @@ export interface Transaction {
 
 /** The retry delay if the queue is full or the node is not ready. */
 const againUs = 100_000;
-/** How long the view lags behind the store. */
+/** How long the keeper's view of the tables lags behind the store. */
 const lagUs = 5000;
 
 export class KeeperHost {

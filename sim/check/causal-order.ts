@@ -1,7 +1,7 @@
 /**
- * Checks that the causally later write wins: a transaction's timestamp exceeds that of every version its node held that
- * wrote the same cells in a living slot, and a slot's causal length never decreases (rule 5 of the merge). Also checks
- * that no actor uses a timestamp twice.
+ * Checks that the causally later write wins: a transaction's timestamp exceeds that of every version its node held that wrote the
+ * same cells in a living slot, and a slot's causal length never decreases (rule 5 of the merge). A slot holds the generations of a
+ * row that one actor has inserted. Also checks that no actor uses a timestamp twice.
  */
 import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { ActorId } from "../../core/base/ids.ts";
@@ -97,7 +97,10 @@ export class CausalOrder implements Check {
   }
 }
 
-/** A census ends a generation only on a node that has its insert. Elsewhere the inserter's earlier generation goes on. */
+/**
+ * Whether the write has taken effect on the node. A census (a returning node's list of the generations that still live) ends a
+ * generation only on a node that has its insert. Elsewhere the inserter's earlier generation goes on.
+ */
 function hasMerged(node: SimNode, { version, insert }: Write): boolean {
   return hasSeen(node, version) && (insert === undefined || hasSeen(node, insert));
 }

@@ -1,7 +1,7 @@
 /**
- * Records each client's transaction in the terms of `meaning.ts`: what it did to each row, and which earlier writes of
- * that row its node had applied. Of a payload it takes the values, the kind of change and the generation that an update goes to,
- * but never the generations that a delete ends.
+ * Records each client's transaction in the terms of `meaning.ts`: what it did to each row, and which earlier writes of that row
+ * its node had applied. From a version's payload it takes the values, the kind of change and the generation that an update goes
+ * to, but never the generations that a delete ends.
  */
 import { normalise } from "../../core/crdt/affinity.ts";
 import { idOf, type TableSchema } from "../../core/crdt/schema.ts";
@@ -44,7 +44,8 @@ export class ClientWrites {
       if (table === undefined) continue;
       const changes = parts.map(({ change }) => change);
       const own = opsByRow?.get(row.name);
-      // A payload does not say which change began a generation without a name. It is the one that has seen no other do so.
+      // A payload does not mark the insert of an unnamed generation. A change is that insert if its node had applied no such
+      // insert.
       const last = changes.at(-1) as RowChange;
       const isUnnamed = last.inserter === undefined && last.causalLength % 2 === 1;
       const insert = isUnnamed ? this.#insertOf(row, last, isApplied) : undefined;
@@ -124,7 +125,7 @@ function cellsOf(
   if (countAfterReset === null) return cells;
   const counters = columns.filter(({ policy }) => policy === "counter").map(idOf);
   const bases = cells.filter(({ column, how }) => how === "set" && counters.includes(column));
-  // The bases of a reset are the store's arithmetic. The client wrote the value that the counter then had.
+  // The store encodes a counter's reset as base values that it computes. Record instead the value that the client set.
   const resets = [...new Set(bases.map(({ column }) => column))].map((column): Cell => {
     const added = cells.find((cell) => cell.column === column && cell.how === "add")?.value ?? 0;
     const value = BigInt(countAfterReset(column) as number) - BigInt(added as number);

@@ -19,11 +19,11 @@ import { survivingGenerations, visibleRow } from "./meaning.ts";
 import { storedRows } from "./model.ts";
 import { firstDifference, joinedRows } from "./whole-versions.ts";
 
-/** Why the history does not tell what a row means. */
+/** Why a row cannot be checked: the history does not determine its contents. */
 type Exclusion =
-  /** Two nodes may have written it under one version number. */
+  /** Two nodes may have written the row under one version number. */
   | "shared actor"
-  /** A node wrote it, or ends, with only the marker of an earlier write, whose successor it holds in quarantine. */
+  /** A node wrote the row, or ended the run, while it had only the marker of an earlier write and had quarantined its successor. */
   | "seen in part";
 
 export class FinalRows implements Check {
@@ -100,7 +100,7 @@ export class FinalRows implements Check {
         for (let number = from; number <= to; number++) {
           const version = history.get(actor, number);
           if (version === undefined) continue;
-          // What a node writes again is applied as one (OR03), so its first version stands for all.
+          // The versions that a rebuilt node writes again are applied as one (OR03), so the first of them stands for all.
           const first = written.find((one) => isRegional(one) === isRegional(version)) ?? [];
           this.#dropped.set(version, (this.#dropped.get(version) ?? []).concat(first));
         }
@@ -109,7 +109,7 @@ export class FinalRows implements Check {
 
   atEnd(): void {
     if (this.#context.rotted) return;
-    // Equal holdings and hashes mean equal rows, or else `converge` reports it.
+    // Equal holdings (sets of versions held) and hashes mean equal rows, or else `converge` reports it.
     const judged = new Set<string>();
     for (const node of this.#context.nodes) {
       const { store } = node;

@@ -1,5 +1,5 @@
 /**
- * What the merge means (CR36 to CR38): a row is a function of what clients wrote, and of what each writer had seen.
+ * The checks' reference model of merging (CR36 to CR38): a row is a function of what clients wrote and what each writer had seen.
  * This file shares no code with the stores, and knows nothing of causal lengths, tombstones or purges.
  */
 import type { Hlc } from "../../core/clock/hlc.ts";
@@ -126,7 +126,10 @@ function valueOf(column: ColumnSchema, entries: readonly Entry[]): Value {
   });
 }
 
-/** The bases that the latest write has set, one for each generation, and all increments. @param entries the earliest first */
+/**
+ * A counter's value: the sum of the bases that the latest write has set, one per generation, and all increments. @param entries
+ * the earliest first
+ */
 function countOf(column: ColumnSchema, entries: readonly Entry[]): Value {
   const latest = entries.findLast(({ how }) => how === "set")?.by;
   if (entries.length === 0) return column.defaultValue;

@@ -1,6 +1,7 @@
 /**
- * The rows that a set of versions make, given the slots and causal lengths that their payloads name. It takes those on
- * trust, and so can judge any version at any time, even one that no client wrote. `final-rows.ts` trusts none of them.
+ * Computes the rows that a set of versions should produce, for the checks to compare with a store. It trusts the slots (the
+ * generations of a row that one actor has inserted) and causal lengths in the payloads, and so can judge any version at any time,
+ * even one that no client wrote. `final-rows.ts` trusts neither.
  */
 import { declaredPolicy, idOf, type TableSchema } from "../../core/crdt/schema.ts";
 import type { Value } from "../../core/crdt/value.ts";
@@ -71,7 +72,7 @@ function valueText(value: Value): string {
   return JSON.stringify(tagValue(value));
 }
 
-/** The cells of the generation in a slot; none if the slot is dead. */
+/** The cells of the current generation in a slot; none if that generation is deleted. */
 function generationIn(table: TableSchema, slot: Slot | undefined, isHeld: IsHeld): Entry[][] {
   const writes = slot?.writes ?? [];
   let causalLength = 0;

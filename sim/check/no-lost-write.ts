@@ -1,6 +1,6 @@
 /**
- * Checks that no acknowledged write is lost. A version that is on no disk is excused only if its last copy was on a
- * torn or lost disk; it then counts as `lostWithDisk`. The disk of a node that has left still counts.
+ * Checks that no acknowledged write is lost. A version that is on no disk is excused only if its last copy went with a power loss
+ * ("torn") or a lost disk; it then counts as `lostWithDisk`. The disk of a node that has left still counts.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
@@ -72,7 +72,7 @@ export class NoLostWrite implements Check {
     }
   }
 
-  /** A rebuild has counted as the loss of the disk. That is no excuse, since it must copy all versions (CT24). */
+  /** `dying` counted the rebuild as a lost disk. This withdraws that excuse, since a rebuild must copy all versions (CT24). */
   rebuilding(_node: SimNode, former: Store, snapshot: Store): () => void {
     const inSnapshot = VersionSet.heldIn(snapshot.holdings());
     const unseen = VersionSet.heldIn(former.holdings()).without(inSnapshot);

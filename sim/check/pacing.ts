@@ -1,4 +1,4 @@
-/** Checks SW32: a node that sheds work starts no more conversations of membership than an idle one, one per period. */
+/** Checks SW32: a node that sheds load starts no more SWIM exchanges than an idle node does, which is one per protocol period. */
 import { maxAllowance, untimedSeq } from "../../core/swim/pace.ts";
 import type { SimNode } from "../host/node.ts";
 import type { SendEffect } from "../host/sender.ts";
@@ -7,7 +7,7 @@ import type { Check, CheckContext } from "../host/check.ts";
 import { decodeSwim } from "../../core/wire/swim-messages.ts";
 
 const openingKinds = new Set(["ping", "pingReq", "gossip", "memberDigest"]);
-/** The saved allowance, what the next period adds to it, and a probe. */
+/** The largest burst of messages allowed: the allowance that a node can save up, one more for the next period, and a probe. */
 const burst = maxAllowance + 2;
 
 export class Pacing implements Check {
@@ -48,7 +48,7 @@ export class Pacing implements Check {
   }
 }
 
-/** The watch stops only while the node's own timers are late (WA01). */
+/** Whether a ping is from the watch (the detector of silent hosts), which stops only while the node's timers are late (WA01). */
 function isOfWatch(ping: Uint8Array): boolean {
   const decoded = decodeSwim(ping);
   return decoded.type === "message" && decoded.message.seq === untimedSeq;

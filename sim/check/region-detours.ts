@@ -1,4 +1,4 @@
-/** Checks GO20: while all nodes know the same members, no push enters its actor's region unless a member asks for it. */
+/** Checks GO20: while all nodes know the same members, no version is pushed back into its actor's region unless a member asks. */
 import type { Notice } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";
 import { peekPush } from "../../core/wire/gossip-messages.ts";

@@ -32,7 +32,7 @@ function stateOf({ store, replica }: SimNode): string | null {
   return `${summary.rows} rows (${summary.hash}, ${books?.hi}/${books?.lo})`;
 }
 
-/** The node's holdings that every node must share, that is, without its region's actors. */
+/** The versions that the node holds and that every node must share, that is, without those of its region's actors. */
 export function heldByAll({ store }: SimNode): readonly ActorHoldings[] {
   const holdings = store?.holdings() ?? [];
   if (store?.summary().regional === undefined) return holdings;

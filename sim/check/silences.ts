@@ -1,4 +1,4 @@
-/** Checks the failure reports of the watch (WA01, WA07, WA08) against the faults of the scenario. */
+/** Checks the failure reports of the watch, the fast detector of silent hosts (WA01, WA07, WA08), against the scenario's faults. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Notice } from "../../core/node/event.ts";
 import type { SwimConfig } from "../../core/swim/config.ts";
@@ -6,7 +6,7 @@ import type { Check, CheckContext } from "../host/check.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Fault, Scenario } from "../scenario/scenario.ts";
 
-/** Three before 30 calm seconds, and three after them. */
+/** How often a minute a silent member may be taken back: three times before 30 calm seconds, and three times after them. */
 const mostReturnsPerMinute = 6;
 /** A failure report may still be on its way for this long after an outage. */
 const travelMs = 3000;
@@ -20,12 +20,12 @@ interface Outage {
 export class Silences implements Check {
   readonly #context: CheckContext;
   readonly #config: SwimConfig;
-  /** Undefined if the scenario has faults, such as heavy loss, under which failure reports may be false. */
+  /** How many false failure reports are allowed. Undefined if the scenario has faults, such as heavy loss, that excuse any number. */
   readonly #allowed: number | undefined;
   readonly #outages: readonly Outage[];
   /** By observer and member: when the member was taken back in the last minute. */
   readonly #returnsMs = new Map<SimNode, Map<Address, number[]>>();
-  /** From then on, a death may be right. */
+  /** The time of the first fault other than a slowdown. From then on, it may be right to declare a member down. */
   readonly #firstCutMs: number;
   #falseCount = 0;
 
@@ -64,8 +64,8 @@ export class Silences implements Check {
   }
 
   /**
-   * Purges, votes and waits act on deaths, which must not come with the quick failure report. And only a death takes a
-   * service's last instance away (CA10), so overload and loss must cause none.
+   * Purges, votes and waits act when a member is declared down, so that must not happen as early as the failure report. It is also
+   * the only thing that takes a service's last instance away (CA10), so overload and packet loss must never cause it.
    */
   #checkDeath(observer: SimNode, about: Address): void {
     const { suspicionFactor, periodMs } = this.#config;

@@ -1,4 +1,4 @@
-/** Waiting must end (OR06). In a settled cluster, versions stay staged only while a node is away, and then on all alike. */
+/** Checks OR06: in a settled cluster, a version stays staged only while some node is away, and it is then staged on all nodes. */
 import { isOfRegion, markOf } from "../../core/node/region.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
 import type { SimNode } from "../host/node.ts";

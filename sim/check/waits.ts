@@ -118,7 +118,7 @@ export class WaitsCheck implements Check {
     return ahead === undefined ? null : `earlier writes of ${ahead.node.name} are not applied here`;
   }
 
-  /** WT12. `peers` lacks the nodes that have joined during the wait. */
+  /** Checks that enough peers hold all that the transaction could read (WT12). `peers` lacks nodes that joined during the wait. */
   #whyNotCovered(
     node: SimNode,
     seen: readonly Head[],

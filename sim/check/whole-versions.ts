@@ -22,7 +22,7 @@ export class WholeVersions implements Check {
   readonly #context: CheckContext;
   #next = 0;
   #extraChecks = 0;
-  /** The last state hash verified, with its holdings, so that an equal node is not recomputed. */
+  /** The last state hash verified, with the versions then held, so that an equal node is not recomputed. */
   #known: { holdings: string; hash: string } | null = null;
 
   constructor(context: CheckContext) {

@@ -34,7 +34,7 @@ import { rowText, storedRows } from "./model.ts";
 
 import { waitingProblem } from "./waiting.ts";
 
-/** A look costs about one step for each write so far. Every merge earns this many steps, so long runs look less often. */
+/** Checking a node costs about one step for each write so far. Every merge earns this many steps, so long runs check less often. */
 const stepsPerMerge = 24;
 const initialSteps = 20_000;
 
@@ -47,7 +47,7 @@ interface Evidence {
 /** What one state of a row proves. It holds on every node that shows this state, until the row is written again. */
 interface Finding {
   readonly table: TableSchema;
-  /** The mark of the node's region, if the table is regional. */
+  /** The mark (the part of an actor id that identifies a region) of the node's region, if the table is regional. */
   readonly mark: string | null;
   /** Undefined if the node lacks the row. */
   readonly values: Values | undefined;
@@ -58,12 +58,12 @@ interface Finding {
 
 type Values = readonly Value[];
 
-/** For each row. Nodes that differ in more ways than this rarely share a state. */
+/** How many findings are cached for each row. Nodes that differ in more ways than this rarely share a state. */
 const maxFindings = 8;
 
 export class WriteOrder implements Check {
   readonly #context: CheckContext;
-  /** Each actor's open bracket, and the first version of the migration that a version belongs to. */
+  /** The first version (opening bracket) of each actor's unfinished migration, and of the migration that a version belongs to. */
   readonly #open = new Map<ActorId, number>();
   readonly #beginnings = new Map<VersionRecord, number>();
   /** By table, the columns that it has had on all nodes at all times. A change that leaves one out is no insert. */
@@ -213,7 +213,10 @@ function isSameState(a: Values | undefined, b: Values | undefined): boolean {
   return a.every((value, i) => valuesEqual(value, b[i] as Value));
 }
 
-/** The causal length up to which a change deletes its slot, or ends its generations by a delete or a new insert. */
+/**
+ * The causal length up to which a change deletes its slot (the generations of a row that one actor has inserted), or ends those
+ * generations by a delete or a new insert.
+ */
 const deletedBy = (length: number): number => (length % 2 === 0 ? length : 0);
 const endedBy = (length: number): number => length - (length % 2);
 
@@ -247,7 +250,7 @@ function noteCell(
     if (bests.every((best) => hides(write, best))) noteLacking(all, row, write);
 }
 
-/** Of each slot, the source that is hardest to hide from within the slot, and the one that is from outside. */
+/** For each slot, the source that is hardest to overwrite from within the slot, and the hardest to overwrite from another slot. */
 function hardestToHide(sources: readonly Write[], column: string): Write[] {
   const bySlot = Map.groupBy(sources, (source) => source.row.inserter);
   return [...bySlot.values()].flatMap((ofSlot) =>
@@ -274,7 +277,7 @@ function evidenceOf(all: Map<ActorId, Evidence>, { actor }: VersionRecord): Evid
 
 /** Whether a node that has merged both writes of a slot no longer shows the value that `other` left in the column. */
 function overrides(write: Write, other: Write, column: string): boolean {
-  // A census ends only the generation that it names.
+  // A census (a returning node's list of the generations that still live) ends only the generation in question.
   if (write.insert !== undefined) return write.row.causalLength === other.row.causalLength + 1;
   if (write.row.causalLength !== other.row.causalLength)
     return write.row.causalLength > other.row.causalLength;

@@ -1,4 +1,4 @@
-/** What the action of a trigger means for the node that took the step: as plain faults, and in words. */
+/** Turns the action of a trigger (a fault that strikes when a node takes a given protocol step) into plain faults, and into text. */
 import type { Packet } from "../network/packet.ts";
 import type { Fault, Trigger } from "../scenario/scenario.ts";
 import type { NodeStep, SimWorld } from "../world/world.ts";

@@ -2,7 +2,7 @@
 import type { CallFault, Fault } from "../scenario/scenario.ts";
 import type { SimWorld } from "../world/world.ts";
 
-/** A moment in the life of a call. */
+/** A point in a call at which a fault can strike: its request, its answer, or a change sent to a live query. */
 export interface CallMoment {
   readonly on: CallFault["on"];
   readonly id: number;
@@ -10,11 +10,11 @@ export interface CallMoment {
   readonly node: number;
   readonly client: string;
   readonly op: string;
-  /** Its route and its SQL. */
+  /** The call's route and SQL. */
   readonly text: string;
   /** The same for all calls that one place in a program makes. */
   readonly shape: string;
-  /** Absent for a client that is no process. */
+  /** Absent if the client is not a simulated program with its own process. */
   readonly program?: { readonly name: string; readonly host: number };
   readonly holdsLock?: boolean;
 }
@@ -70,7 +70,7 @@ export class CallFaults {
     this.#armed.clear();
   }
 
-  /** Decides the fate of a request or an answer. Only in an event in which a fault may begin. */
+  /** Decides the fate of a request or an answer. Call it only in a simulator event in which a fault may begin. */
   reach(moment: CallMoment, passage: Passage): void {
     if (this.#dropped.values().some((earlier) => isLike(earlier, moment))) return passage.lose();
     for (const [id, armed] of this.#armed) {
@@ -85,7 +85,7 @@ export class CallFaults {
   #strike(fault: CallFault, moment: CallMoment, passage: Passage): boolean {
     const world = this.#world;
     const { action, forMs } = fault;
-    // A client that is no process is as good as paused while it waits for its answer.
+    // A client without a process cannot be paused, but delaying its answer has the same effect.
     const isStandIn = action === "pause-program" && moment.program === undefined;
     if (isStandIn && moment.on === "request") return false;
     const isHeld = action === "delay" || isStandIn;

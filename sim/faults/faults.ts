@@ -28,7 +28,7 @@ export interface ActiveFault {
 
 /** A graceful leave that takes longer than this is cut short. */
 export const leaveWithinUs = 10_000_000;
-/** Up to this many other initial nodes, all are bootstrap nodes. Above it, the bootstrap nodes are the first three and two at random. */
+/** With up to this many other initial nodes, a node bootstraps from all of them; with more, from the first three and two others. */
 const smallCluster = 8;
 
 export class Faults {
@@ -150,7 +150,7 @@ export class Faults {
     }
   }
 
-  /** Call where the run leaves the one from which it branches. */
+  /** Call at the point where this run diverges from the earlier run that it has replayed so far. */
   branch(): void {
     for (const nemesis of this.#nemeses) nemesis.vary();
   }

@@ -1,8 +1,11 @@
-/** Tells the steps that begin something from those of a node's routine. It counts steps, and so fits any timeouts. */
+/**
+ * Helps the nemesis aim, by telling a node's fresh protocol steps, which begin something new, from routine ones such as
+ * heartbeats. It counts steps instead of time, and so works whatever the protocol's timeouts are.
+ */
 import type { NodeStep } from "../world/world.ts";
 import type { StepSort } from "./tactic.ts";
 
-/** A routine repeats each of its steps within about this many. */
+/** A routine step recurs within about this many steps of its node. */
 const routineSteps = 60;
 
 export class FreshSteps {

@@ -1,12 +1,12 @@
-/** The messages that a trigger can deliver late: those that are held, and copies of those that have arrived. */
+/** Keeps the messages that a trigger (a fault tied to a protocol step) can deliver late: held ones, and copies of delivered ones. */
 import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { Packet } from "../network/packet.ts";
 import type { Trigger } from "../scenario/scenario.ts";
 
-/** For each sender, receiver and kind. */
+/** The limit applies to each combination of sender, receiver and message kind. */
 export const maxKeptMessages = 128;
 
-/** Datagrams, of which the latest are kept. */
+/** A store of datagrams that drops the oldest when it is full. */
 export class LateMessages {
   /** By receiver, kind and sender; oldest first. */
   readonly #kept = new Map<number, Map<string, Map<number, Packet[]>>>();

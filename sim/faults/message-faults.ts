@@ -1,4 +1,4 @@
-/** Carries out the actions of triggers on single messages. */
+/** Drops, delays, duplicates, holds and replays single messages for triggers (faults that strike at a node's protocol step). */
 import { pairOf } from "../network/links.ts";
 import type { Packet } from "../network/packet.ts";
 import { messageActions, type Trigger } from "../scenario/scenario.ts";
@@ -12,7 +12,7 @@ export interface Fired {
 }
 
 export class MessageFaults {
-  /** What each action can deliver. */
+  /** The messages that a `release` and a `replay` can deliver late. */
   readonly late = { release: new LateMessages(), replay: new LateMessages() };
   /** Whether a trigger may replay messages. */
   keepsCopies: boolean;
@@ -73,7 +73,7 @@ export class MessageFaults {
     return true;
   }
 
-  /** Returns false if the message is to arrive now. */
+  /** Applies the triggers in force to a message that is due. Returns false if the message is to arrive now. */
   takes(packet: Packet): boolean {
     if (this.holds(packet)) return true;
     const world = this.#world;

@@ -15,7 +15,7 @@ const maxJoins = 2;
 /** Wall clock jumps in milliseconds, from an hour back to a year ahead. */
 const jumpsMs = [-3_600_000, -5000, -300, 300, 5000, 60_000, 3_600_000, 31_536_000_000];
 const slowFactors = [10, 100, 500];
-/** With finite processors work takes milliseconds, and at 500 one handler would outlast the fault by minutes. */
+/** When CPU time is simulated, work takes milliseconds, and at a factor of 500 one handler would outlast the fault by minutes. */
 const cpuSlowFactors = [3, 10, 30];
 const usualFates: readonly DiskFate[] = ["kept", "kept", "torn", "torn", "lost"];
 
@@ -121,7 +121,7 @@ export class Nemesis {
         return numbers.length < 2 ? null : this.#cutBranch();
       }
       case "replace": {
-        // At least two, since a node that has met nobody begins no round.
+        // At least two, since a node that has met nobody begins no purge round.
         if (up.length < 3) return null;
         const numbers = up.map((node) => node.n);
         shuffle(numbers, rng);

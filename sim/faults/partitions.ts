@@ -18,7 +18,7 @@ export class Partitions {
 
   /** Call just before a partition that began at `fromUs` ends. */
   ends(fault: Extract<Fault, { kind: "partition" }>, fromUs: number): void {
-    // A whole node does not show its version tracker.
+    // A whole node (the real node's code on virtual time) does not expose its version tracker.
     if (this.reports.length >= maxReports || this.#world.scenario.wholeNodes === true) return;
     const live = this.#world.nodes.filter((node) => node.live && node.replica !== null);
     const held = (node: SimNode): number => node.replica?.ledger.heldVersions ?? 0;

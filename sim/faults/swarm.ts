@@ -1,6 +1,7 @@
 /**
- * The nemesis of the fault kind `swarm`, which knows nothing of the protocol. It sorts the steps of nodes by kind and
- * name, and lets the tactics of a strategy strike at them.
+ * The nemesis of the fault kind `swarm`, which knows nothing of the protocol. It classifies the steps of nodes (sends, receives,
+ * disk writes and so on) into sorts by kind and name, and lets the tactics of a search strategy choose the steps at which a fault
+ * (a "blow") strikes.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import type { Kernel } from "../kernel/kernel.ts";
@@ -22,11 +23,14 @@ type Sort = { -readonly [Key in keyof StepSort]: StepSort[Key] } & {
   inLastMs: number;
 };
 
-/** Names made from data would each count as rare. */
+/** Limits the step names of one kind, since names that are made from data would each count as a rare step. */
 const maxSortsOfKind = 24;
 /** A recorded trigger is armed up to this long before its step, so that it still fires if shrinking moves the step. */
 const leadMs = 200;
-/** If no client has been served for this long, the nemesis rests until some are, or as long again: unseen damage proves nothing. */
+/**
+ * If no client has been served for this long, the nemesis rests until some are, or for as long again. Damage that no client
+ * observes cannot fail a check.
+ */
 const outageMs = 1800;
 const repliesPerRest = 10;
 /** Without clients nothing shows an outage, so the nemesis rests after each period of this length, and its faults end. */

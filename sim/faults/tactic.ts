@@ -1,4 +1,4 @@
-/** What the swarm nemesis tells its tactics, and what they answer. */
+/** The interface between the `swarm` nemesis and its tactics, which decide at each step of a node whether a fault (blow) strikes. */
 import type { Rng } from "../../core/base/rng.ts";
 import { pick } from "../kernel/rng.ts";
 import {
@@ -26,7 +26,7 @@ export interface Arena {
 export interface StepSort {
   readonly count: number;
   readonly meanGapMs: number;
-  /** The step before this one, and its whole millisecond. */
+  /** The previous step of this sort, and its time in whole milliseconds. */
   readonly last: NodeStep;
   readonly lastMs: number;
 }
@@ -61,7 +61,7 @@ export type Tactic = (moment: Moment) => Blow | null;
 /** Makes the tactics of a run. */
 export interface Tactician {
   tactics(arena: Arena): Tactic[];
-  /** The tactics with which a branch goes on. By default they stay. */
+  /** The tactics with which a run continues after it branches off an earlier run. By default they stay the same. */
   vary?(arena: Arena, tactics: readonly Tactic[]): Tactic[];
 }
 

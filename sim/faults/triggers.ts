@@ -1,4 +1,4 @@
-/** Begins faults at the steps of nodes: those that a `trigger` waits for, and those that a `swarm` nemesis chooses. */
+/** Injects faults at the protocol steps of nodes, such as a send: steps that a `trigger` waits for, or a `swarm` nemesis chooses. */
 import { commitUs } from "../host/costs.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Packet } from "../network/packet.ts";
@@ -19,7 +19,7 @@ interface FaultsPort {
   inject(fault: Fault): number | null;
   lift(id: number): void;
   struck(): void;
-  /** False if a crash would end a fault that stays. */
+  /** False if a crash would end a permanent fault. */
   mayCrash(node: number): boolean;
 }
 

@@ -1,4 +1,4 @@
-/** A copy of a host's database, with the parts of it that the machines beside the replica store. */
+/** A backup of a simulated host: its database, with the saved state of its lineage (cluster identity) and its sequence ranges. */
 import type { SavedLineage } from "../../core/lineage/lineage.ts";
 import type { SavedRanges } from "../../core/sequence/ranges.ts";
 import type { SimNode } from "../host/node.ts";

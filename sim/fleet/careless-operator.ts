@@ -1,6 +1,6 @@
 /**
- * An operator who takes documented actions on any hosts at any moment, and keeps no host ready. Every host always starts
- * with the same arguments. When a node refuses or waits, the operator follows the remedy that it names.
+ * Simulates an operator who takes documented actions on any hosts at any moment, without taking care that one stays ready. Every
+ * host always starts with the same arguments. When a node refuses or waits, the operator follows the remedy that it names.
  */
 import { type Rng, shuffle } from "../../core/base/rng.ts";
 import type { Faults } from "../faults/faults.ts";
@@ -41,7 +41,7 @@ export class CarelessOperator implements Check {
   readonly #clocks = new Map<SimNode, number>();
   /** The crash of each host that is down; lifting it starts the host. */
   readonly #crashes = new Map<SimNode, number>();
-  /** The origins of the sides to which clients have written. */
+  /** The separately founded clusters ("sides") to which clients have written, each named by its origin (its founder's node id). */
   readonly #written = new Set<string | undefined>();
   #refused: readonly SimNode[] = [];
   /** If the hosts join by token: the one that has no bootstrap nodes, and remembers some members when its database is lost. */
@@ -67,7 +67,7 @@ export class CarelessOperator implements Check {
     const [fleet, rng] = [this.#fleet, this.#rng];
     this.#install();
     yield 2000 + rng.below(6000);
-    // Independent draws for each host would seldom come to these three.
+    // Some runs open with one of three scripted sequences, which independent draws for each host would seldom produce.
     const opening = rng.fork("story").below(8);
     if (opening === 0) yield* this.#wipeAllButOne();
     else if (opening === 1) yield* this.#goBackWithoutOne();
@@ -133,7 +133,7 @@ export class CarelessOperator implements Check {
     }
   }
 
-  /** All hosts go back to a backup, and so claim new numbers. They do it again without one, whose disk turns up later. */
+  /** All hosts go back to a backup, and so claim new sequence numbers. They do it again without one, whose disk turns up later. */
   *#goBackWithoutOne(): Script {
     const fleet = this.#fleet;
     const hosts = fleet.running;
@@ -280,7 +280,7 @@ export class CarelessOperator implements Check {
     // A host may take a write just before it learns its side's origin.
     for (const host of this.#fleet.running)
       if ((host.store?.holdings().length ?? 0) > 0) this.#written.add(this.#originOf(host));
-    // A host that is yielding already greets for its new side, before its disk says so.
+    // A host that is switching sides already names its new side in handshakes, before its disk says so.
     const greetsFor = (host: SimNode) =>
       this.#parts.handshakes.lineageOf(host).greeting(host.address).origins?.[0];
     for (const host of hosts)
@@ -297,7 +297,7 @@ export class CarelessOperator implements Check {
   /** The hosts that `other` refuses for the same reason as `one`. */
   #sideOf(one: SimNode, other: SimNode): SimNode[] {
     const { handshakes } = this.#parts;
-    // A cluster that does not know its origin goes by marks (LN01).
+    // A cluster that does not know its origin is identified by its marks instead (LN01).
     const idOf = (host: SimNode) => this.#originOf(host) ?? handshakes.saved.get(host)?.marks[0];
     const isFork = idOf(one) === idOf(other) && handshakes.haveForked(one, other);
     return this.#fleet.running.filter((host) =>

@@ -29,7 +29,7 @@ export function runCareless(
   );
   // Without a sequence, sides that were founded apart merge instead of refusing each other.
   const sequence = rng.below(4) > 0 ? numbers : null;
-  // If clients stay away during the work, seeds that found a second cluster remain empty.
+  // If clients stay away while the operator works, bootstrap nodes that found a second cluster remain empty.
   const hasWindows = rng.fork("window").below(3) === 0;
   world.hasClients = true;
   world.services = {

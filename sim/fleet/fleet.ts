@@ -1,4 +1,7 @@
-/** The hosts that a fleet has at present, and the means to run scripts and further state machines on them. */
+/**
+ * The base of simulated runs in which an operator replaces hosts. Tracks the current hosts, and runs scripts of operators and
+ * clients, and the state machines that run beside the replica.
+ */
 import type { Address } from "../../core/base/ids.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Packet } from "../network/packet.ts";
@@ -43,7 +46,7 @@ export class Fleet {
     return condition();
   }
 
-  /** Calls `deliver` if and when a message gets through the network. The codecs have searches of their own. */
+  /** Calls `deliver` if and when a message gets through the network. Nothing is encoded, since other tests cover the codecs. */
   send(from: SimNode, to: Address, kind: string, deliver: (receiver: SimNode) => void): void {
     const bytes = new Uint8Array(64);
     this.#deliveries.set(bytes, deliver);

@@ -1,4 +1,7 @@
-/** Runs `core/lineage` on every host: a message gets through only if its two ends admit each other. */
+/**
+ * Runs `core/lineage`, the check that a peer is of the same cluster, on every simulated host: a message gets through only if its
+ * two ends admit each other.
+ */
 import type { Address } from "../../core/base/ids.ts";
 import type { History } from "../../core/lineage/greeting.ts";
 import { Lineage, type LineageHost, type SavedLineage } from "../../core/lineage/lineage.ts";
@@ -21,11 +24,11 @@ interface Process {
   readonly connected: Set<Process>;
 }
 
-/** Long enough for a client to take a key meanwhile, now and then. */
+/** How long a host takes to give up its cluster for a peer's. Now and then a client takes a sequence number meanwhile. */
 const yieldTakesUs = 20_000;
 
 export class Handshakes implements Check {
-  /** Stands for the disks. */
+  /** Each host's saved lineage, which a real node keeps on disk. */
   readonly saved = new Map<SimNode, SavedLineage | undefined>();
   /** Called when two hosts refuse each other. */
   refused: (one: SimNode, other: SimNode) => void = () => {};
@@ -61,7 +64,7 @@ export class Handshakes implements Check {
     return (this.#mergeWith[node.n] ??= []);
   }
 
-  /** Whether the two have won different claims to one number. */
+  /** Whether the two hosts have accepted conflicting claims to one sequence number. */
   haveForked(one: SimNode, other: SimNode): boolean {
     const claimsOf = (node: SimNode) =>
       unionOfClaims(this.saved.get(node)?.claims, this.#histories().claimsOf(node));

@@ -1,6 +1,6 @@
 /**
- * Clients that insert rows, and the verdict on them: whatever an operator does, a row that a surviving disk holds is not
- * lost. No client updates a row or inserts a key again, so no write has a rival to lose to.
+ * Simulates clients that insert rows, and checks that whatever an operator does, a row that a surviving disk holds is not lost. No
+ * client updates a row or inserts a key again, so no write has a rival to lose to.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import type { Notice } from "../../core/node/event.ts";
@@ -73,7 +73,7 @@ export class KeptRows implements Check {
     this.#owed.set(node, this.#obtainable(node, [...this.#rows.keys()]));
   }
 
-  /** Those of the rows that a new host gets, whichever complete host it fetches from. */
+  /** Selects the rows that a new host is sure to get, whichever complete host (one with a full copy of the data) it fetches from. */
   #obtainable(node: SimNode, values: readonly string[], lost?: SimNode): string[] {
     if (node.waits?.lifeCycle.foundedWithout != null) return [];
     const sources = [...this.#fleet.hosts]
@@ -105,7 +105,7 @@ export class KeptRows implements Check {
     this.#sourcesChanged();
   }
 
-  /** Guarantee 7, first sentence. */
+  /** Checks that a new host takes no writes before it has the rows that it could fetch (guarantee 7, first sentence). */
   #checkArrival(node: SimNode): void {
     this.sending(node);
     const owed = this.#owed.get(node);
@@ -119,7 +119,10 @@ export class KeptRows implements Check {
       this.#fleet.report(`${node.name} takes writes without ${lacked.text}`);
   }
 
-  /** Guarantee 7, second sentence. Call when a host is about to exit with 0. */
+  /**
+   * Checks that a host does not stop silently with the only copy of a row (guarantee 7, second sentence). Call when a host is
+   * about to exit with 0.
+   */
   stopsInSilence(node: SimNode): void {
     const others = [...this.#fleet.hosts].filter((host) => host !== node);
     for (const value of this.#valuesOn(node)) {

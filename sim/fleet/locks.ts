@@ -1,4 +1,4 @@
-/** Runs `core/agreement` on every host, and moves the votes to the newest hosts. Fencing tokens must rise. */
+/** Runs `core/agreement` on every simulated host, keeps making the newest hosts the voters, and checks that fencing tokens rise. */
 import { Agreement } from "../../core/agreement/agreement.ts";
 import type { Command, Result } from "../../core/agreement/commands.ts";
 import { agreementConfig } from "../../core/agreement/config.ts";
@@ -24,7 +24,7 @@ export class Locks implements Check {
   readonly #files = new Map<SimNode, Stored>();
   readonly #answers = new Map<number, Result>();
   #group: Group | null = null;
-  /** Counts the groups that were given up. Their messages are dropped. */
+  /** Counts the groups of voters that were abandoned after losing their majority. Their messages are dropped. */
   #generation = 0;
   #lastId = 0;
 

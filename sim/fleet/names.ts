@@ -1,4 +1,4 @@
-/** A host that a process has listed stays in its list, whoever takes its address, until the host is thrown away. */
+/** Checks that a host stays in a running node's member list, whoever takes the host's address, until the host is thrown away. */
 import type { Notice } from "../../core/node/event.ts";
 import type { Check } from "../host/check.ts";
 import type { SimNode } from "../host/node.ts";

@@ -1,4 +1,4 @@
-/** Runs `core/sequence` on every host, with the replica's member list. No number may be given twice, and no host may flood the others. */
+/** Runs `core/sequence` on every simulated host. Checks that no number is given out twice, and that no host floods the others. */
 import type { Address } from "../../core/base/ids.ts";
 import { type History, historyWith } from "../../core/lineage/greeting.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
@@ -28,7 +28,7 @@ export class Numbers implements Check, Histories {
   readonly given = new Set<number>();
   /** Numbers that two sides may both have claimed, since an operator has made one forget the other (`docs/develop/sequences.md`). */
   readonly #contested = new IntervalSet();
-  /** Until those sides have met again: what had been claimed before. */
+  /** The numbers that had been claimed before such a split. Null once the sides have met again. */
   #uncontested: IntervalSet | null = null;
   readonly #fleet: Fleet;
   readonly #handshakes: Handshakes;
@@ -71,7 +71,7 @@ export class Numbers implements Check, Histories {
     this.#ranges.set(node, new Ranges(node.actor, saved));
   }
 
-  /** The absent addresses that the host names when it has no number, and of which it does not know whose they were. */
+  /** The absent addresses that the host waits for before it can get numbers, and whose former holders it does not know. */
   unknownAwaited(node: SimNode): Address[] {
     const { away = [], ranges } = this.#allocators.get(node)?.peers ?? {};
     return away.filter((one) => ranges?.holders.has(one) === false);
@@ -93,7 +93,7 @@ export class Numbers implements Check, Histories {
     return IntervalSet.of(sets.flatMap((set) => set.ranges()));
   }
 
-  /** Only what is claimed before all hosts have each other in their rosters again may be given twice. */
+  /** Only what is claimed before all hosts have each other in their member lists again may be given twice. */
   #noteContested(uncontested: IntervalSet): void {
     const hosts = [...this.#fleet.hosts];
     for (const host of hosts)

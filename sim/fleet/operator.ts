@@ -31,7 +31,7 @@ export class Operator {
   readonly #rng: Rng;
   /** The hosts that were thrown away, and whether to forget them even if they are listed as left. */
   readonly #gone = new Map<SimNode, boolean>();
-  /** Hosts only start empty and get SIGTERM. Such a fleet must get by without an operator. */
+  /** Whether hosts only ever start empty and stop on SIGTERM. Such a fleet must get by without an operator. */
   readonly #isGentle: boolean;
   /** The addresses from which each host has moved. */
   readonly #movedFrom = new Map<SimNode, Address[]>();
@@ -222,8 +222,9 @@ export class Operator {
   }
 
   /**
-   * Hosts may ask to have an address forgotten from which another has moved. Without a complete peer, a new host waits for
-   * such a bootstrap node (RD06). After the loss of most witnesses, a claim waits for one that an old roster has brought back (SQ03).
+   * Forgets the vacated addresses that hosts say they wait for. Without a complete peer, a new host waits for a bootstrap node at
+   * such an address (RD06). After the loss of most witnesses (the members that confirm a claim to sequence numbers), a claim waits
+   * for such an address if an old member list has brought it back (SQ03).
    */
   #forgetVacated(running: readonly SimNode[]): void {
     const vacated = new Set([...this.#movedFrom.values()].flat());
@@ -237,7 +238,7 @@ export class Operator {
     }
   }
 
-  /** By name, or by an address that a node says it waits for. */
+  /** Forgets the hosts in `gone`, by name or by an address that a node says it waits for. */
   #forget(at: readonly SimNode[], gone: readonly SimNode[], states = ["down"]): void {
     for (const node of gone) {
       const addresses = [node.address, ...(this.#movedFrom.get(node) ?? [])];
@@ -348,7 +349,7 @@ function countsOn({ replica }: SimNode, other: SimNode): boolean {
   return members.some(({ name, state }) => name === other.name && state !== "left");
 }
 
-/** An empty node may join any cluster. */
+/** Only a node with rows refuses a foreign node, since an empty node may join any cluster. */
 function hasRows({ summary }: SimNode): boolean {
   return summary.rows > 0;
 }

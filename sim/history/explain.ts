@@ -1,7 +1,7 @@
 /**
- * Finds the few calls that make a history wrong. Deleting the others would not be sound: a read is wrong in any history
- * that lacks its write. Instead the others lose their results, and may or may not take effect within their times. That
- * only allows more orders, so the calls that remain conflict whatever the others did.
+ * Finds the few calls that make a history not linearizable, for the checker's report. Deleting the others would not be sound: a
+ * read is wrong in any history that lacks its write. Instead the others lose their results, and may or may not take effect within
+ * their times. That only allows more orders, so the calls that remain conflict whatever the others did.
  */
 import { countBefore } from "../../core/base/bisect.ts";
 import type { Interval } from "./model.ts";

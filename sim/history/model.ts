@@ -1,4 +1,4 @@
-/** A model says how an object behaves when its calls run one at a time. */
+/** The types of models for the linearizability checker. A model says how an object behaves when its calls run one at a time. */
 import type { Any } from "../protocol/api.ts";
 import type { Operation } from "./operation.ts";
 
@@ -26,10 +26,7 @@ export interface Transition<State = Any> {
   readonly result?: unknown;
 }
 
-/**
- * A call as the search takes it. One of unknown outcome takes effect before its `end`, which is usually infinite, or
- * never.
- */
+/** A call as the search takes it. A call of unknown outcome takes effect before its `end`, which is usually infinite, or never. */
 export interface Interval extends Operation {
   readonly end: number;
 }

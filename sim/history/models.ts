@@ -1,4 +1,4 @@
-/** The built-in models. */
+/** The built-in models (sequential specifications) against which the linearizability checker can judge a history. */
 import { CallError, type Model, type Problem } from "./model.ts";
 import { brief, isEqual, type Operation, textOf } from "./operation.ts";
 import { elementsOf, isEmpty, simplifyQueue, simplifyRegister, simplifySet } from "./simplify.ts";

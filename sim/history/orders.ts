@@ -1,4 +1,4 @@
-/** The partial orders of a history's calls, and the ways to extend each by one call. `search.ts` walks them. */
+/** The search space of the linearizability checker (`search.ts`): prefixes of a linearization, and how each extends by one call. */
 import { countBefore } from "../../core/base/bisect.ts";
 import { describeError } from "../protocol/user-code.ts";
 import { CallError, type Interval, type Model, type Problem, type Transition } from "./model.ts";
@@ -27,11 +27,11 @@ export class OverBudget extends Error {}
 
 /** The beginning of a linearization: which calls it has, and the state after them. */
 export interface Prefix {
-  /** It has the ended calls before this index, and those in `ahead`, which is sorted. */
+  /** The prefix has the calls of `Orders.ended` before this index, and those in `ahead`, which is sorted. */
   readonly next: number;
   readonly ahead: readonly number[];
   readonly state: State;
-  /** A bit for each open call that it has, and what these are worth. */
+  /** A bit for each open call (a call with no known end) in the prefix. `cost` weighs them, to rank rival prefixes. */
   readonly used: bigint;
   readonly cost: number;
   /** How many open calls it ends with. */
@@ -43,7 +43,7 @@ interface State {
   readonly value: unknown;
   /** What open calls lead to from here. */
   moves?: Move[];
-  /** The moves that are not blind, as of a count of blind groups. */
+  /** Caches the moves of groups that are not blind (see `Group.target`), with the number of blind groups at that time. */
   sighted?: readonly [blind: number, Move[]];
 }
 

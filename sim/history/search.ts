@@ -1,11 +1,11 @@
 /**
- * Searches for a linearization: depth first with a cache, as Wing and Gong (1993) and Lowe (2017) do, which finds most
- * at once; then breadth first.
+ * Searches for a linearization: depth first with a cache, as Wing and Gong (1993) and Lowe (2017) do, which finds most at once;
+ * then breadth first.
  *
- * Calls of unknown outcome never end, so each would double the search. But of two prefixes that differ only in the open
- * calls that they have used, the one that has used a subset is as good. If several remain, only a few are kept. Dropping
- * the others can only lose linearizations, and merging them can only invent some. So the first can prove a history
- * right and the second wrong, and both are repeated with more until one does.
+ * Calls of unknown outcome (open calls) never end, so each would double the search. But of two prefixes that differ only in the
+ * open calls that they have used, the one that has used a subset is as good. If several remain, only a few are kept. Dropping the
+ * others can only lose linearizations, and merging them can only invent some. So dropping can prove a history right and merging
+ * can prove it wrong. Both are repeated, keeping more prefixes, until one does.
  */
 import type { Interval, Problem } from "./model.ts";
 import { maxBytes, type Meter, Orders, OverBudget, type Prefix } from "./orders.ts";
@@ -13,7 +13,7 @@ import { maxBytes, type Meter, Orders, OverBudget, type Prefix } from "./orders.
 /** `stuck` is the first call that no order gets past. */
 export type Found = "ok" | "unknown" | { readonly stuck: Interval };
 
-/** A dive that has to go back this many calls has probably wasted open calls, which a sweep does not. */
+/** A depth-first search that backtracks this many calls has probably wasted open calls, which the breadth-first search does not. */
 const maxRetreat = 64;
 
 export function search(problem: Problem, meter: Meter): Found {

@@ -1,6 +1,6 @@
 /**
- * Rewrites the history of a built-in model into an easier one with the same verdict. What was read later tells which
- * calls of unknown outcome took effect, and which states no call can tell apart.
+ * Speeds up the linearizability check by rewriting the history of a built-in model into an easier one with the same verdict. What
+ * was read later tells which calls of unknown outcome took effect, and which states no call can tell apart.
  */
 import { countBefore } from "../../core/base/bisect.ts";
 import type { Interval, Model, Problem, Transition } from "./model.ts";

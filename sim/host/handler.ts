@@ -1,6 +1,6 @@
 /**
- * The arguments of a handler call, shared by all nodes and refilled for each call. That is safe because only one
- * handler runs at a time, and it leaves `out` and `answers` empty.
+ * The arguments with which a simulated host calls its program's handler. All nodes share them, and they are refilled for each
+ * call. That is safe because only one handler runs at a time, and it leaves `out` and `answers` empty.
  */
 import { emptyList } from "../../core/base/arrays.ts";
 import { assert } from "../../core/base/assert.ts";

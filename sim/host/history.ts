@@ -30,7 +30,7 @@ export interface Write {
   readonly onTop: boolean;
   /** The largest causal length among this write and all earlier ones of the slot. */
   readonly longest: number;
-  /** For a census: the version that inserted the generation. A node that lacks it has nothing to end. */
+  /** Set if a census ends this generation: the version that inserted it. A node that lacks that version has nothing to end. */
   readonly insert: VersionRecord | undefined;
 }
 
@@ -40,7 +40,7 @@ export interface WrittenRow {
   readonly name: string;
   readonly table: string;
   readonly key: readonly Value[];
-  /** The row's slots, by inserter. That of the common slot is undefined. */
+  /** The row's slots by inserter; a slot holds the generations that one actor inserted. Unnamed ones are under `undefined`. */
   readonly slots: Map<ActorId | undefined, Slot>;
 }
 
@@ -52,7 +52,7 @@ export interface Slot {
 }
 
 export class History {
-  /** The last purge round that started an era. */
+  /** The number of the last purge round that started an era (the period from one purge to the next). */
   era = 0;
   /** All versions, in commit order. */
   readonly all: VersionRecord[] = [];
@@ -91,7 +91,7 @@ export class History {
     return this.#rows.values();
   }
 
-  /** A census counts as a delete of each generation that it ends (CT25). */
+  /** A census is a returning node's list of the generations that still live. It counts as a delete of each that it ends (CT25). */
   #endedBy(chunks: readonly Chunk[]): RowChange[] {
     const parts = chunks.map(({ payload }) => decodeCensus(payload));
     const generationText = ({ table, key, inserter, causalLength }: RowChange): string =>

@@ -35,13 +35,13 @@ export abstract class Host {
   runState: RunState = "crashed";
   slowFactor = 1;
   isDoomed = false;
-  /** Null unless the scenario has finite processors. */
+  /** Null unless the scenario simulates CPU time (its key `cpu`). */
   processor: Processor | null = null;
   protected readonly loop: EventLoop;
   readonly #world: HostWorld;
   readonly #kernel: Kernel;
   #program: Program | null = null;
-  /** With a finite processor: the pushes read in this round of the event loop. */
+  /** If CPU time is simulated: the pushes (broadcast messages with versions) read in this round of the event loop. */
   readonly #pushes: Packet[] = [];
 
   constructor(world: HostWorld, n: number, clock: WallClock) {
@@ -157,7 +157,7 @@ export abstract class Host {
     });
   }
 
-  /** Pays for sending a message that is ready at `readyUs`. @returns when it leaves */
+  /** Charges the CPU time for sending a message that is ready at `readyUs`. @returns when it leaves */
   departure(to: number, readyUs: number): number {
     if (this.processor === null) return readyUs;
     this.loop.spend(this.processor.sendCost(to, this.#world.bootOf?.(to) ?? -1));

@@ -1,4 +1,4 @@
-/** A host that runs Patina's replica, with its store and disk. */
+/** A simulated node: a host that runs Patina's replica with a store and a disk, and carries out the replica's effects. */
 import { assert } from "../../core/base/assert.ts";
 import {
   type ActorId,
@@ -76,11 +76,11 @@ export class SimNode extends Host {
   #remembered: readonly Address[] = [];
   /** The bootstrap addresses of the last start. */
   bootstrapNodes: readonly Address[] = [];
-  /** Its place in that list, if not the one that the scenario implies. */
+  /** The node's own place in the bootstrap list, if not the one that the scenario implies. */
   place?: BootstrapNodes["place"];
   /** The members that a founder without bootstrap nodes remembers beside its database, and uses as bootstrap nodes. */
   contacts?: readonly Address[];
-  /** The rest of what a host of a fleet saves with its known peers. */
+  /** The absent and forgotten members, which a host in a `fleet` scenario saves along with its known peers. */
   #away: Pick<Extract<Event, { type: "start" }>, "absent" | "retired"> = {};
   formerMembers: readonly FormerMember[] = [];
   // Throttles the node's `state` lines in the trace (`world/summaries.ts`).
@@ -286,7 +286,10 @@ export class SimNode extends Host {
     this.signal({ type: "leave" });
   }
 
-  /** Begins a fault of a whole node. @returns the function that ends it; null if it does not apply now */
+  /**
+   * Begins a fault that only a whole node (the real node's code on virtual time) supports. @returns the function that ends it;
+   * null if it does not apply now
+   */
   afflict(_fault: HostFault): (() => void) | null {
     return null;
   }

@@ -1,4 +1,4 @@
-/** How the replicas of a scenario are tuned. */
+/** Builds the configuration of the simulated replicas from a scenario's profile and settings. */
 import type { GossipConfig } from "../../core/gossip/config.ts";
 import { profileConfig, type ReplicaConfig } from "../../core/node/config.ts";
 import type { SwimConfig } from "../../core/swim/config.ts";

@@ -6,7 +6,7 @@
 const sampleEveryUs = 250_000;
 /** Cores that are idle for this fraction of the time can keep up. */
 const calmIdlePart = 0.1;
-/** What the estimate keeps of itself in each interval. */
+/** The weight of the previous estimate in the moving average, for each sample interval. */
 const keptPart = 3 / 4;
 
 export class Saturation {

@@ -1,6 +1,6 @@
 /**
- * Simulated nodes neither sign nor check signatures. In a scenario with `signed`, every chunk that a node sends carries
- * a blank seal of the real size, so that messages have as many bytes as those of real nodes.
+ * Simulated nodes neither sign nor check signatures. In a scenario with `signed`, every chunk that a node sends carries a blank
+ * seal (signature block) of the real size, so that messages have as many bytes as those of real nodes.
  */
 import type { Event } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";

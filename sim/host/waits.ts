@@ -20,7 +20,7 @@ import type { World } from "./world-port.ts";
 
 /** The delay before a full queue is tried again. */
 const againUs = 10_000;
-/** How often a node that is not ready looks at its life cycle, if it has events. */
+/** How often a node that is not ready steps its life cycle, as long as it handles events. */
 const soonMs = 20;
 
 export class NodeWaits {
@@ -50,7 +50,7 @@ export class NodeWaits {
     this.#waits = new WaitDriver({
       replica,
       join: this.lifeCycle,
-      // Light nodes run no migrations, so all members are electors.
+      // These nodes, unlike whole nodes, do not use the migration lock, so all members count towards a majority.
       majority: new Reach(replica, () => noRolls),
       isQuarantined: (actor, from, to) =>
         store.quarantined > 0 &&
@@ -74,7 +74,10 @@ export class NodeWaits {
     return this.lifeCycle.state.phase === "ready";
   }
 
-  /** What SIGTERM begins with. `done` gets the number of versions that no staying member has confirmed. */
+  /**
+   * Hands the node's writes over to its peers, which is the first step after SIGTERM. `done` gets the number of versions that no
+   * staying member has confirmed.
+   */
   handOver(done: (unconfirmed: number) => void): void {
     this.#handedOver = done;
     this.lifeCycle.leave(this.#nowMs);

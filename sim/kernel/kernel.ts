@@ -1,6 +1,6 @@
 /**
- * Virtual time: a heap of events ordered by (time, order of scheduling). Time is an integer number of microseconds
- * since the run began. The heap is 4-ary, in typed arrays, and event payloads live in reused slots, so scheduling
+ * The simulator's virtual time and event queue: a heap of events ordered by (time, order of scheduling). Time is an integer number
+ * of microseconds since the run began. The heap is 4-ary, in typed arrays, and event payloads live in reused slots, so scheduling
  * allocates nothing.
  */
 import { assert } from "../../core/base/assert.ts";

@@ -1,4 +1,4 @@
-/** How well a failure detector did. Reports hold whole numbers, so those of many runs add up alike in any order. */
+/** Reports on how well a failure detector did. They hold whole numbers, so that sums over many runs do not depend on the order. */
 
 /** What a failure detector found and what it cost, in one run or in all runs of a sweep. */
 export interface DetectionReport {
@@ -16,7 +16,7 @@ export interface DetectionReport {
   readonly knownToAll: DetectionTimes;
   /** How often a running, reachable member was suspected. A suspicion counts once, however far it spreads. */
   readonly falseSuspicions: number;
-  /** How often a running, reachable member was declared down. A verdict counts once, however far it spreads. */
+  /** How often a running, reachable member was declared down. A declaration counts once, however far it spreads. */
   readonly falseDeaths: number;
   /** How often a living member was declared down because it or its accuser was paused or cut off. */
   readonly unreachableDeaths: number;

@@ -1,4 +1,4 @@
-/** The result of a run: the object that `patina sim --json` prints. */
+/** The types of a simulated run's result, and the command line that reproduces a run. */
 import { shellWord } from "../../core/base/shell-word.ts";
 import type { DropReason } from "../../core/trace/trace-event.ts";
 import type { FaultKind, Scenario, UntestedReason } from "../scenario/scenario.ts";

@@ -1,4 +1,4 @@
-/** Why the transactions and queries of a run failed. */
+/** Collects and classifies the errors of the failed transactions and queries of a simulated run, for its result. */
 import type { TaskFailure } from "../host/task.ts";
 import type { ErrorReport } from "./result.ts";
 

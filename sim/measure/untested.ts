@@ -1,4 +1,4 @@
-/** A run that tested nothing does not pass. A sweep excuses single runs, in which that may be chance. */
+/** Fails a simulated run that tested nothing. A sweep (many seeds of one scenario) excuses single runs, since that may be chance. */
 import { type Scenario, type UntestedReason, untestedReasons } from "../scenario/scenario.ts";
 import type { RunResult } from "./result.ts";
 
@@ -47,7 +47,7 @@ export function countUntested(
 /** A fault may be meant to be rare, and faults may end a program in most runs. So one run without these is enough. */
 const excusedByOne: readonly UntestedReason[] = ["no-faults", "unfinished-programs"];
 
-/** The reasons that fail a sweep: those of most runs. */
+/** The reasons that fail a sweep: those that most runs had, or all runs for the reasons in `excusedByOne`. */
 export function failingReasons(counts: UntestedCounts, runs: number): UntestedReason[] {
   return untestedReasons.filter(
     (reason) =>

@@ -1,6 +1,6 @@
 /**
- * How a run ended, in words. The command prints them and the trace's last line carries them to the visualizer, so the two
- * cannot differ.
+ * Describes in words how a simulated run ended. `patina sim` prints the text, and the trace's last line carries the same text to
+ * the visualizer.
  */
 import { formatDuration } from "../../core/base/format-duration.ts";
 import { groupDigits } from "../../core/base/group-digits.ts";

@@ -1,6 +1,6 @@
 /**
- * The types of what a module provides to a run, and of its view of the run. `docs/reference/modules.md` is
- * the reference.
+ * The public types of a module (the user's own code in a simulated run): what it provides, and how it sees the run.
+ * `docs/reference/modules.md` is the reference.
  */
 import type { Program, ProgramExit, ProgramLine } from "./programs.ts";
 import type { Tolerance } from "./tolerance.ts";
@@ -31,7 +31,7 @@ export interface SimModule<Params = Any, State = Any, Local = Any> {
    * run.
    */
   readonly state?: () => State;
-  /** Ready clients and a checker for the module's `protocol`. A function can take options from the parameters. */
+  /** Ready-made clients and a checker for the module's `protocol`. A function can take options from the parameters. */
   readonly workload?:
     | WorkloadName
     | WorkloadOptions

@@ -1,4 +1,4 @@
-/** Records the calls of clients and programs, in the history and in the trace. */
+/** Records the calls that simulated clients and programs make to nodes, in the run's history and in its trace. */
 import type { TraceEvent } from "../../core/trace/trace-event.ts";
 import { type CallMoment, shapeOf } from "../faults/call-faults.ts";
 import type { CallCounts } from "../measure/result.ts";
@@ -70,7 +70,7 @@ export class CallLog {
   }
 }
 
-/** The call as the faults that wait for one see it. */
+/** Describes a call in the form in which `call` faults match it. */
 export function momentOf(call: Call, on: CallMoment["on"]): CallMoment {
   const { id, node, client, op, route, data, statements } = call;
   const sql = statements.map((statement) => statement.sql).join("; ");
@@ -115,7 +115,7 @@ function answerLine(t: number, call: Call, answer: Answer): TraceEvent {
   const line = { t, k: "answer", n: node, id, client, status: answer.status } as const;
   if (!answer.ok) {
     const { code, error, redirect, mayHaveRun } = answer;
-    // The code of a protocol's answer says the same.
+    // For a request to a module's protocol, the error code already tells whether the outcome is unknown.
     const isUnknown = mayHaveRun && (op !== "request" || via !== undefined);
     const outcome = isUnknown && { mayHaveRun, committed };
     return { ...line, code, error, ...(redirect !== undefined && { redirect }), ...outcome };

@@ -1,4 +1,4 @@
-/** The calls of clients: hands each to its node, answers as the HTTP API would, and lets faults strike meanwhile. */
+/** Carries out the calls of a module's clients: hands each to its node, answers as the HTTP API would, and lets faults strike it. */
 import type { ActorId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";
 import { holdWritesMs } from "../../core/life-cycle/life-cycle.ts";
@@ -89,7 +89,7 @@ export class Calls {
     for (const pending of this.#pending) {
       if (pending.node !== node) continue;
       const lost = failure(0, "unreachable", `${node.name} went down`, pending.call);
-      // What a whole node has done shows only in its answer.
+      // Whether a whole node (the real node's code) has committed is known only from its answer.
       const committed = pending.hasCommitted || (node instanceof WholeNode ? undefined : false);
       this.#world.after(0, () => this.#deliver(pending, lost, committed));
     }

@@ -1,6 +1,6 @@
 /**
- * Replaces the broadcast tree with a module's dissemination. Patina still does duplicate detection,
- * merging and sync.
+ * Replaces the broadcast tree with a module's dissemination (the user's own broadcast algorithm). Patina still does duplicate
+ * detection, merging and sync.
  */
 import type { ActorId, Address } from "../../core/base/ids.ts";
 import { decodeUtf8, encodeUtf8 } from "../../core/base/utf8.ts";

@@ -114,7 +114,7 @@ function faultText(fault: Fault, begins: boolean, name: (n: number) => string): 
       return `${name(fault.node)} ${begins ? "is paused" : "resumes"}`;
     case "clock":
       return `the clock of ${name(fault.node)} ${begins ? `jumps by ${fault.jumpMs / 1000} s` : "is corrected"}`;
-    // Its note says what it does.
+    // A `call` fault writes its own note to the trace, which describes it.
     case "call":
       return null;
     case "kill-program":

@@ -1,4 +1,4 @@
-/** Whether so many of a run's calls failed that its properties held for lack of anything to check. */
+/** Detects when so many of a simulated run's calls failed that its properties held for lack of anything to check. */
 import { groupBy } from "../history/operation.ts";
 import { finalName } from "../workloads/final-client.ts";
 import type { Call, Failure } from "./api.ts";

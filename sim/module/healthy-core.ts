@@ -1,4 +1,4 @@
-/** The nodes that permanent faults leave healthy and fully connected. They must serve (TigerBeetle's liveness mode). */
+/** Finds the nodes that permanent faults leave healthy and fully connected. They must keep serving (TigerBeetle's liveness mode). */
 import type { Fault } from "../scenario/scenario.ts";
 import type { SimWorld } from "../world/world.ts";
 import type { LastingFault } from "./tolerance.ts";

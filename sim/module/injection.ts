@@ -1,4 +1,4 @@
-/** Begins the faults that a module asks for. */
+/** Injects the faults that a user's test module asks for during a simulated run. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { Faults } from "../faults/faults.ts";
 import { checkPatinasFault } from "../protocol/fit.ts";

@@ -1,4 +1,4 @@
-/** The statements of programs that nodes have refused as invalid. A program may catch the error, and so hide its mistake. */
+/** Finds the SQL of simulated programs that nodes refused as invalid, since a program may catch the error and hide its mistake. */
 import { firstWord } from "../../core/sql/sql-text.ts";
 import { shapeOf } from "../faults/call-faults.ts";
 import { isMistake, isOfData } from "../measure/sql-errors.ts";
@@ -39,7 +39,10 @@ export class InvalidStatements {
     return this;
   }
 
-  /** Those that have never succeeded. @param isSchemaFixed false if something else than a call was to change it */
+  /**
+   * The refused statements that have never succeeded. @param isSchemaFixed false if something other than a call may change the
+   * schema
+   */
   found(isSchemaFixed = true): InvalidStatement[] {
     return Array.from(this.#refused)
       .filter(([shape]) => !this.#succeeded.has(shape))

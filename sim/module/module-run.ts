@@ -1,4 +1,4 @@
-/** Runs a module within one simulation, which it observes through the interface of a check. */
+/** Runs a user's module (clients, faults, properties, a protocol) in one simulation, whose events it receives as a `Check`. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { TraceEvent, TraceHeader } from "../../core/trace/trace-event.ts";
@@ -231,7 +231,7 @@ export class ModuleRun implements Check {
   changed(n: number, maySettle = true): void {
     if (!this.#isStarted) return;
     this.#properties.look(n);
-    // Programs would go on for up to a minute, which every step of shrinking would pay for.
+    // End the run at the violation. Programs would go on for up to a minute, which would slow every step of shrinking.
     const { violations, scenario } = this.#world;
     if (this.#module.programs !== undefined && violations.length > scenario.expect.violations)
       this.#world.broken = true;
@@ -309,7 +309,7 @@ export class ModuleRun implements Check {
     };
   }
 
-  /** Whether it has programs, and nothing shows that they did any work. Complaints on standard error are none. */
+  /** Whether it has programs, and nothing shows that they did any work. Output on standard error does not count. */
   get #isIdle(): boolean {
     const { programs, sometimes = {} } = this.#module;
     // With `sometimes`, the module says itself what must happen.

@@ -1,4 +1,4 @@
-/** The outcomes that the API documents for a run's calls, and which of them have occurred. Code that handles the others is untested. */
+/** Reports which documented outcomes of API calls occurred in a run. The user's code that handles the others went untested. */
 import type { Call } from "./api.ts";
 
 interface Outcome {
@@ -119,7 +119,7 @@ function stateOf({ answer }: Call): unknown {
   return answer?.ok === true ? answer.value?.state : undefined;
 }
 
-/** A holder is told so, or goes for a TTL without a renewal. */
+/** A lock is lost if its holder is told so, or goes for a TTL without a renewal. */
 function hasLostLock(calls: readonly Call[]): boolean {
   const ttlsMs = new Map<unknown, number>();
   const heldUntilMs = new Map<unknown, number>();

@@ -1,4 +1,4 @@
-/** A module's merge policies in a run: the writes that exercise them, and their joins in the trace. */
+/** Supports a module's merge policies in a simulated run: generates writes that exercise them, and traces their joins (merges). */
 import {
   type CustomPolicies,
   type CustomPolicy,
@@ -16,7 +16,8 @@ import type { Scenario, Workload } from "../scenario/scenario.ts";
 import type { SimWorld } from "../world/world.ts";
 
 /**
- * Random writes for each table with a custom policy that the scenario has none for. Few keys, so that they conflict.
+ * Random writes for each table with a custom policy, unless the scenario has some for it. They use few keys, so that they
+ * conflict.
  * @throws ScenarioError unless the schema uses exactly these policies
  */
 export function policyWorkloads(

@@ -1,4 +1,7 @@
-/** A module's `programs`: ordinary code that runs as processes on the hosts of whole nodes. `runtime/lab/whole` runs them. */
+/**
+ * A module's `programs`: ordinary code that runs as processes on simulated hosts, beside whole nodes (the real node's code on
+ * virtual time). `runtime/lab/whole` runs them.
+ */
 import type { Any } from "../protocol/api.ts";
 import {
   at,
@@ -80,7 +83,7 @@ export interface ProgramExit {
   readonly error?: string;
 }
 
-/** What a module's programs share with the rest of the module. Its methods are for events of the world. */
+/** What a module's programs share with the rest of the module. Call its methods only within events of the simulator. */
 export interface ProgramStage {
   readonly state: unknown;
   /** Whether a call of a client or a program awaits its answer. */

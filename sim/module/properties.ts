@@ -1,4 +1,4 @@
-/** Evaluates a module's `always`, `eventually`, `finally` and `sometimes`. */
+/** Evaluates the properties that a user's module declares for a simulated run: `always`, `eventually`, `finally` and `sometimes`. */
 import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import type { Finding } from "../history/operation.ts";
 import { ScenarioError, show } from "../scenario/json-reader.ts";

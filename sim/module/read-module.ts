@@ -1,4 +1,4 @@
-/** Checks a module before anything runs, and fills its defaults into a scenario. */
+/** Validates a user's module before the simulation starts, and fills its defaults into a scenario. */
 import { checkOwnModule, checkPatinasFault, forOwnProtocol } from "../protocol/fit.ts";
 import {
   at,
@@ -193,7 +193,7 @@ export function withModule(written: Scenario, module: SimModule | undefined): Sc
     ...scenario,
     schema,
     workload: isDriven ? scenario.workload : [...scenario.workload, ...edits],
-    // As for a protocol of one's own, so that both carry the same load.
+    // The scenario's own writes are dropped, as they are for a custom protocol, so that both carry the same load.
     ...(isBaseline && { workload: [] }),
     faults: scenario.faults.map((fault) =>
       fault.kind === "schema" ? { ...fault, schema: added(fault.schema) } : fault,

@@ -1,6 +1,6 @@
 /**
- * Since when a module's `eventually` properties have held on every live node. For a custom
- * protocol, this replaces Patina's convergence.
+ * Tracks since when a module's `eventually` properties have held on every live node. For a custom protocol, this replaces Patina's
+ * convergence.
  */
 import type { Failed, Properties } from "./properties.ts";
 import type { SimWorld } from "../world/world.ts";

@@ -1,4 +1,4 @@
-/** The permanent faults under which a module's protocol claims to go on serving. */
+/** Reads a module's `tolerates`: the permanent faults under which its protocol claims to go on serving. */
 import { choice, nonEmptyList } from "../scenario/format.ts";
 import { readInteger, readObject, readOneOf } from "../scenario/json-reader.ts";
 

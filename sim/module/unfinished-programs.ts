@@ -1,4 +1,4 @@
-/** Which of the programs that are meant to end have not. What they had yet to assert was never tested. */
+/** Finds the simulated programs that were meant to end but did not finish, so that their remaining assertions never ran. */
 import { exitText } from "./event-text.ts";
 import { isOneOff, optionsOf, type Program, type ProgramExit } from "./programs.ts";
 

@@ -1,4 +1,4 @@
-/** What a module sees of a run and its nodes. */
+/** Implements `Sim` and `NodeView`, the read-only views through which a user's module sees a simulated run and its nodes. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { SimNode } from "../host/node.ts";
 import { OwnNode } from "../protocol/node.ts";

@@ -1,4 +1,7 @@
-/** Runs a module's `workload`: its clients or the scenario's `calls`, then the final client, then its checker. */
+/**
+ * Runs a module's `workload`: its clients or the scenario's `calls`, then the final client (which checks that the nodes recover
+ * after the faults), then its checker.
+ */
 import type { Rng } from "../../core/base/rng.ts";
 import { brief, type Operation, type Verdict } from "../history/operation.ts";
 import type { SimNode } from "../host/node.ts";
@@ -89,7 +92,7 @@ export class WorkloadRun {
     return this.#recovery !== null;
   }
 
-  /** Says so if only the final client, which has no rival and meets no fault, changed anything. */
+  /** Why the run tested nothing, if only the final client changed anything. That client has no rival and meets no fault. */
   get whyUntested(): string | null {
     const { isChange = ({ op }) => op !== "read" } = this.#workload;
     const calls = this.#operations().filter(({ client }) => client !== finalName);

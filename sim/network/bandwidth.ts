@@ -1,7 +1,7 @@
 /**
- * Limited bandwidth. Messages wait at their sender, in one queue for each stream of a link and one for its datagrams. A
- * queue sends one slice at a time, which reserves time on the link and at both nodes. So busy queues share each of
- * these equally, and a message that is discarded takes no more time. Datagrams go ahead of streams, as in QUIC.
+ * Simulates limited bandwidth. Messages wait at their sender, in one queue for each stream of a link and one for its datagrams. A
+ * queue sends one slice at a time, which reserves time on the link and at both nodes. So busy queues share each of these equally,
+ * and a message that is discarded takes no more time. Datagrams go ahead of streams, as in QUIC.
  */
 import { LaneBacklog } from "../../core/node/lane-backlog.ts";
 import type { Kernel } from "../kernel/kernel.ts";
@@ -125,7 +125,7 @@ class SendQueue {
     return true;
   }
 
-  /** The message that the waiting bulk follows. */
+  /** The last message ahead of the unsent bulk messages, which other messages may overtake. */
   #beforeBulk(): Queued {
     let at = this.#first as Queued;
     while (at.next !== null && !(at.next.packet.bulk && at.next.unsentBytes > 0)) at = at.next;
@@ -168,7 +168,7 @@ class SendQueue {
     this.#reportBacklog(true);
     let bytes = Math.min(first.unsentBytes, this.#sliceBytes);
     first.unsentBytes -= bytes;
-    // With a turn for each message, a stream of small ones would get less than its share.
+    // Fill the slice with further messages. With one slice per message, a stream of small ones would get less than its share.
     for (let more = reliable ? first.next : null; more !== null; more = more.next) {
       if (more.departUs > nowUs || bytes + more.unsentBytes > this.#sliceBytes) break;
       bytes += more.unsentBytes;

@@ -1,7 +1,7 @@
 /**
- * Directed links between nodes, created on first use. Each has one connection per plane, and the time of
- * its next round-trip report. A link is an index and its state a 64-byte record in one array, because every message
- * reads it twice and a large cluster has a million links.
+ * The simulated network's directed links, created on first use. Each has one connection per plane (class of messages), and the
+ * time of its next round-trip report. A link is an index and its state a 64-byte record in one array, because every message reads
+ * it twice and a large cluster has a million links.
  */
 import { assert } from "../../core/base/assert.ts";
 

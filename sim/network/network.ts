@@ -1,8 +1,7 @@
 /**
- * The simulated network. Datagrams may be lost, duplicated, corrupted and reordered. Reliable
- * messages arrive whole and in order per link and plane, and packet loss only delays them; a
- * partition or a crash breaks their connection, and the sender is notified after a timeout. A
- * message is dropped if its link is cut when it is sent or when it would arrive.
+ * The simulated network. Datagrams may be lost, duplicated, corrupted and reordered. Reliable messages arrive whole and in order
+ * per link and plane (class of messages), and packet loss only delays them; a partition or a crash breaks their connection, and
+ * the sender is notified after a timeout. A message is dropped if its link is cut when it is sent or when it would arrive.
  * `quic-connections.ts` is an alternative model of how connections react to a cut.
  */
 import type { DropReason } from "../../core/trace/trace-event.ts";
@@ -212,7 +211,10 @@ export class Network {
     return true;
   }
 
-  /** A real connection reports its round trip to both ends. Of datagrams, only these steady ones are worth a link's record. */
+  /**
+   * A real connection reports its round trip to both ends. Among datagrams, only heartbeats are regular enough to be worth the
+   * memory of a link's record.
+   */
   #timeHeartbeat(packet: Packet): void {
     const { from, to } = packet;
     if (!this.#isRttDue(this.#links.find(from, to), packet)) return;

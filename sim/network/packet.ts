@@ -1,6 +1,6 @@
 import type { Plane } from "../../core/node/event.ts";
 
-/** The planes by number. The reverse mapping follows. */
+/** The planes (classes of messages: membership, broadcast, anti-entropy) by number. The reverse mapping follows. */
 export const planes: readonly Plane[] = ["swim", "gossip", "sync"];
 export const planeIndex: Readonly<Record<Plane, number>> = { swim: 0, gossip: 1, sync: 2 };
 

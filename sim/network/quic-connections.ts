@@ -1,7 +1,7 @@
 /**
- * What a cut does to a QUIC connection, with the time-outs of `runtime/engine/transport/limits.ts`. The connection outlives a
- * short cut: stream messages wait for a retransmission. After a longer one it is closed, and every message, datagrams
- * too, waits for a new handshake. Only pairs of nodes that have lost a packet to a cut have any state.
+ * Simulates what a network cut does to a QUIC connection, with the time-outs of `runtime/engine/transport/limits.ts`. The
+ * connection outlives a short cut: stream messages wait for a retransmission. After a longer one it is closed, and every message,
+ * datagrams too, waits for a new handshake. Only pairs of nodes that have lost a packet to a cut have any state.
  */
 import { backoffMs } from "../../core/base/backoff.ts";
 import type { Kernel } from "../kernel/kernel.ts";

@@ -10,7 +10,7 @@ export const noDrops: Readonly<Record<DropReason, number>> = {
   filter: 0,
 };
 
-/** What went over the simulated network, by plane (`network/packet.ts`). */
+/** Counts what went over the simulated network, by plane (class of messages; see `network/packet.ts`). */
 export class Traffic {
   readonly messages = [0, 0, 0];
   readonly bytes = [0, 0, 0];

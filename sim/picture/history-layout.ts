@@ -1,6 +1,6 @@
 /**
- * Lays out a history: a row for each client, and a box for each call from its start to its end. Time is not to scale.
- * A checker looks only at which calls overlap, and a call may last a thousandth of the pause before it.
+ * Lays out a diagram of a history of calls: a row for each client, and a box for each call from its start to its end. Time is not
+ * to scale. A checker looks only at which calls overlap, and a call may last a thousandth of the pause before it.
  */
 import { type Operation, operationText, textOf } from "../history/operation.ts";
 import { clipped, textWidth, wrapped } from "./svg.ts";
@@ -10,7 +10,7 @@ export interface HistoryOptions {
   readonly calls?: readonly number[] | undefined;
   /** Only its first line is shown. */
   readonly title?: string | undefined;
-  /** Of the operations' times. */
+  /** The unit of the operations' times. */
   readonly unit?: string | undefined;
   /** The time whose calls fill the remaining room. By default they are those near the conflict, on its keys. */
   readonly around?: number | undefined;

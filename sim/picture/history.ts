@@ -1,4 +1,4 @@
-/** A history as an SVG document. The visualizer paints the same layout on its canvas. */
+/** Draws a history of clients' calls as an SVG document. The visualizer paints the same layout on its canvas. */
 import type { Operation } from "../history/operation.ts";
 import { type HistoryOptions, layOutHistory, type Tone } from "./history-layout.ts";
 import { element, short, svgDocument, words } from "./svg.ts";

@@ -1,4 +1,4 @@
-/** SVG as text. */
+/** Helpers that write SVG documents as text, and fit labels into a given width. */
 export type Attributes = Readonly<Record<string, string | number | undefined>>;
 
 export function element(name: string, attributes: Attributes, ...children: string[]): string {
@@ -47,7 +47,7 @@ export function short(n: number): string {
   return String(Math.round(n * 10) / 10);
 }
 
-/** An estimate, since the font is the reader's. */
+/** Estimates the width in pixels. It cannot be exact, since the viewer chooses the font. */
 export function textWidth(text: string, size: number): number {
   let ems = 0;
   for (const letter of text)

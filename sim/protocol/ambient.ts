@@ -1,6 +1,6 @@
 /**
- * What the simulator shares with the JavaScript engine around it. Promises, `Date` and `Math.random` are global to a
- * thread, and so is this. `runtime/lab/run` has the other side; in a browser there is none.
+ * The hooks through which a module's code gets virtual time and seeded randomness from promises, `Date` and `Math.random`. Those
+ * are global to a thread, so these hooks are too. `runtime/lab/run` connects them to Node.js; in a browser nothing does.
  */
 import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { Rng } from "../../core/base/rng.ts";
@@ -44,7 +44,7 @@ export interface RealWait {
 }
 
 interface Ambient {
-  /** Those of the module's function that is running; null between them. */
+  /** The time and random numbers of the module's function that is running; null between them. */
   sources: Sources | null;
   /**
    * Runs `work` and every promise continuation that it leads to, and throws a rejection that nothing handles. Null

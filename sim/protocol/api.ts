@@ -67,7 +67,7 @@ export interface ProtocolNode<Message extends ProtocolMessage = Any, Params = An
 /** What a process knows and can do. */
 export interface FullProtocolNode<Message extends ProtocolMessage = Any, Params = Any>
   extends ProtocolNode<Message, Params> {
-  /** The nodes that this one was told to contact first: the `bootstrap` of its `join`, or the scenario's seeds. */
+  /** The nodes that this one was told to contact first: the `bootstrap` of its `join`, or the scenario's `seeds`. */
   readonly bootstrap: readonly number[];
   /** Milliseconds by the clock that drives this node's timers. It drifts, never jumps, and begins anew after a restart. */
   readonly monotonicMs: number;

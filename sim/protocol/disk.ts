@@ -1,4 +1,4 @@
-/** The disk of a node that runs a module's protocol. */
+/** The simulated disk of a node that runs a module's protocol: a key-value store whose unsynced writes a power loss may undo. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { DiskFate } from "../scenario/scenario.ts";
 

@@ -1,4 +1,4 @@
-/** A linearizable store outside the cluster. It is as far away as another node, and no fault touches it. */
+/** Implements `node.kv` for custom protocols: a linearizable store outside the cluster, with a node's latency and no faults. */
 import type { Rng } from "../../core/base/rng.ts";
 import { readString } from "../scenario/json-reader.ts";
 import { exactJson, isPlain, parseExact, shortened } from "../scenario/json-values.ts";

@@ -1,4 +1,4 @@
-/** A node that runs a module's protocol. It has neither replica nor store, and a disk of its own kind. */
+/** A simulated node that runs a module's protocol instead of Patina's. It has a key-value disk, and neither replica nor store. */
 import { assert } from "../../core/base/assert.ts";
 import type { Address } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";

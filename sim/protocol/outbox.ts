@@ -1,6 +1,6 @@
 /**
- * Carries out what a handler does, in order. The handler's code always runs to its end, but what follows a sync waits
- * here until the disk is done, and what follows a crash never happens.
+ * Carries out the sends, replies and disk writes of a custom protocol's handler, in order. The handler's code always runs to its
+ * end, but what follows a sync waits here until the disk is done, and what follows a crash never happens.
  */
 import type { Effect } from "../../core/node/event.ts";
 import type { Host } from "../host/host.ts";

@@ -1,4 +1,4 @@
-/** The requests that one process makes of other nodes: each ends with its reply or its timeout. */
+/** Implements `node.call` and `node.quorum` for custom protocols: requests to other nodes, which end in a reply or a timeout. */
 import { readArray, readInteger, readObject, ScenarioError } from "../scenario/json-reader.ts";
 import type { CallResult, PeerCallOptions, ProtocolMessage, Quorum, QuorumOptions } from "./api.ts";
 import { Unserved } from "./replies.ts";
@@ -28,7 +28,7 @@ export class PeerCalls {
     readObject(options, "call", optionKeys);
     if (Array.isArray(to)) throw new ScenarioError("call", "asks one node; quorum asks several");
     const { timeoutMs = defaultTimeoutMs, ...sending } = options;
-    // With the boot, so that a late reply to an earlier process is not taken for the reply to this call.
+    // The id includes the boot number, so that a late reply to an earlier process is not taken for the reply to this call.
     const id = `${this.#boot}/${this.#made++}`;
     const cancel = this.#caller.timeout(timeoutMs, () => {
       const error = `no reply from node ${to} in ${timeoutMs} ms`;

@@ -1,4 +1,7 @@
-/** What a `Process` needs of its host. There are two: the simulator (`node.ts`) and a real node (`runtime/lab/real`). */
+/**
+ * What a `Process` of a custom protocol needs of its host, which is either the simulator (`node.ts`) or a real node
+ * (`runtime/lab/real`).
+ */
 import type { WallClock } from "../host/wall-clock.ts";
 import type { SimTrace } from "../measure/trace.ts";
 import type { Scenario } from "../scenario/scenario.ts";

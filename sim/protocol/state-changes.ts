@@ -1,4 +1,4 @@
-/** Names what has changed in a protocol's `state()`, for triggers and stories. */
+/** Names what has changed in a custom protocol's `state()`, so that faults can strike at a change and reports can describe it. */
 import { isPlain, readableJson } from "../scenario/json-values.ts";
 
 export class StateChanges {

@@ -1,7 +1,7 @@
 /** Counts a protocol's timers by name, to tell which of them a run or a sweep never reached. */
 import type { TimerCount } from "../measure/result.ts";
 
-/** Bounds the names that are made from data. */
+/** Limits the number of timer names, since a protocol may make names from data. */
 const maxNames = 100;
 
 export class TimerCounts {

@@ -1,4 +1,4 @@
-/** Overlay graphs on the initial nodes. All are connected, and their edges go both ways. */
+/** Builds the graphs of initial nodes that `node.neighbors` offers to a custom protocol. All are connected and undirected. */
 import type { Rng } from "../../core/base/rng.ts";
 import { readInteger, readOneOf, ScenarioError } from "../scenario/json-reader.ts";
 import type { Topology } from "./api.ts";

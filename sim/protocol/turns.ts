@@ -1,4 +1,4 @@
-/** Runs the handlers of one process. A turn is a handler or a wake-up, and all the continuations that it leads to. */
+/** Runs a custom protocol's handlers in turns. A turn is a handler or a wake-up, with all promise continuations that follow. */
 import { ScenarioError } from "../scenario/json-reader.ts";
 import { ambient, type Sources } from "./ambient.ts";
 import { describeError, type UserCode } from "./user-code.ts";

@@ -1,4 +1,4 @@
-/** Runs a module's functions. What they throw is the module's fault, never the protocol's, and ends the run. */
+/** Runs the functions of a user's module. An exception in one ends the run, and is reported as the module's error, not Patina's. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { ClusterPort } from "./port.ts";
 import { ambient, Sources } from "./ambient.ts";

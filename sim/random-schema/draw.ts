@@ -1,4 +1,4 @@
-/** Random choices for the generators, drawn from one stream. */
+/** Random choices for the generators of random schemas and SQL, drawn from one stream. */
 import type { Rng } from "../../core/base/rng.ts";
 
 export class Draw {

@@ -1,4 +1,4 @@
-/** Random indexes, views and triggers over given tables. */
+/** Generates random indexes, views and triggers over given tables, for the `random-schemas` scenario. */
 import type { Draw } from "./draw.ts";
 import { anyCondition, anyExpression } from "./expressions.ts";
 import {

@@ -1,4 +1,4 @@
-/** The generators' description of the tables that they created. */
+/** Describes the tables and other objects of a random schema, so that the generators can write SQL that fits them. */
 import type { ColumnTraits } from "./values.ts";
 
 export interface ColumnShape extends ColumnTraits {

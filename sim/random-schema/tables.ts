@@ -200,7 +200,7 @@ function generatedColumn(
 ): ColumnShape {
   const type = plan.isStrict ? "ANY" : draw.one(["TEXT", "INTEGER", "REAL", ""]);
   const kind = isAdded ? "VIRTUAL" : draw.one(["STORED", "VIRTUAL", ""]);
-  // Rows of a local table cannot stand aside, so an added column must accept any type.
+  // A local table cannot keep invalid rows outside the table, as a replicated one can, so an added column must accept any type.
   const mayRefuse = plan.isStrict && !(isAdded && plan.isLocal);
   const exact = mayRefuse && draw.chance(30) ? draw.one(["INT", "TEXT"]) : type;
   const notNull = !isAdded && draw.chance(40) ? "NOT NULL" : "";

@@ -1,8 +1,7 @@
 /**
- * Whether the cluster has settled: equal data and version trackers on all nodes, and accurate member lists.
- * A tracker may list a partial version whose other chunks were lost with a disk, provided that all
- * trackers do. Under permanent faults, data is compared within each side, and member lists are not
- * checked.
+ * Decides whether a simulated cluster has settled: equal data and version trackers on all nodes, and accurate member lists. A
+ * tracker may list a partial version whose other chunks were lost with a disk, provided that all trackers do. Under permanent
+ * faults, data is compared within each side, and member lists are not checked.
  */
 import { membershipProblems } from "../check/membership.ts";
 import { regionalProblem } from "../check/regional.ts";

@@ -1,4 +1,4 @@
-/** Compares what the nodes believe about each other with what has happened to them. */
+/** Measures a failure detector, by comparing what the simulated nodes believe about each other with what has happened to them. */
 import type { MemberNotice, Notice } from "../../core/node/event.ts";
 import { isHealthy } from "../check/false-deaths.ts";
 import type { Check } from "../host/check.ts";
@@ -97,7 +97,7 @@ export class DetectionMeter implements Check {
     member: SimNode,
     { nodeId, epoch, incarnation, state }: MemberNotice,
   ): void {
-    // A verdict on an earlier process is late, but not false.
+    // A failure report about an earlier process is late, but not false.
     if (!member.live || member.nodeId !== nodeId || member.epoch !== epoch) return;
     const isUnreachable =
       !isHealthy(member) || !isHealthy(observer) || this.#world.apart(observer.n, member.n);

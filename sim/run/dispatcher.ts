@@ -1,4 +1,4 @@
-/** Hands each event of the kernel to the part of the run that it is for. */
+/** Hands each event from the kernel (the simulator's event queue) to the part of the run that handles it. */
 import { assert } from "../../core/base/assert.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { SimNode } from "../host/node.ts";

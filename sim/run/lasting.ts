@@ -1,4 +1,4 @@
-/** Ends the default scenario with only a majority healed, for half of the seeds. */
+/** Adds a permanent fault to the `swarm` scenario for half of the seeds, to test that the healthy nodes still make progress. */
 import { shuffle } from "../../core/base/rng.ts";
 import { createRng, pick } from "../kernel/rng.ts";
 import type { SimModule } from "../module/api.ts";

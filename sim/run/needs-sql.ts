@@ -1,4 +1,4 @@
-/** Which store a run needs. */
+/** Decides whether a simulated run needs the SQLite store, or can use the store in memory. */
 import { parseSchema } from "../../core/schema/parse-schema.ts";
 import type { SimModule } from "../module/api.ts";
 import { isForSql } from "../scenario/parse-schemas.ts";

@@ -99,7 +99,7 @@ function untestedIn(
   const { scenario } = world;
   // A program may have shortened a scenario to end before its faults.
   const isDue = (fault: Fault) => !("atMs" in fault) || fault.atMs <= scenario.durationMs;
-  // One that takes any call that comes may have been drawn for a run without calls.
+  // A `call` fault that matches any call is not required to strike, since it may have been drawn for a run without calls.
   const isMeant = (fault: Fault) =>
     fault.kind !== "call" || (fault.match ?? fault.client) !== undefined;
   const wantsFaults = scenario.faults.filter(isMeant).some(isDue) || module?.wantsFaults === true;

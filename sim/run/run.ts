@@ -39,7 +39,7 @@ import { checkOptions, runOptionKeys } from "./run-options.ts";
 import { assemble, type RunParts } from "./run-parts.ts";
 import { resultOf, stateHashOf } from "./run-result.ts";
 
-/** The options of a simulated run. Only `bootstrap` is required. */
+/** The options of a simulated run. Only `seed` is required. */
 export interface RunOptions {
   /** The random seed. A number is equivalent to the string of its digits. */
   readonly seed: string | number;

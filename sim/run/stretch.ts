@@ -1,4 +1,4 @@
-/** Stretches the default scenario to a protocol's own timeouts, which its faults of a few seconds would never reach. */
+/** Stretches the default scenario until its faults, which usually last a few seconds, outlast a custom protocol's timeouts. */
 import type { Rng } from "../../core/base/rng.ts";
 import { createRng, pick } from "../kernel/rng.ts";
 import type { RunResult } from "../measure/result.ts";
@@ -11,11 +11,11 @@ import {
 } from "../scenario/scenario.ts";
 import { burstGapMs } from "../workloads/clients.ts";
 
-/** The usual faults often outlast shorter timers. */
+/** Timers up to this length need no stretching, since the usual faults often outlast them. */
 const reachedMs = 2000;
-/** Three episodes take about this many timeouts. */
+/** A stretched run has three episodes (see `episodes`), which together take about this many timeouts. */
 const timeoutsPerRun = 6;
-/** Some seconds of work. */
+/** Limits the estimated steps of a stretched run, to some seconds of real time. */
 const maxSteps = 1e6;
 /** A scenario lasts a day at most. */
 const maxTimeoutMs = 2 * 3_600_000;

@@ -1,4 +1,7 @@
-/** What a run needs of the host of its whole nodes. It comes with the stores, which are what a caller already provides. */
+/**
+ * The interface through which a run drives whole nodes (the real node's code on virtual time). `runtime/lab/whole` implements it,
+ * and it reaches the run with the store factory, since a caller provides that anyway.
+ */
 import type { Rng } from "../../core/base/rng.ts";
 import type { Faults } from "../faults/faults.ts";
 import type { Check, CheckName } from "../host/check.ts";
@@ -14,7 +17,7 @@ export interface WholeRun extends Check {
   readonly tables: readonly string[];
   /** Records the calls of its programs and workloads. */
   readonly calls: CallLog;
-  /** Whether the clients and judges have finished. */
+  /** Whether the clients and the judges (the workloads' checkers) have finished. */
   readonly isOver: boolean;
   /** Whether the nodes that should be ready are, and hold the same versions. */
   readonly isSettled: boolean;

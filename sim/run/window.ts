@@ -1,4 +1,4 @@
-/** Measures a part of a run: what is sent in it, and how long the writes and calls that begin in it take. */
+/** Measures a time window of a simulated run: what is sent in it, and how long the writes and calls that begin in it take. */
 import type { ActorId } from "../../core/base/ids.ts";
 import type { StoreRequest, StoreResponse } from "../../core/node/event.ts";
 import type { Chunk } from "../../core/node/store.ts";

@@ -1,4 +1,4 @@
-/** The fault that waits for a client's call, and strikes while that is in flight. */
+/** Parses a scenario's `call` fault, which waits for a client's call and strikes while that call is in flight. */
 import {
   choice,
   defaulted,

@@ -1,4 +1,4 @@
-/** The catalog's tables, reduced to what its state machine depends on. Health checks are modelled as instances. */
+/** The service catalog's tables for simulated runs, reduced to what its state machine needs. Health checks count as instances. */
 import type { Address } from "../../core/base/ids.ts";
 import type { Store } from "../../core/node/store.ts";
 

@@ -1,6 +1,6 @@
 import type { CpuCosts } from "./scenario.ts";
 
-/** Round figures, fitted to the CPU time of real nodes with TLS: idle, under light and heavy load, and to start. */
+/** The default `cpu.costs` of a scenario: round figures fitted to real nodes with TLS when idle, under load, and starting. */
 export const measuredCosts: Required<CpuCosts> = {
   timerUs: 400,
   sendUs: 600,

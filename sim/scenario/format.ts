@@ -1,7 +1,7 @@
 /**
- * The parts from which the scenario file is described. One description both reads a value and gives its JSON Schema.
- * The schema has the keys, types and fixed ranges; only reading checks values against each other, such as a time
- * against `durationMs`.
+ * The combinators with which the format of a scenario file is described. One description both reads a value and gives its JSON
+ * Schema. The schema has the keys, types and fixed ranges; only reading checks values against each other, such as a time against
+ * `durationMs`.
  *
  * Valibot would not replace these parts: its schemas take no context, on which many checks and defaults here depend.
  */

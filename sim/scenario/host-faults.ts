@@ -1,4 +1,7 @@
-/** The faults that only whole nodes can have, since they concern what the light simulator does not run. */
+/**
+ * The faults that only whole nodes can have. These run all of `patina agent` on virtual time, whereas the default ("light")
+ * simulator runs only the protocol and the store.
+ */
 import { workloadTasks } from "./workloads.ts";
 
 /** The faults under which a node runs, and answers pings, but works badly or not at all. */

@@ -1,4 +1,4 @@
-/** Each entry of a scenario file's `faults`; `timeline.ts` checks that they are consistent with each other. */
+/** Parses each entry of a scenario file's `faults`; `timeline.ts` checks that they are consistent with each other. */
 import {
   annotate,
   anyObject,

@@ -1,4 +1,4 @@
-/** The `network.latencyMatrix` of a scenario file. */
+/** Parses the `network.latencyMatrix` of a scenario file. */
 import {
   defaulted,
   either,

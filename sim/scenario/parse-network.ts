@@ -1,4 +1,4 @@
-/** The `nodes`, `network` and `clocks` of a scenario file. */
+/** Parses the `nodes`, `network` and `clocks` of a scenario file. */
 import { nearest } from "../../core/base/nearest.ts";
 import { regionNames } from "../network/regions.ts";
 import {

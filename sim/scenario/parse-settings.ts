@@ -1,4 +1,4 @@
-/** The `settings` of a scenario: single values of the protocol that differ from the profile's. */
+/** Parses the `settings` of a scenario: single values of the protocol that differ from the profile's. */
 import { type Profile, profileConfig } from "../../core/node/config.ts";
 import { flag, type Format, integer, number, object, optional, orNull, refine } from "./format.ts";
 import { at, required, ScenarioError } from "./json-reader.ts";

@@ -1,4 +1,4 @@
-/** The faults that wait for a step of a node: `trigger` and `swarm`. */
+/** Parses the faults of a scenario that wait for a protocol step of a node, such as a send: `trigger` and `swarm`. */
 import {
   choice,
   defaulted,

@@ -1,4 +1,4 @@
-/** The `workload` of a scenario file: random writes, explicit transactions, SQL. */
+/** Parses the `workload` of a scenario file: random writes, explicit transactions, SQL. */
 import type { TableSchema } from "../../core/crdt/schema.ts";
 import { untagValue } from "../../core/trace/tagged-value.ts";
 import {

@@ -49,9 +49,9 @@ export interface Scenario {
   /** Timing of membership: `core/swim`'s profiles. */
   readonly profile: "lan" | "wan" | "fast";
   readonly broadcast: "tree" | "flood";
-  /** `cold`: nodes know only their seeds. `warm`: every node knows every other from the start. */
+  /** `cold`: nodes know only their bootstrap nodes. `warm`: every node knows every other from the start. */
   readonly start: "cold" | "warm";
-  /** The numbers of the nodes through which all others join. If absent, each node gets its own list of seeds. */
+  /** The numbers of the nodes through which all others join. If absent, each node gets its own bootstrap list. */
   readonly seeds?: readonly number[];
   /** How often the members agree on which tombstones to purge. If absent, they never do. */
   readonly collect?: CollectSpec;
@@ -208,7 +208,7 @@ export interface CpuCosts {
   readonly receiveUs: number;
   /** At each end of a new connection. */
   readonly handshakeUs: number;
-  /** To make or check one, if the scenario is `signed`. */
+  /** To make or check one signature, if the scenario is `signed`. */
   readonly signatureUs: number;
   /** A client's transaction, apart from its commit. */
   readonly requestUs?: number;
@@ -412,7 +412,7 @@ export interface CallFault {
   readonly disk?: DiskFate;
 }
 
-/** A nemesis that draws triggers. */
+/** A nemesis that injects random faults at the protocol steps of nodes, each in the form of a `Trigger`. */
 export interface Swarm {
   readonly kind: "swarm";
   readonly atMs: number;
@@ -508,7 +508,7 @@ type FaultOfKind =
       readonly atMs: number;
       readonly name: string;
       readonly region: string;
-      /** The node to bootstrap from; null for the default seeds. */
+      /** The node to bootstrap from; null for the default bootstrap nodes. */
       readonly bootstrap: number | null;
       /** The node whose address the joiner takes by misconfiguration; null for its own address. */
       readonly address: number | null;

@@ -1,4 +1,4 @@
-/** Groups of a partition that are given as shares of the nodes. */
+/** Assigns nodes to the groups of a partition that a scenario gives as shares, such as `[0.3, "rest"]`. */
 import { ScenarioError, show } from "./json-reader.ts";
 
 /** How far the sum of the shares may be from 1, so that thirds can be written as 0.33. */

@@ -58,7 +58,7 @@ export function checkTimeline(
   });
 }
 
-/** What draws its own times stops at `durationMs`, so only single faults and writes may come later. */
+/** Random faults and workloads stop at `durationMs`, so only single faults and writes may come later. */
 export function checkLateEntries({ durationMs, lateUntilMs, faults, workload }: Scenario): void {
   if (lateUntilMs === undefined) return;
   for (const [key, entries] of Object.entries({ faults, workload }))

@@ -1,4 +1,4 @@
-/** Reads the keys of a scenario with whole nodes, and refuses what would silently have no effect on such nodes. */
+/** Parses a scenario's keys for whole nodes (which run all of `patina agent`), and refuses what would have no effect on them. */
 import { applicationEvents, isHostFault, isProgramFault } from "./host-faults.ts";
 import {
   anyObject,
@@ -18,7 +18,7 @@ import { at, type JsonObject, readOneOf, ScenarioError } from "./json-reader.ts"
 import type { Fault, Scenario } from "./scenario.ts";
 import { usualWorkloads, workloadNames, workloadOf } from "./workloads.ts";
 
-/** Each has several threads with their own copies of the program, and their own connections to SQLite. */
+/** Each whole node has several threads with their own copies of the program, and their own connections to SQLite. */
 export const maxWholeNodes = 32;
 export const migrationTools = ["django", "golang-migrate", "script"] as const;
 

@@ -1,6 +1,6 @@
 /**
- * The workloads of the built-in application, each with the operator's tasks that it adds.
- * `runtime/lab/whole/workloads` has their programs and judges, and `sim/built-in/workloads` the faults that they need.
+ * The workloads of the built-in application that tests whole nodes, each with the operator's tasks that it adds.
+ * `runtime/lab/whole/workloads` has their programs and judges (checkers), and `sim/built-in/workloads` the faults that they need.
  */
 export const workloadTasks = {
   service: [],

@@ -1,6 +1,7 @@
 /**
- * The default strategy: independent runs, most of them on a bare majority. Its tactics prefer fresh steps, so that each
- * phase of a protocol is hit about as often, however short it is. The odds were tuned on the zoo and on
+ * The default strategy by which the `swarm` nemesis chooses faults. Runs are independent, and most leave only a bare majority
+ * working. Its tactics prefer fresh steps (those outside a node's routine), so that each phase of a protocol is hit about as
+ * often, however short it is. The odds were tuned on the bugs of `experiments/examples/zoo.ts` and
  * `experiments/11-bug-search/bugs/tuning.ts`.
  */
 import type { Arena, Tactic } from "../faults/tactic.ts";
@@ -18,7 +19,7 @@ export const aimed: Strategy = {
     const { rng } = arena;
     const maybe = (chance: number, make: (arena: Arena) => Tactic): Tactic[] =>
       rng.unit() < chance ? [make(arena)] : [];
-    // A long chain of exact cuts bears no other fault, and rivals need a whole network.
+    // Any other fault would spoil the exact cuts of `halfFinished`, and `rivals` needs an intact network.
     const kind = rng.fork("kind").unit();
     const chain = kind < 0.15 ? halfFinished(arena) : null;
     if (chain !== null) return [chain];

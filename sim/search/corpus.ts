@@ -1,4 +1,4 @@
-/** What a sweep has learnt: the situations that its runs have reached, and how to get there again. */
+/** The corpus of a guided search: the situations (coverage points) that a sweep's runs reached, and seeds that reach them again. */
 import { branchedSeed, splitSeed } from "../kernel/branches.ts";
 import { createRng } from "../kernel/rng.ts";
 import { ScenarioError } from "../scenario/json-reader.ts";
@@ -9,7 +9,7 @@ export type KnownSituation = { -readonly [Key in keyof Situation]: Situation[Key
   readonly id: number;
 };
 
-/** Later ones are ignored. A protocol reaches this many only if its states or kinds are made from data. */
+/** Further situations are ignored. A protocol reaches this many only if its states or kinds are made from data. */
 export const maxSituations = 100_000;
 
 export class Corpus {

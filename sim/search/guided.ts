@@ -1,6 +1,6 @@
 /**
- * The tactics of `aimed`, in runs that learn from each other. A run returns to a situation that few have reached, varies
- * one step there, and goes on with new tactics (compare Ecoffet and others, "First return, then explore", 2021).
+ * A coverage-guided search strategy with the tactics of `aimed`. A run replays another up to a situation that few have reached,
+ * varies one step there, and goes on with new tactics (compare Ecoffet and others, "First return, then explore", 2021).
  */
 import { aimed } from "./aimed.ts";
 import { singleSteps } from "./single-steps.ts";

@@ -1,4 +1,4 @@
-/** The tactic that ends several majorities in a row, each when at most one node has heard its leader's latest broadcast. */
+/** A tactic of the `swarm` nemesis: isolates one leader after another, each when at most one node has heard its last broadcast. */
 import { getOrAdd } from "../../core/base/get-or-add.ts";
 import { shuffle } from "../../core/base/rng.ts";
 import type { Arena, Moment, Tactic } from "../faults/tactic.ts";
@@ -52,7 +52,7 @@ class Phases {
   readonly #arena: Arena;
   /** How many kinds of broadcast a new leader is taken to need. */
   readonly #count: number;
-  /** By node: those that it has sent in this majority. */
+  /** By node: the kinds of broadcast that it has sent since the majority last changed. */
   readonly #kinds = new Map<number, Set<string>>();
   #askedNode = -1;
 

@@ -1,4 +1,4 @@
-/** The tactic that lets only a bare majority work, and replaces it by another in the middle of an exchange. */
+/** A tactic of the `swarm` nemesis: lets only a bare majority work, and replaces it by another in the middle of an exchange. */
 import { shuffle } from "../../core/base/rng.ts";
 import type { Arena, Moment, Tactic } from "../faults/tactic.ts";
 import { pick } from "../kernel/rng.ts";
@@ -34,7 +34,7 @@ export function movingMajority(arena: Arena): Tactic | null {
 /** The next minority; null while the present one stays. */
 type Choice = (moment: Moment) => number[] | null;
 
-/** The next message might repair a node. Instead, the node must go on with those that know least. */
+/** Cuts a node that a fault has just harmed off from the peers that could repair it, and leaves it with those that know least. */
 function minorityAfterHarm({ rng, nodes }: Arena): Choice {
   const eagerness = pick(rng, [0.3, 0.3, 0.9]);
   return ({ step: { on, n, peer = n }, outside, suffered }) => {
@@ -46,7 +46,7 @@ function minorityAfterHarm({ rng, nodes }: Arena): Choice {
   };
 }
 
-/** A majority ends soon after it has served a client, or else at a fresh step. */
+/** A majority ends soon after it has served a client, or else at a fresh step (one outside a node's routine). */
 function minorityInExchange({ rng, nodes }: Arena): Choice {
   const [atFresh, atReply] = [pick(rng, [0.005, 0.02]), pick(rng, [0.15, 0.4, 0.7, 0.7])];
   // Some bugs need several majorities in a row to end at the same step.

@@ -1,7 +1,7 @@
 /**
- * The strategy `random`: independent runs, each with only some tactics, sorts of steps and actions (Groce et al., "Swarm
- * Testing", ISSTA 2012). A deep bug takes the same fault several times in a row, which an even mix of all faults almost
- * never gives. The odds were tuned on the bugs of `experiments/examples/zoo.ts`.
+ * The `swarm` nemesis's strategy `random`: independent runs, each with only some tactics, sorts of steps and actions (Groce et
+ * al., "Swarm Testing", ISSTA 2012). A deep bug takes the same fault several times in a row, which an even mix of all faults
+ * almost never gives. The odds were tuned on the bugs of `experiments/examples/zoo.ts`.
  */
 import { type Rng, shuffle } from "../../core/base/rng.ts";
 import { anyBlow, type Arena, type StepSort, type Tactic } from "../faults/tactic.ts";
@@ -36,12 +36,15 @@ function tactics(arena: Arena): Tactic[] {
   return [
     ...aimed,
     ...maybe([1, 0.5][aimed.length] ?? 0.2, scatter, [...allowed, "crash", "crash", "isolate"]),
-    // Its own numbers leave the runs of protocols that give it no occasion unchanged.
+    // This tactic has its own random stream, so that it changes nothing in the runs of protocols where it never strikes.
     ...maybe(0.25, betweenSyncs, ["crash"], rng.fork("between-syncs")),
   ];
 }
 
-/** True about once in `paceMs` for each sort, so a rare step is seldom missed. Some pass, or the protocol would never get beyond them. */
+/**
+ * True about once in `paceMs` for each sort of step, so a rare step is seldom missed. The chance is capped, or the protocol would
+ * never get beyond such a step.
+ */
 function isDue(rng: Rng, { meanGapMs }: StepSort, paceMs: number): boolean {
   return rng.unit() < Math.min(0.7, meanGapMs / paceMs);
 }

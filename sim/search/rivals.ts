@@ -1,12 +1,15 @@
-/** The tactic that lets two nodes take the same step at once, so that a third gets their messages interleaved. */
+/** A fault-injection tactic that makes two nodes (the rivals) broadcast at once, so that a third gets their messages interleaved. */
 import type { Arena, Tactic } from "../faults/tactic.ts";
 import { pick } from "../kernel/rng.ts";
 import { isBroadcast } from "./steps.ts";
 
-/** The messages of two rivals are held only for this long, since both are under way. */
+/** Once both rivals are broadcasting, their messages are held back only for this long. */
 const raceMs = 30;
 
-/** Holds one node's broadcast until another has made one of its kind. Each receiver then gets both, in either order. */
+/**
+ * Holds one node's broadcast until another node has broadcast the same kind of message. Each receiver then gets both, in either
+ * order.
+ */
 export function rivals({ rng, lateKinds }: Arena): Tactic {
   const [chance, longestMs] = [pick(rng, [0.05, 0.3]), pick(rng, [300, 1000])];
   let [heldNode, heldUntilMs, metMs] = [-1, 0, -Infinity];

@@ -1,6 +1,7 @@
 /**
- * Chooses the seeds of a sweep from what its earlier runs have reached. Each choice sees a fixed number of the earlier
- * runs, so that the others can be under way, and the seeds do not depend on how many threads there are.
+ * Chooses the seeds of a sweep (a series of simulated runs) from the coverage of its earlier runs (`situations.ts`). Each choice
+ * sees a fixed number of the earlier runs, so that the others can be under way, and the seeds do not depend on the number of
+ * threads.
  */
 import { Corpus } from "./corpus.ts";
 import type { Reached } from "./situations.ts";
@@ -8,7 +9,7 @@ import type { Strategy } from "./strategy.ts";
 
 export interface SearchReport {
   readonly situations: number;
-  /** How many runs branched from another. */
+  /** How many runs branched, that is, repeated the beginning of an earlier run and then went on differently. */
   readonly branched: number;
   /** How many runs ago the latest new situation was reached. */
   readonly runsSinceNew?: number;
@@ -26,7 +27,7 @@ export class Search {
   readonly #strategy: Strategy;
   /** The runs that have ended, and that the corpus has yet to learn. */
   readonly #ended: { readonly seed: string; readonly reached: Reached }[] = [];
-  /** For each new situation, how many runs had been learnt with it. */
+  /** For each new situation, how many runs the corpus had learnt when the situation was found. */
   readonly #foundAt: number[] = [];
   #chosen = 0;
   #learnt = 0;

@@ -1,9 +1,9 @@
-/** The first thing that a branch does differently from the run that it leaves. */
+/** A tactic for a branch (a run that repeats the beginning of an earlier run): injects the first fault in which the two differ. */
 import { shuffle } from "../../core/base/rng.ts";
 import type { Arena, Blow, Moment, Tactic } from "../faults/tactic.ts";
 import { pick } from "../kernel/rng.ts";
 
-/** Yields its answer to each step, and is given the next. */
+/** Yields the fault to inject (a `Blow`), or null, at each step of a node, and is given the next step. */
 type Script<Result = void> = Generator<Blow | null, Result, Moment>;
 
 export function singleSteps(arena: Arena): Tactic {

@@ -1,7 +1,8 @@
 /**
- * Names the situations that a run reaches, without knowing the protocol. Numbers in states count only by how they compare,
- * and nodes not by their names, and each situation concerns few fields. A protocol thus has some hundred situations, and
- * a rare one is an exception to something that nearly always holds.
+ * Measures a run's coverage for the guided search, without knowing the protocol. The unit of coverage is a situation: a
+ * combination of node states, or a node's reaction to an input. Numbers in states count only by how they compare, the names of
+ * nodes are ignored, and each situation concerns few fields. A protocol thus has some hundred situations, and a rare one is an
+ * exception to something that nearly always holds.
  */
 import type { Faults } from "../faults/faults.ts";
 import { OwnNode } from "../protocol/node.ts";
@@ -95,7 +96,7 @@ export class SituationWatch {
     this.#compareWithHighest(now, all);
   }
 
-  /** Such as a log that is shorter than what has been committed: on most nodes, or on the one with the highest term. */
+  /** Records numbers that trail a maximum, such as a log shorter than the commit index on most nodes or on the leader. */
   #compareWithHighest({ role, numbers }: Outline, all: readonly Outline[]): void {
     let leads = role;
     numbers.forEach((value, i) => (leads = mix(leads, Number(value === this.#highest[i]))));

@@ -1,4 +1,4 @@
-/** What tactics can tell from steps without knowing the protocol. */
+/** Helpers with which fault-injection tactics classify a node's steps (sends, replies and so on) without knowing the protocol. */
 import type { Moment, StepSort } from "../faults/tactic.ts";
 import type { NodeStep } from "../world/world.ts";
 
@@ -15,7 +15,7 @@ export function isBroadcast({
   return on === "send" && lastMs === nowMs && last.n === n && last.peer !== peer;
 }
 
-/** Draws once for each sort. */
+/** Caches a random choice, so that it is made once for each sort of step (the steps of one kind and name). */
 export function bySort<T>(draw: (step: NodeStep) => T): (step: NodeStep, sort: StepSort) => T {
   const drawn = new Map<StepSort, T>();
   return (step, sort) => {

@@ -1,4 +1,4 @@
-/** Patina's strategies, and the check of a user's. */
+/** Lists the built-in strategies that search for failing runs, and validates a strategy that a user supplies. */
 import type { Arena, Tactic } from "../faults/tactic.ts";
 import { describeError } from "../protocol/user-code.ts";
 import { readNumber, readObject, ScenarioError } from "../scenario/json-reader.ts";
@@ -15,7 +15,7 @@ export const strategies = { aimed, guided, random, pct } as const;
 const blowKeys = "action longestMs latestMs nodes message back disk heals lags".split(" ");
 
 /**
- * The strategy, with checks of all that its functions return.
+ * Wraps a user's strategy so that everything that its functions return is validated.
  * @throws ScenarioError
  */
 export function readStrategy(given: unknown): Strategy {

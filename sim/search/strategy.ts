@@ -1,4 +1,4 @@
-/** A way to search for failing runs. */
+/** The interface of a strategy, which guides the simulator's search for failing runs. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { Tactician } from "../faults/tactic.ts";
 
@@ -15,6 +15,6 @@ export interface Situation {
 
 /** Chooses the faults of a `swarm` nemesis within each run, and where each run of a sweep begins. */
 export interface Strategy extends Tactician {
-  /** The situation from which the next run branches; null for a new seed. Without it, all runs are independent. */
+  /** The situation from which the next run branches; null for a new seed. Without this method, all runs are independent. */
   choose?(situations: readonly Situation[], rng: Rng): Situation | null;
 }

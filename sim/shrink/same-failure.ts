@@ -1,11 +1,11 @@
-/** Tells the failure that is being shrunk from others, which a smaller scenario may cause by being too small. */
+/** Decides whether a shrunk scenario still has the original failure, and not another that it causes by being too small. */
 import type { Violation } from "../world/world.ts";
 
 export function isSameFailure(a: Violation, b: Violation): boolean {
   return failureName(a) === failureName(b);
 }
 
-/** Such as "finally:kv (stale-read)". */
+/** The name by which failures are compared, such as "finally:kv (stale-read)". */
 export function failureName({
   check,
   kind,

@@ -40,9 +40,9 @@ export interface ScenarioSize {
   readonly faults: number;
   /** The number of operations in explicit transactions, plus the number of random workloads. */
   readonly writes: number;
-  /** With a module: the copies of its clients. */
+  /** With a user's module: how many instances of its clients run. */
   readonly clients?: number;
-  /** With a module's workload: its calls. */
+  /** With a module's workload: how many calls it makes. */
   readonly calls?: number;
 }
 
@@ -67,7 +67,7 @@ const optionKeys = [
   "progress",
 ];
 const defaultMaxRuns = 400;
-/** The short runs of a module's protocol take milliseconds. The limit on events is for those that do not. */
+/** The budget for a user's own protocol, whose runs usually take milliseconds. The limit on events bounds slower runs. */
 const ownMaxRuns = 4000;
 const ownMaxEvents = 5_000_000;
 /** Random cuts are given up after this many in a row have failed, for each fault or call that is left. */
@@ -93,14 +93,14 @@ export function shrink(scenario: Scenario, options: ShrinkOptions): Shrunk | nul
   return shrinkWith(scenario, options, () => options.use);
 }
 
-/** @param newModule makes the module of each run, so that none finds the variables of the one before */
+/** @param newModule makes the module of each run, so that no run sees the variables of the previous run */
 export function shrinkWith(
   scenario: Scenario,
   options: ShrinkOptions,
   newModule: () => RunOptions["use"],
 ): Shrunk | null {
   checkOptions(options, optionKeys);
-  // A window only measures, and would keep the run from being shortened.
+  // A `window` only selects the time to measure, and would keep the run from being shortened.
   const { window: _, ...unmeasured } = scenario;
   const search = new Search(options, newModule);
   const check = search.begin({ ...unmeasured, seed: readSeed(options.seed ?? scenario.seed) });
@@ -204,7 +204,7 @@ class Search {
     const whole = withoutOrphans(candidate);
     const run = whole === null ? null : this.#failingRun(whole);
     if (whole === null || run === null) return false;
-    // Many an `eventually` also fails if nobody writes.
+    // Many `eventually` checks also fail if no request succeeds, which would be a different failure.
     if (this.#wanted.check.startsWith("eventually:") && hasServed(this.#run) && !hasServed(run))
       return false;
     if (

@@ -1,4 +1,4 @@
-/** Takes time out of a scenario. */
+/** Shortens a scenario for the shrinker, by cutting off its end or removing a span of time from it. */
 import type { Fault, Scenario, Workload } from "../scenario/scenario.ts";
 
 /** The scenario up to `endMs`. */

@@ -1,7 +1,7 @@
 /**
- * Random cuts, for the runs of a module's protocol. There any removal changes all later timing, and with it who wins the
- * next election, so delta debugging soon finds nothing that it can remove. But a trigger follows its step to whichever
- * node takes it, and one of many similar cuts usually still fails.
+ * Shrinks the runs of a user's own protocol by random cuts. In such runs any removal changes all later timing, and with it who
+ * wins the next election, so delta debugging soon finds nothing that it can remove. But a trigger (a fault tied to a protocol
+ * step) fires on whichever node takes that step, and one of many similar cuts usually still fails.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import { pick } from "../kernel/rng.ts";
@@ -38,7 +38,7 @@ export function smallerVariant(scenario: Scenario, rng: Rng): Scenario | null {
         : null;
     }
     case "nodes": {
-      // Two at once keep the size odd.
+      // Removing two nodes at once keeps the cluster's size odd.
       const fewer = nodes.length > 3 ? withoutNode(scenario, rng.below(nodes.length)) : null;
       return fewer !== null && nodes.length > 4
         ? withoutNode(fewer, rng.below(nodes.length - 1))
@@ -57,7 +57,7 @@ function plainerTriggers(fault: Fault): [Fault, Fault][] {
   return forms.map((form) => [fault, form]);
 }
 
-/** The scenario without each of the troubles of its network and clocks. */
+/** Variants of the scenario that each turn off one imperfection of the network or the clocks, such as loss. */
 export function calmerVariants(scenario: Scenario): Scenario[] {
   const { network, clocks } = scenario;
   const calm = {

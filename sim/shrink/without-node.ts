@@ -1,7 +1,7 @@
 /** Removes one node from a scenario, along with its faults and writes, and renumbers the later nodes. */
 import type { Fault, Scenario, Workload } from "../scenario/scenario.ts";
 
-/** `node` must be an initial node. Null if no node or no seed would be left. */
+/** `node` must be an initial node. Null if no node or no bootstrap node (`seeds`) would be left. */
 export function withoutNode(scenario: Scenario, node: number): Scenario | null {
   if (scenario.nodes.length <= 1) return null;
   const moved = (n: number): number => (n > node ? n - 1 : n);
@@ -29,7 +29,7 @@ export function withoutNode(scenario: Scenario, node: number): Scenario | null {
     ?.filter((call) => call.node !== node)
     .map((call) => ({ ...call, node: moved(call.node) }));
   const seeds = scenario.seeds?.filter((n) => n !== node).map(moved);
-  // Without seeds the others would never find each other.
+  // Without bootstrap nodes the others would never find each other.
   if (seeds?.length === 0) return null;
   return {
     ...scenario,

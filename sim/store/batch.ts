@@ -1,4 +1,4 @@
-/** Builds the result of one call of `receive`. */
+/** Builds the result of one call of a memory store's `receive`: what became of each version that arrived. */
 import type { ActorId } from "../../core/base/ids.ts";
 import { emptySummary } from "../../core/crdt/state-summary.ts";
 import type { ReceiveOutcome, StoreSummary, VersionOutcome } from "../../core/node/store.ts";

@@ -1,4 +1,4 @@
-/** Collects the chunks of a version until it is whole. */
+/** Buffers the chunks of a version that a memory store receives, until the version is complete. */
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import { compareHlc } from "../../core/clock/hlc.ts";
 import type { Chunk } from "../../core/node/store.ts";

@@ -20,7 +20,6 @@ import type { MemoryState } from "./memory-state.ts";
 export type WhyHeld = (changes: readonly PreparedChange[]) => string | null;
 
 export class MemoryCanaries {
-  /** The node's name. */
   name = "";
   /** The wall clock time last passed to the store. */
   nowMs = 0;
@@ -41,7 +40,7 @@ export class MemoryCanaries {
     };
   }
 
-  /** The operations for `SimStore.orderCanary`. @param last the latest timestamp that the store knows */
+  /** The writes that set a canary's delay (`SimStore.orderCanary`). @param last the latest timestamp that the store knows */
   order(state: MemoryState, first: string, seconds: number, last: Hlc): readonly Op[] {
     const table = [...state.tables.keys()].findLast((name) => name !== schemaTable);
     const id = table === undefined ? undefined : state.tables.get(table)?.rules.id;

@@ -1,4 +1,4 @@
-/** Connects the gate that keeps versions in order (`core/order`) to a memory store. */
+/** Connects a memory store to the gate (`core/order`), which stages versions until their predecessors are applied. */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { IntervalSet } from "../../core/base/interval-set.ts";
@@ -33,7 +33,7 @@ export class MemoryOrder implements OrderPort {
     return work();
   }
 
-  /** A memory store converts no late writes. */
+  /** Only a store that converts late writes needs this, and a memory store converts none. */
   noteArrivals(): void {}
 
   rulesOf(table: string): TableRules | undefined {

@@ -1,6 +1,6 @@
 /**
- * The region that a store's regional rows belong to, and whether regional tables accept writes
- * (`runtime/engine/store/database/stored-region.ts`).
+ * Tracks the region that a memory store's regional rows belong to, and whether regional tables accept writes. The SQLite store's
+ * counterpart is `runtime/engine/store/database/stored-region.ts`.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import { OpError } from "../../core/crdt/op-values.ts";

@@ -1,4 +1,4 @@
-/** The cluster's schema (`core/schema/schema-rows.ts`) in a memory store, which supports only tables. */
+/** Stores, changes and applies the cluster's schema (`core/schema/schema-rows.ts`) in a memory store, which supports only tables. */
 import { compareHlc, type Hlc } from "../../core/clock/hlc.ts";
 import { canaryKind } from "../../core/schema/canary.ts";
 import { parseSchema } from "../../core/schema/parse-schema.ts";
@@ -105,10 +105,7 @@ export function schemaChanges(
   return { found: found.map((row) => opOf(row, undefined)), changed };
 }
 
-/**
- * For each actor, the version up to which all are applied, and the highest applied version if that
- * is later.
- */
+/** For each actor, the version up to which all are applied (`held`), and the highest version if that is later (`ahead`). */
 export function versionsHeld(
   logs: Iterable<VersionLog>,
   quarantined: readonly StoredVersion[],

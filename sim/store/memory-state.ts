@@ -1,4 +1,4 @@
-/** All replicated tables in memory: their rows and digests, and the reads on them. */
+/** The replicated tables of the simulator's memory store: merges versions into their rows, reads them and keeps their digests. */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import { Census } from "../../core/crdt/census.ts";
@@ -67,14 +67,13 @@ export class MemoryState {
   #sums: readonly StateSum[] = [];
   /** The sums of the regional tables; null if there never were any. */
   #regional: ReadonlySet<StateSum> | null = null;
-  /** The sum of the schema table. */
   #schemaSum: StateSum | null = null;
   #summary = emptySummary;
   purgedRows = new PurgedRows();
   readonly purged = new Purged();
-  /** The version of each census that is in force. */
+  /** Each census in force (a list of the rows that are still alive, `core/crdt/census.ts`), with the version that carried it. */
   readonly #censuses = new Map<Census, Origin>();
-  /** Of each actor, the last version of the baseline (CR39). */
+  /** Each actor's last version in the baseline: the versions that account for every unnamed generation seen here (CR39). */
   baseline = new Map<ActorId, number>();
 
   /** @throws RangeError when the schema cannot be replicated, in one line. */
@@ -151,7 +150,7 @@ export class MemoryState {
     return this.#rules;
   }
 
-  /** The slot's causal length; 0 if it has neither a generation nor a tombstone that still counts. */
+  /** The causal length of the key's slot (its state for one inserter); 0 if it is empty or has only a purgeable tombstone. */
   lengthOf(table: string, key: readonly Value[], inserter: ActorId | undefined): number {
     const row = this.#byId.get(table)?.find(encodeKeyText(key));
     const slot = row && slotOf(row, inserter);
@@ -163,13 +162,11 @@ export class MemoryState {
     return this.#regional !== null;
   }
 
-  /** The ids of the regional tables. */
   get regionalIds(): ReadonlySet<string> {
     const regional = this.#rules.tables.filter(({ schema }) => schema.regional === true);
     return new Set(regional.map(({ id }) => id));
   }
 
-  /** Empties the regional tables. */
   clearRegional(): void {
     this.purgedRows.drop(this.regionalIds);
     const tables = [...this.tables.values()].map((table) => {
@@ -263,7 +260,7 @@ export class MemoryState {
     for (const table of this.tables.values()) {
       for (const row of table.range("", ""))
         for (const [end, by = origin] of census.deletesIn(table.rules, row, this.purged.stable)) {
-          // The end of the generation releases it before the tombstone takes it.
+          // Ending the generation drops a reference to `by` before the tombstone adds one, so hold one meanwhile.
           by.retain();
           mergeChange(row, end, by, table.sum);
           by.release();
@@ -297,7 +294,7 @@ export class MemoryState {
     }
   }
 
-  /** @returns how many pieces of the change won. */
+  /** @returns how many pieces of the change (such as cells) won over the stored state. */
   merge(change: PreparedChange, origin: Origin): number {
     const table = this.#byId.get(change.rules.id);
     assert(table !== undefined, "a prepared change is of a known table");
@@ -427,7 +424,7 @@ export class MemoryState {
   }
 
   /**
-   * Copies what came by repair from the regional tables of `source`.
+   * Copies from the regional tables of `source` the state that arrived by row repair, and so belongs to no version.
    * @returns the tables that lack columns for that, or are missing
    */
   copyRepaired(source: MemoryState, observe: (timestamp: Timestamp) => void): string[] {

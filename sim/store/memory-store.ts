@@ -1,6 +1,6 @@
 /**
- * A complete in-memory implementation of the Store port: the store of simulations, and the model that the SQLite store
- * is tested against. Each live piece of state points to the version that wrote it (`Origin`), which counts these
+ * A complete in-memory implementation of the Store port: the store of simulations, and the model that the SQLite store is tested
+ * against. Each live piece of state (such as a cell) points to the version that wrote it (`Origin`), which counts these
  * references. A version with none is dropped at the next checkpoint.
  */
 import { assert } from "../../core/base/assert.ts";
@@ -499,7 +499,7 @@ export class MemoryStore implements Store {
 
   copyStripped(source: Store, wallMs: number): readonly string[] {
     assert(source instanceof MemoryStore, "a store is copied from a store of the same kind");
-    // Disk images are made from chunks, so those of stripped versions are taken over too.
+    // Disk images are made from chunks, so the chunks of stripped versions (`VersionLog.stripped`) are copied too.
     this.#source = source;
     for (const { actor, versions, stripped } of source.#logs.values()) {
       if (!source.#region.has({ actor })) continue;
@@ -628,7 +628,7 @@ export class MemoryStore implements Store {
     store.#state.baseline = new Map(this.#state.baseline);
     store.#state.purgedRows = purgedRows.clone();
     store.#state.purged.stable = this.#state.purged.stable;
-    // Last, since the canary's order must hold them again, and CT02 must apply once they are released.
+    // Quarantined versions come last, so that canary tables hold them back again, and CT02 applies once they are released.
     const heldBack = this.#orderedQuarantine()
       .filter(({ log, version }) => !lostOf(log).has(version))
       .flatMap(({ chunks }) => chunks);

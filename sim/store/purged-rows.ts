@@ -9,9 +9,12 @@ import type { VersionSet } from "../../core/sync/version-set.ts";
 import type { Generation } from "../../core/wire/changes.ts";
 
 interface Era {
-  /** The versions held when the era began. A later version's change to a purged row belongs to a re-inserted row. */
+  /**
+   * The versions held when the era (the time since a purge) began. A later version's change to a purged row belongs to a
+   * re-inserted row.
+   */
   readonly before: VersionSet;
-  /** By row, the causal length of the common slot's tombstone that was purged. */
+  /** By row, the causal length of the purged tombstone in the common slot (which holds generations that name no inserter). */
   readonly rows: Map<string, number>;
 }
 

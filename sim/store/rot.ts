@@ -5,7 +5,10 @@ import type { ColumnSchema } from "../../core/crdt/schema.ts";
 import { valuesEqual, type Value } from "../../core/crdt/value.ts";
 import type { MemoryTable } from "./memory-table.ts";
 
-/** Corrupts the first written last-write-wins cell of a live row with one slot. Returns false if there is none. */
+/**
+ * Corrupts the first written last-write-wins cell of a live row that has a single slot (no concurrent inserts). Returns false if
+ * there is none.
+ */
 export function rotOneCell(tables: Iterable<MemoryTable>): boolean {
   for (const table of tables) {
     const { rules, sum } = table;

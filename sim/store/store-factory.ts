@@ -1,6 +1,6 @@
 /**
- * Creates the disks of a run's nodes. The caller passes it in, so the simulator depends on no particular store. A disk
- * outlives its node's processes.
+ * The interfaces of simulated disks and of the stores on them. The caller of a run passes in a factory of disks, so the simulator
+ * depends on no particular store. A disk outlives its node's processes.
  */
 import type { ActorId, NodeId } from "../../core/base/ids.ts";
 import type { Value } from "../../core/crdt/value.ts";

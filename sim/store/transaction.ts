@@ -93,7 +93,9 @@ export class Transaction {
     }
   }
 
-  /** What the transaction changed: by table name, then by key. @param named see `netChange`. @throws OpError */
+  /**
+   * What the transaction changed: by table name, then by key. @param named the version that names new generations. @throws OpError
+   */
   changes(actor: ActorId, named: VersionName | null): NetChange[] {
     let changes: NetChange[] = [];
     for (const row of this.#rows) {

@@ -46,8 +46,8 @@ export class VersionLog extends HeldVersions<BufferedVersion> {
   /** The held versions whose content is gone. */
   readonly overwritten = new IntervalSet();
   /**
-   * Stable versions that are served as markers although state refers to them. Their chunks stay in `versions` only because
-   * the simulator builds a disk image by merging them again.
+   * Stable versions (those that all members have) that are served as markers although state refers to them. Their chunks stay in
+   * `versions` only because the simulator builds a disk image by merging them again.
    */
   readonly stripped = new IntervalSet();
   /** Versions that became held since the last checkpoint, which a power loss would take. */
@@ -83,7 +83,7 @@ export class VersionLog extends HeldVersions<BufferedVersion> {
     if (this.versions.delete(stored.version)) this.overwritten.add(stored.version);
   }
 
-  /** Strips the applied versions that pass the test. */
+  /** Adds the applied versions that pass the test to `stripped`. */
   strip(isStripped: (stored: StoredVersion) => boolean): void {
     for (const [version, stored] of this.versions) {
       if (stored.quarantined !== null || this.stripped.has(version) || !isStripped(stored))
@@ -127,7 +127,7 @@ export class VersionLog extends HeldVersions<BufferedVersion> {
   }
 }
 
-/** The logs of a store, as serving reads them. */
+/** Adapts a store's logs to the interface through which peers' requests for versions are served. */
 export function sourceOf(logs: ReadonlyMap<ActorId, VersionLog>): VersionSource<VersionLog> {
   return {
     find: (actor) => logs.get(actor),

@@ -1,4 +1,4 @@
-/** The clients of a workload while faults last: when they call, and which node. */
+/** The simulated clients that run a workload while faults are injected. Decides when they call, and which node they call. */
 import type { Rng } from "../../core/base/rng.ts";
 import type { Operation } from "../history/operation.ts";
 import { randomOf } from "../protocol/random.ts";
@@ -40,7 +40,7 @@ const staying: Habit = { moves: "never", reads: 0.5, timeoutMs: usualTimeoutMs }
 const pausesMs = [40, 150, 150, 1500];
 const tempoMs = 500;
 
-/** The time from one burst of calls to the next in a stretched run, which has as many calls however long it is. */
+/** The time from one burst of calls to the next in a stretched run (`stretchMs`), so that a longer run has no more calls. */
 export function burstGapMs(stretchMs: number): number {
   return tempoMs * Math.max(1, Math.ceil(stretchMs / 8 / tempoMs));
 }
@@ -91,7 +91,7 @@ export function clientsOf(
     const session: Session = {
       ...cluster,
       rng,
-      // So that the holder of a lock outlasts the timer.
+      // Occasionally sleeps longer than `stretchMs`, so that a lock is held for longer than the protocol's long timer.
       sleep: (ms) => cluster.sleep(stretchMs > 0 && rng.chance(0.03) ? ms + 1.5 * stretchMs : ms),
       *ask(request, node = preferred) {
         const asked = yield* cluster.call({ client, node, request, timeoutMs });

@@ -1,9 +1,9 @@
-/** A counter: in the end, every node has the sum of the acknowledged additions and of some whose outcome is unknown. */
+/** The counter workload. In the end, every node must have the sum of the acknowledged additions and some of unknown outcome. */
 import { type Operation, type Verdict, violation } from "../history/operation.ts";
 import { anAck, holds, succeeded, writing } from "./workload.ts";
 import type { Workload, WorkloadOptions } from "./workload.ts";
 
-/** A sum does not tell which addition is wrong, so they are named only if there are few, as after shrinking. */
+/** A sum does not tell which addition is wrong, so a violation lists the additions only if there are few, as after shrinking. */
 const mostNamed = 6;
 
 export function counter({ decrements = false }: WorkloadOptions): Workload {

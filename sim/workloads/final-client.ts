@@ -1,6 +1,6 @@
 /**
- * The client that runs after the faults. It tries until a write has succeeded and the nodes have answered its reads,
- * one call at a time, since a correct protocol may abort calls that compete.
+ * The client that checks that the cluster recovers once a run's faults have ended. It tries until a write has succeeded and the
+ * nodes have answered its reads, one call at a time, since a correct protocol may abort calls that compete.
  */
 import { type Operation, type Verdict, violation } from "../history/operation.ts";
 import type { Random } from "../protocol/api.ts";
@@ -16,7 +16,7 @@ export interface Aftermath {
   readonly withinMs: number;
   /** The nodes that may serve. */
   nodes(): number[];
-  /** Those of them that must agree. */
+  /** The serving nodes that must agree. */
   healthy(): readonly number[];
   /** The history so far. A write that may have been lost with its only disk has an unknown outcome. */
   operations(): Operation[];
@@ -38,7 +38,7 @@ export class FinalClient {
     this.#after = after;
   }
 
-  /** Returns the first thing that did not come right in time. Its kind is `progress` if no call succeeded. */
+  /** Returns the first violation that outlasts the time to recover. Its kind is `progress` if no call succeeded. */
   *run(): Waits<Verdict> {
     const { reads, isLocal = false } = this.#workload;
     const changes = this.#cluster.ended.filter(({ op }) => op !== "read");

@@ -1,4 +1,4 @@
-/** The workloads' requests as SQL, so that Patina itself can be the baseline. Each is one local transaction. */
+/** Translates each request of a workload into one local SQL transaction, so that Patina can be compared with a user's protocol. */
 import type { Request, WorkloadName } from "./workload.ts";
 
 /** A statement with the request's fields as parameters, and which part of its result is the reply. */

@@ -1,4 +1,4 @@
-/** Linearizable keys. Every value is written once, so that a read names the write that it saw. */
+/** The workload for a linearizable key-value store. Every value is written once, so that a read identifies the write that it saw. */
 import { checkLinearizable } from "../history/linearizable.ts";
 import type { Operation } from "../history/operation.ts";
 import { aBoolean, anAck, keyNames, writing } from "./workload.ts";

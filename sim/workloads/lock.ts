@@ -1,5 +1,5 @@
 /**
- * A lock, with or without leases and fencing tokens. Each attempt has an owner of its own, so that a late request
+ * The workload for a lock, with or without leases and fencing tokens. Each attempt has an owner of its own, so that a late request
  * cannot be mistaken for a newer one. Only the times at which an owner certainly held the lock are compared.
  */
 import { groupBy, type Operation, type Verdict, violation } from "../history/operation.ts";

@@ -1,4 +1,4 @@
-/** An append-only log. Values are unique and reads show their order, so linearizability needs no search. */
+/** The workload for an append-only log. Values are unique and reads show their order, so checking linearizability needs no search. */
 import { type Operation, type Verdict, violation } from "../history/operation.ts";
 import { byValue, checkComplete, checkElements } from "./elements.ts";
 import { aList, holds, inversion, succeeded, writing } from "./workload.ts";

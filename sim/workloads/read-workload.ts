@@ -1,4 +1,4 @@
-/** The workloads by name, and their options. */
+/** Lists the built-in workloads by name, and validates the options with which a user's module chooses one. */
 import {
   at,
   readBoolean,

@@ -1,4 +1,4 @@
-/** The availability, latency and cost of a workload's calls. */
+/** Computes the availability, latency and message cost of a workload's calls, for the report of a run. */
 import { groupBy, type Operation } from "../history/operation.ts";
 import type { OperationCounts, WorkloadReport } from "../measure/result.ts";
 import { timesOf } from "../measure/times.ts";

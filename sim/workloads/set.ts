@@ -1,4 +1,4 @@
-/** Broadcast and set: every acknowledged value reaches every node in the end, unless it is removed. */
+/** The broadcast and set workloads: every acknowledged value must reach every node in the end, unless it is removed. */
 import { groupBy, type Operation, type Verdict, violation } from "../history/operation.ts";
 import { checkComplete, checkElements } from "./elements.ts";
 import { aBoolean, aList, anAck, succeeded, writing } from "./workload.ts";
@@ -54,7 +54,10 @@ function precedesOnNode(first: Operation, second: Operation): boolean {
   return first.node === second.node && precedes(first, second);
 }
 
-/** A value must be gone if each of its adds was seen by a remove: a later one on its node, or one that had no other to see. */
+/**
+ * A value must be gone if each of its adds was seen by a remove: a later remove on the same node, or a successful remove that no
+ * other add could explain.
+ */
 function revived(
   adds: Operation[],
   removals: Operation[],
@@ -75,7 +78,7 @@ function revived(
   return violation("revived", reason, [removal, read]);
 }
 
-/** A node may forget what it has only heard, but not a value that it has both acknowledged and listed. */
+/** Finds a remove that missed its value. A node may lose a value from a peer, but not one that it acknowledged and listed. */
 function ignored(kept: Operation[], calls: Operation[], reads: Operation[]): Verdict | null {
   for (const removal of succeeded(calls, "remove")) {
     const add = kept.find((one) => precedesOnNode(one, removal));

@@ -1,4 +1,4 @@
-/** Unique ids: no two calls get the same id. */
+/** The workload for a generator of unique ids: no two calls may get the same id. */
 import { groupBy, violation } from "../history/operation.ts";
 import { holds, succeeded, type Workload, writing } from "./workload.ts";
 

@@ -1,12 +1,12 @@
-/** What a workload consists of. `docs/reference/workloads-and-measures.md` is the reference. */
+/** Types and helpers for workloads (simulated clients and their checker). See `docs/reference/workloads-and-measures.md`. */
 import type { Operation, Verdict } from "../history/operation.ts";
 import type { Random } from "../protocol/api.ts";
 import type { PlannedCall } from "../scenario/scenario.ts";
 
-/** The ready workloads: clients and a checker for a protocol of your own. */
+/** The built-in workloads: clients and a checker for a protocol of your own. */
 export type WorkloadName = "unique-ids" | "broadcast" | "counter" | "set" | "log" | "kv" | "lock";
 
-/** A ready workload with its options. */
+/** A built-in workload with its options. */
 export interface WorkloadOptions {
   readonly name: WorkloadName;
   /** How many clients run. Default: four that move, and one that stays at each of up to five nodes. */
@@ -62,7 +62,7 @@ export const aBoolean: ReplyShape = ["true or false", (reply) => typeof reply ==
 
 /** The checks must hold for any subset of a run's requests, since shrinking removes calls. */
 export interface Workload {
-  /** The reply to each op. The op `read` changes nothing. */
+  /** The form of a valid reply to each op. The op `read` changes nothing. */
   readonly replies: Readonly<Record<string, ReplyShape>>;
   /** The reads that together show all data. */
   readonly reads: readonly Request[];

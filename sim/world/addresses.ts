@@ -1,4 +1,4 @@
-/** Which node is at which address. Node 7 begins at `n7`, but nodes may move, and several may share an address. */
+/** Maps simulated nodes to network addresses and back. Node 7 begins at `n7`, but nodes may move, and may share an address. */
 import { assert } from "../../core/base/assert.ts";
 import { type Address, address, type NodeId } from "../../core/base/ids.ts";
 import type { Rng } from "../../core/base/rng.ts";

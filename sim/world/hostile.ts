@@ -1,6 +1,6 @@
 /**
- * A hostile member: besides its normal traffic it sends garbage and truncated or corrupted copies of real messages, on
- * every plane. A receiver must not crash, exceed its bounds, or be misled permanently.
+ * Simulates a hostile member: besides its normal traffic it sends garbage and truncated or corrupted copies of real messages, on
+ * every plane (class of messages). A receiver must not crash, exceed its bounds, or be misled permanently.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import { messageKinds } from "../../core/wire/kinds.ts";

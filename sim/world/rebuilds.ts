@@ -1,4 +1,4 @@
-/** Copies the disks of nodes, and rebuilds nodes from such copies. */
+/** Simulates snapshots and backups: copies the disks of nodes, and rebuilds nodes from such copies. */
 import type { Address } from "../../core/base/ids.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Disk, StoreFactory } from "../store/store-factory.ts";
@@ -9,7 +9,7 @@ const snapshotTakesUs = 100_000;
 
 /** A copy of a node's disk. */
 export interface Image {
-  /** It is installed by `patina restore`, and may be old. */
+  /** Whether the copy is a backup, which is installed by `patina restore`, and may be old. */
   readonly isBackup?: boolean;
   readonly of: SimNode;
   readonly disk: Disk;
@@ -40,7 +40,7 @@ export class Rebuilds {
     node.after(snapshotTakesUs, () => this.#snapshotDue(node, nodes[n]));
   }
 
-  /** Rebuilds a node that was left behind from a snapshot of a peer's disk, if the peer can provide one. */
+  /** Rebuilds a stale node (one that missed a purge) from a snapshot of a peer's disk, if the peer can provide one. */
   #snapshotDue(node: SimNode, peer: SimNode | undefined): void {
     if (node.runState !== "running" || node.leaving || node.blocked) return;
     if (peer === undefined || peer.runState !== "running" || peer.blocked) return;
@@ -80,7 +80,7 @@ export class Rebuilds {
     world.markDown(node);
     node.adopt(snapshot);
     node.beganMs = peer.beganMs;
-    // A snapshot from another region lacks the rows of the node's own.
+    // A snapshot from another region lacks the regional rows of the node's own region.
     const lacksRegion = !node.isComplete && peer.summary.regional !== undefined;
     node.isComplete = peer.isComplete && !isBackup && !lacksRegion;
     node.isRestored = isBackup;

@@ -1,4 +1,4 @@
-/** Follows the summary of each node's data, for the measure of agreement and for the `state` lines of the trace. */
+/** Tracks each node's summary (its state hash and row count), to measure convergence and to write the trace's `state` lines. */
 import { assert } from "../../core/base/assert.ts";
 import { emptySummary, hashOfSummary } from "../../core/crdt/state-summary.ts";
 import type { StoreSummary } from "../../core/node/store.ts";
@@ -51,7 +51,7 @@ export class Summaries {
     this.tellSoon(node);
   }
 
-  /** Always deferred to a later event: by then the replica's version tracker has caught up with the store. */
+  /** Schedules the node's `state` line for a later event, by when the replica's version tracker has caught up with the store. */
   tellSoon(node: SimNode): void {
     if (node.statePending) return;
     node.statePending = true;

@@ -35,7 +35,7 @@ interface Side {
   readonly taker: TransferReceiver;
   readonly copies: Map<number, Snapshot>;
   download: Uint8Array[];
-  /** Where an incomplete download comes from. Both survive a restart. */
+  /** Where an incomplete download comes from. This field and `download` survive a restart. */
   source: { readonly from: Address; readonly id: number } | null;
   /** The peers to ask for a snapshot; empty while the node needs none. */
   givers: readonly Address[];

@@ -59,7 +59,7 @@ export interface RanTask {
   readonly ops: readonly Op[];
 }
 
-/** Something that node `n` does, at which a trigger can strike. */
+/** Something that node `n` does, at which a trigger can inject a fault. */
 export interface NodeStep {
   readonly n: number;
   readonly on: StepKind;
@@ -100,10 +100,10 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   readonly ranTasks: RanTask[] | null;
   /** When the cluster was last disturbed: by a new version, a fault begun or lifted, a node's coming or going. */
   disturbedUs = 0;
-  /** Set when the first phase ends, if permanent faults block messages. */
+  /** The groups of nodes that permanent faults keep apart, set when the phase with faults ends; null if there are none. */
   sides: readonly (readonly SimNode[])[] | null = null;
   meter: { sent(packet: Packet): void } | null = null;
-  /** Null unless a trigger is armed. */
+  /** Called at each step of a node; null unless a trigger is armed. */
   stepped: ((step: NodeStep) => void) | null = null;
   /** Whether a handler threw, which ends the run. */
   broken = false;
@@ -546,7 +546,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     detail: string,
     more: Pick<Violation, "calls" | "kind"> = {},
   ): void {
-    // The judges of whole nodes find several sorts of failure, and a known one must not hide another.
+    // One check of a run with whole nodes can find several sorts of failure, and a known one must not hide another.
     const key = `${check}/${node}/${this.scenario.wholeNodes === true ? more.kind : ""}`;
     if (this.#reported.has(key) || this.violations.length >= maxViolations) return;
     this.#reported.add(key);

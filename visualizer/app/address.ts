@@ -1,4 +1,4 @@
-/** The address bar: a deep link that follows what is on the screen. */
+/** Keeps a deep link to what the visualizer shows in the browser's address bar. */
 import type { AppApi } from "./app-api.ts";
 import { formatLink } from "./deep-link.ts";
 
@@ -24,7 +24,7 @@ export class Address {
     if (this.#app.state.playing) return;
     this.#timer = window.setTimeout(async () => {
       this.#written = await this.#link();
-      // The query names what was opened first, which may no longer be what is shown.
+      // Drops the query string, which names what was opened first. That may no longer be what is shown.
       history.replaceState(null, "", `${location.pathname}#${this.#written}`);
     }, followMs);
   }

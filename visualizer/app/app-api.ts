@@ -1,4 +1,4 @@
-/** The interface that components use to call the application. */
+/** The interface through which the visualizer's components read its state and ask it to act. */
 import type { MarkKind } from "../model/marks.ts";
 import type { Actions } from "../views/view.ts";
 import type { ExportKind } from "./export.ts";
@@ -35,9 +35,9 @@ export interface AppApi extends Actions {
   /** Saves what is open and how it is shown, to restore it later; null if nothing is open. */
   keep(): KeptPage | null;
   putBack(kept: KeptPage): void;
-  /** By events: 1 to the next, −1 back. */
+  /** Moves the cursor to the next event (1) or the previous one (−1). */
   step(by: 1 | -1): void;
-  /** To the next receive, or back. */
+  /** Moves the cursor to the next or the previous delivery of a message. */
   stepDelivery(by: 1 | -1): void;
   jump(kinds: readonly MarkKind[], direction?: 1 | -1): void;
   scrollLanes(by: number): void;

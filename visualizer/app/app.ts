@@ -1,4 +1,4 @@
-/** The page: holds the open traces and the state, and draws everything once a frame when something changed. */
+/** The visualizer's main class. Holds the open traces and the state, and redraws at most once a frame when something changed. */
 import { type Mark, type MarkKind, nextMark } from "../model/marks.ts";
 import type { Shift } from "../model/ingest/live-window.ts";
 import { lastAt } from "../model/trace.ts";
@@ -158,7 +158,7 @@ export class App implements AppApi {
       this.say(`This link refers to the file ${link.source.name}: drop it here.`);
       this.#awaited = { name: link.source.name, state: link.state };
       this.#pending = null;
-      // The page's own trace must not stand in for it.
+      // Return true, so that a trace embedded in the page is not opened in place of the file.
       return true;
     }
     if (this.#a !== null && JSON.stringify(this.#a.source) === JSON.stringify(link.source))

@@ -1,4 +1,4 @@
-/** The numbers behind the views, as CSV (RFC 4180). */
+/** Exports the numbers behind the visualizer's views as CSV (RFC 4180). */
 import { csvText } from "../../runtime/client/wire/csv.ts";
 import { behind, stepAt } from "../model/convergence.ts";
 import { planeText } from "../model/words/describe.ts";
@@ -14,7 +14,7 @@ type Cell = string | number;
 /** The first row names the columns. */
 type Table = readonly (readonly Cell[])[];
 
-/** A step is a round time of which the window has at most this many. */
+/** The window of time is divided into at most this many steps, whose length is a round number. */
 const maxSteps = 1000;
 
 /** One row per step of the window: the state at its start, and the traffic per second during it. */
@@ -82,7 +82,7 @@ export function differencesTable(
   ];
 }
 
-/** One table of several, whose first column says which run a row is from. The runs may have different nodes. */
+/** Joins the tables of several runs into one, whose first column says which run a row is from. The runs may have different nodes. */
 export function joinedByRun(tables: readonly Table[], runs: readonly string[]): Table {
   const columns = [...new Set(tables.flatMap(([head = []]) => head))];
   return [

@@ -1,6 +1,6 @@
 /**
- * The address of what is on the screen: source, view, time, zoom, selection. It is kept in the URL
- * fragment, so that no server sees it; `?trace=` and `?live=` before it name a source as well.
+ * Formats and parses deep links, which record what the visualizer shows: source, view, time, zoom and selection. A link is kept in
+ * the URL fragment, so that no server sees it; `?trace=` and `?live=` before it name a source as well.
  */
 import {
   initialState,
@@ -21,7 +21,7 @@ export interface Link {
   readonly state: Partial<AppState>;
 }
 
-/** Rounds to microseconds: windows zoomed by hand have long fractions. */
+/** Rounds microseconds to three decimals, because windows zoomed by hand have long fractions. */
 function time(us: number): string {
   return String(Math.round(us * 1000) / 1000);
 }

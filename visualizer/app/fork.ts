@@ -1,4 +1,4 @@
-/** Builds the scenario of a fork: the original plus one fault or write. */
+/** Builds the scenario of a fork, a "what if" rerun of the open trace: the original scenario plus one fault or write. */
 import type { TableSchema } from "../../core/crdt/schema.ts";
 
 export type ForkAddition =

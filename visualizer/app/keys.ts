@@ -1,4 +1,4 @@
-/** Every key and what it does: one table for the listener and for the help sheet. */
+/** The visualizer's keyboard shortcuts, in one table that serves both the key listener and the help sheet. */
 import { jumps } from "../ui/dock.ts";
 import type { AppApi } from "./app-api.ts";
 import { scaleOf } from "./scale.ts";
@@ -8,7 +8,7 @@ import { viewNames } from "./view-panels.ts";
 export interface KeyAction {
   /** As in `KeyboardEvent.key`; letters in lower case. */
   readonly keys: readonly string[];
-  /** Undefined: with or without. */
+  /** Whether Shift must be held; undefined if it does not matter. */
   readonly shift?: boolean;
   readonly shown: string;
   readonly text: string;

@@ -1,6 +1,4 @@
-/**
- * Controls a live trace: pausing, connection status, and keeping the selection as the trace grows.
- */
+/** Controls a live trace: pausing, connection status, and keeping the user's selection as the trace grows. */
 import type { Shift } from "../model/ingest/live-window.ts";
 import { grownWindow } from "./navigation.ts";
 import type { Loaded } from "./loaded.ts";
@@ -35,7 +33,7 @@ export class LiveControl {
     return this.#paused ? null : growth;
   }
 
-  /** Pauses, or resumes with the events received meanwhile. Returns which of the two it did. */
+  /** Pauses, or resumes with the events received meanwhile. Returns those events and a status message. */
   toggle(): { readonly growth: Growth | null; readonly text: string } {
     this.#paused = !this.#paused;
     const growth = this.#waiting;

@@ -1,4 +1,4 @@
-/** A trace that is open: its columns, its index, and the readers that look things up in them. */
+/** A trace that is open in the visualizer: its events in columnar form, its index, and the readers that look things up in them. */
 import { type Failure, failureOf } from "../model/failure.ts";
 import { RowReader } from "../model/row-reader.ts";
 import { MembershipMatrix } from "../model/members.ts";
@@ -23,7 +23,7 @@ export class Loaded {
   readonly end: number;
   readonly failure: Failure | null;
   readonly outcome: RunEnd | null;
-  /** Nodes that the trace knows, grouped by the sides of its partitions: the lanes. */
+  /** The node of each lane (row of the space-time view): the known nodes, grouped by the sides of the trace's partitions. */
   readonly lanes: readonly number[];
   /** The nodes whose data is in the trace, sorted by number; in a live trace, by name. */
   readonly told: readonly number[];

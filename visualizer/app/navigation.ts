@@ -1,4 +1,4 @@
-/** Steps and jumps along a trace: which event or moment comes next. */
+/** Decides where the visualizer's cursor and window go when a trace opens or grows, and when the user steps through it. */
 import { Kind } from "../model/kinds.ts";
 import { nextMark } from "../model/marks.ts";
 import type { Trace } from "../model/trace.ts";
@@ -13,13 +13,13 @@ export function nextDelivery(trace: Trace, event: number, by: 1 | -1): number {
   return at >= 0 && at < trace.count ? at : -1;
 }
 
-/** Where a trace opens: one that still grows at its end, others at their failure, else their first fault, else their beginning. */
+/** The cursor's first position: the end of a growing trace, else the failure, else the first fault, else the beginning. */
 export function openingTime({ index, trace, end, failure }: Loaded): number {
   if (trace.header.source === "live" && !trace.ended) return end;
   return failure?.to ?? nextMark(index.marks, ["fault"], -1)?.t ?? 0;
 }
 
-/** The nodes of a module's protocol report neither members nor rows. */
+/** Whether the trace has data for the view. Nodes that run a user's own protocol report neither members nor rows. */
 export function hasView({ trace, index }: Loaded, view: ViewId): boolean {
   const { calls, notes, hasOutput } = index.module;
   if (view === "history") return calls.size > 0;

@@ -1,6 +1,6 @@
 /**
- * A trace as JSON for ui.perfetto.dev ("Trace Event Format"): one process per node, one track per
- * plane, messages as flows, faults and outages as slices.
+ * Exports a trace as JSON for ui.perfetto.dev ("Trace Event Format"): one process per node, one track per plane (class of
+ * messages), messages as flows, faults and outages as slices.
  */
 import { Kind, kindName, planeNames } from "../model/kinds.ts";
 import { endTime, firstAt, isMessage, type Trace } from "../model/trace.ts";

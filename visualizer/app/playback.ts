@@ -3,7 +3,7 @@ import type { AppState } from "./state.ts";
 
 /** A frame longer than this (a hidden tab, a busy machine) does not make the cursor jump. */
 const maxFrameMs = 100;
-/** The same where the cursor moves in steps. */
+/** The limit on a frame's length when the cursor moves in steps, as it does with reduced motion. */
 const maxStepMs = 600;
 
 /** The cursor after `frameMs` of real time, and whether playing goes on: it stops at the end of the trace. */

@@ -9,7 +9,7 @@ const timeScale: Scale = { placeAt: (t) => t, window: (from, to) => [from, to] }
 /** Steps are objects, made on the page's thread. More events would make the page stall. */
 const maxStepEvents = 200_000;
 
-/** A live trace would have to be laid out anew each time that it grows. */
+/** Whether the trace can be shown by steps. A live trace cannot, since it would be laid out anew each time that it grows. */
 export function hasSteps({ trace, source }: Loaded): boolean {
   return source.type !== "live" && trace.count <= maxStepEvents;
 }

@@ -1,4 +1,4 @@
-/** Where a trace comes from; what a deep link needs to get it again. */
+/** Describes where a trace comes from, in enough detail for a deep link to load it again. */
 
 export type Source =
   /** A file that was dropped or chosen: a link can only name it. */

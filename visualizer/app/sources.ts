@@ -1,4 +1,4 @@
-/** Loads traces: starts a worker for each, and cancels the previous one on the same side. */
+/** Loads traces: starts a worker for each, and cancels the previous one on the same side (A or B) of a comparison. */
 import { formatCount } from "../model/format.ts";
 import type { Shift } from "../model/ingest/live-window.ts";
 import type { Side } from "./state.ts";
@@ -8,7 +8,7 @@ import { request, type TraceReply } from "./worker-client.ts";
 import type { Request } from "../worker/protocol.ts";
 
 export interface Arrival {
-  /** A new trace, not a longer one of a live stream. */
+  /** True for a new trace, false for an update of a live trace. */
   readonly first: boolean;
   /** How far a live trace has shifted since the last update, by dropping its oldest events. */
   readonly shift: Shift;

@@ -1,4 +1,4 @@
-/** The user's choices: everything that a deep link restores. */
+/** The visualizer's state, which consists of the user's choices: everything that a deep link restores. */
 import type { Reference } from "../model/diff.ts";
 
 export const viewIds = [
@@ -12,7 +12,7 @@ export const viewIds = [
 ] as const;
 export type ViewId = (typeof viewIds)[number];
 
-/** What runs from left to right in the space-time view. `steps` folds the idle ones. */
+/** What runs from left to right in the space-time view. `steps` collapses idle steps, and `all-steps` does not. */
 export const axes = ["time", "steps", "all-steps"] as const;
 export type Axis = (typeof axes)[number];
 
@@ -22,9 +22,7 @@ export type Layout = (typeof layouts)[number];
 const themes = ["auto", "light", "dark"] as const;
 export type Theme = (typeof themes)[number];
 
-/**
- * Playback speeds: virtual seconds per real second. The slowest show single messages in transit.
- */
+/** Playback speeds: virtual seconds per real second. The slowest speeds show single messages in transit. */
 export const speeds = [1 / 512, 1 / 64, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4, 8, 16, 32, 64] as const;
 
 /** The open trace, and the one compared with. */
@@ -63,7 +61,7 @@ export interface AppState {
   readonly layout: Layout;
   /** Eager and lazy links of the broadcast tree are drawn. */
   readonly tree: boolean;
-  /** Planes shown: swim 1, gossip 2, sync 4, summed. */
+  /** A bit mask of the planes (classes of messages) shown: swim 1, gossip 2, sync 4. */
   readonly planes: number;
   readonly speed: number;
   readonly playing: boolean;

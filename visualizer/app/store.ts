@@ -1,4 +1,4 @@
-/** A single state that is replaced on each change; listeners are notified once per change. */
+/** Holds the visualizer's state as one immutable object, and notifies listeners once per change. */
 export class Store<T extends object> {
   #state: T;
   #listeners = new Set<(state: T, before: T) => void>();

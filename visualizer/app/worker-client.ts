@@ -1,4 +1,4 @@
-/** The page's side of a worker: one request at a time each, cancelled by ending the worker. */
+/** Starts the web workers that load or simulate traces. Each serves one request, which is cancelled by ending the worker. */
 import type { Reply, Request } from "../worker/protocol.ts";
 
 export type TraceReply = Extract<Reply, { type: "trace" }>;

@@ -1,4 +1,4 @@
-/** Rows as a CSV or JSON file. */
+/** The console's export buttons, which download rows as a CSV or JSON file. */
 import type { Value } from "../../core/crdt/value.ts";
 import { textWriter } from "../../runtime/client/wire/row-writer.ts";
 import { h } from "../ui/dom.ts";
@@ -10,7 +10,7 @@ export interface RowSource {
   [Symbol.asyncIterator](): AsyncIterator<readonly Value[]>;
 }
 
-/** The file is put together in the tab's memory. */
+/** The largest export, in characters. It is limited because the file is put together in the tab's memory. */
 const maxLength = 200_000_000;
 
 async function save(name: string, source: RowSource, isCsv: boolean): Promise<void> {

@@ -1,4 +1,4 @@
-/** Keeps the result of a query current. */
+/** Keeps the result of a query current for a page of the console, by a subscription or by polling. */
 import { type PatinaClient, PatinaError, type Value } from "../../runtime/client/client.ts";
 import { pause } from "../../runtime/client/repeat.ts";
 
@@ -11,9 +11,9 @@ export interface Follower {
   failed(error: unknown): void;
 }
 
-/** A node keeps a subscription for minutes after its client has left, so pages that are only passed get none. */
+/** The delay before subscribing. A subscription outlives its client by minutes, so a page visited briefly should get none. */
 const settleMs = 700;
-/** For the same reason, a query that takes longer is polled. */
+/** A slower query is polled instead, since its subscription would burden the node for those minutes. */
 const quickSeconds = 0.1;
 const pollMs = 2000;
 
@@ -54,7 +54,7 @@ export async function follow(
   }
 }
 
-/** Whether the error is about the node's state, not about the request. */
+/** Whether the error is transient: it is about the node's state, not about the request. */
 export function isPassing(error: unknown): boolean {
   return (
     error instanceof PatinaError && /^(?:unreachable|shutting_down|overloaded)$/.test(error.code)

@@ -1,4 +1,4 @@
-/** Numbers and times for people. */
+/** Formats numbers, sizes, times and lists for display in the console. */
 
 export function count(n: number, one?: string, many = `${one}s`): string {
   const digits = n.toLocaleString("en");

@@ -1,4 +1,4 @@
-/** A grid of values with one tab stop. Arrow keys move in it, and rows that change are updated in place. */
+/** The console's grid of rows, with one tab stop. Arrow keys move in it, and rows that change are updated in place. */
 import { storageClassOf, type Value, valuesEqual } from "../../core/crdt/value.ts";
 import { type Child, h, replace } from "../ui/dom.ts";
 import { bytes } from "./format.ts";
@@ -25,7 +25,7 @@ export interface GridActions<Row> {
   target?(column: number): string | undefined;
   follow?(row: Row, column: number): void;
   remove?(row: Row): void;
-  /** The current cell is another, or has another value. */
+  /** Called when another cell becomes current, or the current cell's value changes. */
   moved?(row: Row, column: number): void;
 }
 

@@ -1,4 +1,4 @@
-/** Starts the console, or forwards a link that was made when the trace was at this address. */
+/** Starts the console, or redirects an old link to a trace, which had this address, to the trace page. */
 import { Shell } from "./shell.ts";
 import { dismissDialogs } from "./widgets.ts";
 

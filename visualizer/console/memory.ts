@@ -1,4 +1,4 @@
-/** What a tab remembers across reloads. Nodes behind one proxy share an origin, so the keys include the path. */
+/** Keeps the console's state across reloads of a tab. Nodes behind one proxy share an origin, so the keys include the path. */
 import { unlessThrown } from "../../core/base/unless-thrown.ts";
 
 const keyOf = (name: string): string => `patina ${location.pathname} ${name}`;

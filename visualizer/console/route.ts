@@ -1,4 +1,4 @@
-/** The address of what is on the screen: `#/PAGE/NAME?FIELDS`. It is in the fragment, so no server sees it. */
+/** Parses and builds the console's addresses, `#/PAGE/NAME?FIELDS`. They are in the URL fragment, so no server sees them. */
 
 export interface Route {
   readonly page: string;

@@ -1,4 +1,4 @@
-/** What to do about an instance that is not passing, by its `reason` in `catalog_health`. */
+/** The console's advice for a service instance that is not healthy, chosen by its `reason` in `catalog_health`. */
 
 export interface Unwell {
   readonly id: string;
@@ -6,7 +6,7 @@ export interface Unwell {
   readonly reason: string;
 }
 
-/** The view says "left" for what the node's problems call stopped. */
+/** `catalog_health` says "left" where the console and the node's list of problems say "stopped". */
 export function reasonText(reason: string): string {
   return reason === "node has left" ? "node is stopped" : reason;
 }

@@ -1,4 +1,4 @@
-/** Services: the catalog's instances by health and region, live from `catalog_health`. */
+/** The console's Services page: the service catalog's instances by health and region, kept current from `catalog_health`. */
 import { consoleMark } from "../../runtime/client/wire/plan-lines.ts";
 import { type Child, h } from "../ui/dom.ts";
 import { follow, type Rows, type Statement } from "./follow.ts";

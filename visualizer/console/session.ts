@@ -1,4 +1,4 @@
-/** The connection to the node that serves the page: the token, and the node's state, polled. */
+/** The console's connection to the node that serves it. Keeps the API token, and polls the node's state. */
 import {
   type Followed,
   type Member,
@@ -34,7 +34,7 @@ export const keptSamples = 61;
 export class Session {
   readonly client: PatinaClient;
   readonly hasToken: boolean;
-  /** The last that the node said; null before its first answer. */
+  /** The node's state at the last successful poll; null before its first answer. */
   node: NodeState | null = null;
   /** Why the last poll failed; null if it did not. */
   trouble: string | null = null;
@@ -51,7 +51,7 @@ export class Session {
     this.hasToken = token !== "";
     this.#changed = changed;
     const address = new URL("..", location.href.replace(/[?#].*/s, "")).href;
-    // An operator may need to look inside a node that is still being filled.
+    // An operator may need to look inside a node that is still receiving the cluster's data.
     this.client = new PatinaClient({
       address,
       retries: 1,
@@ -102,7 +102,7 @@ export class Session {
     if (before !== null && !withLists && before.status.schema.hash === status.schema.hash)
       return { ...before, status, members };
     const list = await client.tables();
-    // The rest of the console is needed most while the process for live queries is failing.
+    // A failure is ignored, because the rest of the console is needed most while the process for live queries is failing.
     const subscriptions = list.token.admin ? await client.subscriptions().catch(() => []) : null;
     return { ...list, status, members, subscriptions };
   }

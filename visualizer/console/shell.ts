@@ -1,4 +1,4 @@
-/** The frame around the pages: navigation, the state of the connection, and the request for a token. */
+/** The frame around the console's pages: navigation, the state of the connection, and the request for a token. */
 import { h, replace } from "../ui/dom.ts";
 import { ThemeSwitch } from "../ui/theme.ts";
 import { ClusterPage, toneOf } from "./cluster/page.ts";
@@ -111,7 +111,7 @@ export class Shell {
   }
 
   #forget(): void {
-    // The address has the name of a table, and what was searched for in it.
+    // Shorten the address too, since it may reveal the name of a table and what was searched for in it.
     history.replaceState(null, "", linkTo(currentRoute().page));
     this.#connect("");
   }

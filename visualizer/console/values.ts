@@ -1,4 +1,4 @@
-/** SQLite's values as text to show and edit, and back. Nothing is rounded on the way. */
+/** Converts SQLite's values to text that the console shows and edits, and back. Nothing is rounded on the way. */
 import { affinityOf, normalise } from "../../core/crdt/affinity.ts";
 import {
   integerValue,

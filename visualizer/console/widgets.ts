@@ -1,4 +1,4 @@
-/** The parts that all pages are made of. Text always goes into text nodes, never into markup. */
+/** The widgets that all pages of the console are made of. Text always goes into text nodes, never into markup. */
 import { PatinaError } from "../../runtime/client/client.ts";
 import { type Child, h, icon, type Props } from "../ui/dom.ts";
 import { icons } from "../ui/icons.ts";

@@ -1,4 +1,4 @@
-/** A view as a figure for print: of a fixed width, on white, with its legend below. */
+/** Exports a view as an SVG or PNG figure for print: of a fixed width, on white, with its legend below. */
 import { wrapped } from "../../sim/picture/svg.ts";
 import type { Ctx, Size } from "./ctx.ts";
 import { drawLegend, type LegendItem, legendRow, legendRows } from "./legend.ts";

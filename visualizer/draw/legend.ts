@@ -1,4 +1,4 @@
-/** Signs with their meanings, for legends in pictures and for the help. */
+/** Lays out and draws legends, which pair signs (symbols) with their meanings, for pictures and for the help sheet. */
 import type { Ctx } from "./ctx.ts";
 import { font, type Palette } from "./palette.ts";
 

@@ -1,4 +1,4 @@
-/** The signs of milestones: a badge with a picture in it, the same on lanes, on the minimap and in the help. */
+/** Draws the badges of milestones (rare events such as a schema change or a purge) on lanes, on the minimap and in the help. */
 import type { MilestoneKind } from "../model/milestones.ts";
 import type { Ctx } from "./ctx.ts";
 import type { Palette } from "./palette.ts";

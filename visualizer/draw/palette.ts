@@ -1,7 +1,7 @@
 /**
- * Colours of the marks, light and dark. The hues are Okabe and Ito's, which people with any common
- * colour blindness can distinguish ("Color Universal Design", 2008); every meaning has a shape or a
- * dash as well, so that none depends on colour alone.
+ * The colours of the visualizer's drawings, in the light and the dark theme. The hues are Okabe and Ito's, which people with any
+ * common colour blindness can distinguish ("Color Universal Design", 2008); every meaning has a shape or a dash as well, so that
+ * none depends on colour alone.
  */
 import type { PlaneName, Standing } from "../model/kinds.ts";
 
@@ -78,7 +78,7 @@ export const darkPalette: Palette = {
   series: ["#56b4e9", "#f0a13a", "#2bbd8e", "#e58ac6", "#e8d04c", "#8ec9f0", "#a8a8a8", "#c99cf0"],
 };
 
-/** Dashes by plane: swim dotted, gossip solid, sync dashed. */
+/** Dashes by plane (class of messages): swim dotted, gossip solid, sync dashed. */
 export const planeDash: Readonly<Record<PlaneName | "other", readonly number[]>> = {
   swim: [1.5, 3],
   gossip: [],

@@ -1,4 +1,4 @@
-/** The shapes that accompany the colours. Each is centred at (x, y) with about the given radius. */
+/** Draws the shapes that mark states and events, so that none depends on colour. Each is centred at (x, y) with a radius near `r`. */
 import type { Standing } from "../model/kinds.ts";
 import type { Ctx } from "./ctx.ts";
 import type { Palette } from "./palette.ts";

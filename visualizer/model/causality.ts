@@ -1,6 +1,6 @@
 /**
- * The causal past and future of an event: Lamport's happened-before (CACM 1978), from the order on
- * each node and from each send to its receives.
+ * Computes the causal past and future of an event (its cone): Lamport's happened-before (CACM 1978), from the order on each node
+ * and from each send to its receives.
  */
 import { Kind } from "./kinds.ts";
 import type { Trace } from "./trace.ts";

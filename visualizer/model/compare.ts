@@ -7,7 +7,7 @@ import { trafficPlanes } from "./traffic.ts";
 
 export type Parting =
   | { readonly kind: "equal" }
-  /** Event `event` is the first that differs; one trace may have ended there. `t`: the earlier of both. */
+  /** Event `event` is the first that differs; one trace may have ended there. `t`: the earlier of its two times. */
   | { readonly kind: "differs"; readonly event: number; readonly t: number };
 
 /** The first event in which two traces differ; headers are not compared. */
@@ -74,8 +74,8 @@ export interface Metrics {
   /** The largest number of different states that running nodes held at one time. */
   readonly maxStates: number;
   /**
-   * From the last write, fault or node start or stop until all running nodes agree; null if they
-   * never do. If sides stay apart, until each agrees within itself.
+   * From the last write, fault or node start or stop until all running nodes agree; null if they never do. If a partition is
+   * permanent, until the nodes of each side agree.
    */
   readonly convergedAfterUs: number | null;
   readonly staysApart: boolean;
@@ -104,7 +104,7 @@ export function metricsOf(trace: Trace, index: TraceIndex): Metrics {
   }
   const outcome = outcomeOf(trace, index);
   const afterMs = outcome?.convergedAfterMs;
-  // Only real nodes and earlier releases leave this figure to the page.
+  // The simulator records this figure. It is computed here only for traces of real nodes and of earlier releases.
   const convergedAfterUs =
     afterMs === undefined
       ? convergedAfter(index, disturbed)

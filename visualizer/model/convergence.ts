@@ -1,4 +1,4 @@
-/** How far apart the nodes are over time, from their `state` events and from what they hold. */
+/** Computes from a trace how far the nodes differ over time: how many distinct states exist, and how many versions each lacks. */
 import { countUpTo } from "./count-up-to.ts";
 import { IntList } from "./grow.ts";
 import { neverLost } from "./held.ts";
@@ -8,7 +8,7 @@ import { regionAt, type Regions } from "./regions.ts";
 import { statusesAt, type Timeline } from "./timeline.ts";
 import { pairFirst, sideObject, type Trace } from "./trace.ts";
 
-/** Steps: each holds from its `t` to the next one's. */
+/** A step function of time: entry i of each array holds from `t[i]` until `t[i + 1]`. */
 export interface AgreementSteps {
   readonly t: Float64Array<ArrayBuffer>;
   /** Running nodes. */
@@ -19,7 +19,7 @@ export interface AgreementSteps {
   readonly distinct: Int32Array<ArrayBuffer>;
 }
 
-/** A version is due from its commit until its last copy is lost. Both lists are of events, ascending. */
+/** A version is due (expected on nodes) from its commit until its last copy is lost. Both lists are of events, ascending. */
 interface DueVersions {
   readonly committed: Int32Array<ArrayBuffer>;
   readonly lost: Int32Array<ArrayBuffer>;
@@ -139,7 +139,7 @@ function findFinalHash(trace: Trace, timeline: Timeline): number {
 
 const changesHeld: readonly number[] = [Kind.commit, Kind.apply, Kind.state, Kind.move];
 
-/** A rebuild looks like such a crash, but the node is never without its data. */
+/** Whether the event is a crash that loses the disk. A rebuild is traced as one, but the node is never without its data. */
 function losesDisk(trace: Trace, i: number): boolean {
   const isLost = trace.kind[i] === Kind.crash && diskNames[trace.label[i] as number] === "lost";
   return isLost && !isRebuild(trace, i);

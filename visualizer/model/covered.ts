@@ -1,6 +1,6 @@
 /**
- * Versions that a node counts as held without having applied them: a peer told it that newer writes
- * have replaced every cell of them. Applies do not show that; the node's reported heads do.
+ * Finds when a node came to count a version as held without applying it, because a peer sent a marker (newer writes have replaced
+ * all its cells). The trace has no `apply` event for that, but the heads in the node's `state` events show it.
  */
 import { Kind } from "./kinds.ts";
 import { pairSecond, type Trace } from "./trace.ts";

@@ -1,6 +1,6 @@
 /**
- * Nodes × rows: the rows that are missing or differ on each node, compared with a reference state
- * at one moment.
+ * Finds the rows that are missing or differ on each node at one moment of a trace, compared with a reference state. Each state is
+ * given as a `Vision`: the set of versions that it includes.
  */
 import { heldSince, type HeldIndex, neverLost } from "./held.ts";
 import { regionAt } from "./regions.ts";

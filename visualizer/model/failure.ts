@@ -19,12 +19,12 @@ export interface Failure {
   readonly isStall: boolean;
 }
 
-/** How far the frame reaches back from a violation that names no calls: about as much as can be labelled. */
+/** How far the frame (`from` to `to`) reaches back from a violation that names no calls: about as much as can be labelled. */
 const maxSteps = 24;
 const maxMessages = 120;
 /** How many successful calls, and how many faults, the frame of a stall reaches back. */
 const maxBeforeStall = 4;
-/** These go on while nothing happens, or are due at the end of every run. */
+/** Kinds of events that explain no failure: they occur even while nothing happens, or at the end of every run. */
 const routine: readonly number[] = [
   Kind.send,
   Kind.recv,
@@ -58,7 +58,7 @@ export function failureOf(trace: Trace, index: TraceIndex): Failure | null {
   return { event, text, calls: new Set(calls), from, to: isNear ? mark.t : last, isStall };
 }
 
-/** The last calls that succeeded and the faults around them. The final client's tries show only that it was too late. */
+/** The last calls that succeeded and the faults around them. Calls of the final client (which runs after the faults) are skipped. */
 function stallOf(
   trace: Trace,
   { calls, otherEnd }: ModuleEvents,

@@ -85,7 +85,7 @@ export function formatBytes(bytes: number): string {
 /** At most this many characters of a value are shown at once. */
 const maxValueCharacters = 200;
 
-/** A value as SQL would write it, cut where it is long. Tagged values of the trace format too. */
+/** A value as SQL would write it, cut where it is long. Also accepts the trace format's tagged values. */
 export function formatValue(value: unknown): string {
   if (value === null || value === undefined) return "NULL";
   if (typeof value === "number" || typeof value === "bigint") return String(value);

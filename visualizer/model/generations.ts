@@ -1,8 +1,8 @@
 /**
- * Corrects causal lengths where nodes purge tombstones. A row that is re-inserted after a purge
- * starts again at causal length 1, although the trace has its earlier history. Lengths are raised
- * to what they would be without purging, so that a later insert always has the larger one.
- * Only the common slot needs this: no two named generations have the same name.
+ * Corrects causal lengths where nodes purge tombstones. A row that is re-inserted after a purge starts again at causal length 1,
+ * although the trace has its earlier history. Lengths are raised to what they would be without purging, so that a later insert
+ * always has the larger one. Only the common slot (the inserts that name no actor) needs this, since no two named generations have
+ * the same name.
  */
 import { heldSince, type HeldIndex, holds } from "./held.ts";
 import type { Trace } from "./trace.ts";

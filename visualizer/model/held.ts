@@ -1,10 +1,9 @@
 /**
- * Which node held which version when. A version is held from its commit or apply on. A crash that
- * loses the disk resets the node's data, and a torn disk reverts it to an earlier state.
+ * Indexes a trace by which node held which version when. A version is held from its commit or apply on. A crash that loses the
+ * disk resets the node's data, and a torn disk reverts it to an earlier state.
  *
- * Not every version has an `apply` event: some arrive with a copied disk, some with the schema that
- * they waited for, and fully overwritten ones arrive only as a number. These count as held from the
- * first `state` that includes them.
+ * Not every version has an `apply` event: some arrive with a copied disk, some with the schema that they waited for, and fully
+ * overwritten ones arrive only as a number. These count as held from the first `state` that includes them.
  */
 import { isObject } from "../../core/base/is-object.ts";
 import { Kind } from "./kinds.ts";
@@ -39,7 +38,7 @@ interface OpenPeriod {
   /** State hash id → how many versions were held then. */
   heldAtHash: Map<number, number>;
   torn: boolean;
-  /** By actor: how many of its versions, by number, the states have been compared with. */
+  /** By actor: how many of its versions, in order of number, are already covered by the heads of `state` events. */
   compared: Int32Array;
 }
 

@@ -1,4 +1,4 @@
-/** The calls in a trace, as the operations that checkers judge. */
+/** Converts the clients' calls in a trace into the operations that history checkers judge. */
 import { isObject } from "../../core/base/is-object.ts";
 import type { Operation } from "../../sim/history/operation.ts";
 import type { JsonObject } from "./ingest/line-fields.ts";

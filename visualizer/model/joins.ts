@@ -1,4 +1,4 @@
-/** What the `merge` lines of a trace say about one custom policy. The page never runs a module's code. */
+/** Looks up the results (joins) of a custom merge policy in a trace's `merge` lines, since the page never runs a module's code. */
 import type { Value } from "../../core/crdt/value.ts";
 import { tagValue, untagValue } from "../../core/trace/tagged-value.ts";
 import { cut, formatValue } from "./format.ts";

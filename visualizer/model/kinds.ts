@@ -95,7 +95,7 @@ export const State = {
   left: 4,
 } as const satisfies Record<StateName, number>;
 
-/** How a member is drawn. `silent` is no state of SWIM: it covers `alive` or `suspect`. */
+/** How a member is drawn. `silent` (unresponsive, but not yet down) is not a SWIM state: it replaces `alive` or `suspect`. */
 export const standings = ["unknown", "alive", "silent", "suspect", "down", "left"] as const;
 export type Standing = (typeof standings)[number];
 

@@ -1,6 +1,6 @@
 /**
- * The moments worth jumping to: faults, divergence, convergence, violations, node starts and stops,
- * milestones.
+ * Finds the marks of a trace, the moments that the user can jump to: faults, divergence, convergence, violations, node starts and
+ * stops, milestones.
  */
 import { type AgreementSteps, behind, type HeldSteps } from "./convergence.ts";
 import { formatCount } from "./format.ts";

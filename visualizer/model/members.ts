@@ -1,7 +1,4 @@
-/**
- * Each node's view of each member at one moment: the last `member` event of each (observer,
- * subject).
- */
+/** Reconstructs each node's view of each member at one moment of a trace: the last `member` event of each (observer, subject). */
 import { Kind, type StateName, stateNames } from "./kinds.ts";
 import type { Trace } from "./trace.ts";
 

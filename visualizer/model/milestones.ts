@@ -1,6 +1,4 @@
-/**
- * Describes the rare events that change a cluster: schema changes, purges, rebuilds and moves.
- */
+/** Finds and describes a trace's milestones, the rare events that change a cluster: schema changes, purges, rebuilds and moves. */
 import { Kind } from "./kinds.ts";
 import { schemaChanges } from "./words/schema-words.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
@@ -12,7 +10,7 @@ export function isMilestoneKind(kind: string): kind is MilestoneKind {
   return (milestoneKinds as readonly string[]).includes(kind);
 }
 
-/** What the sign of each means. */
+/** The legend's text for each kind of milestone. */
 export const milestoneText: Readonly<Record<MilestoneKind, string>> = {
   schema: "schema change",
   collect: "purging of tombstones",

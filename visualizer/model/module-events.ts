@@ -1,4 +1,4 @@
-/** What a module adds to a trace: its clients' calls, its notes, and the states of its own protocol. */
+/** Indexes and describes the events that a user's module adds to a trace: its clients' calls, its notes and its protocol's states. */
 import { isObject } from "../../core/base/is-object.ts";
 import { exitText } from "../../sim/module/event-text.ts";
 import { finalName } from "../../sim/workloads/final-client.ts";
@@ -94,7 +94,7 @@ export function moduleTitle(trace: Trace, i: number): string | null {
     case Kind.call:
       return short(`${caller} calls ${name}: ${statementsOf(line)[0] ?? requestText(line)}`);
     case Kind.answer: {
-      // A protocol of one's own knows no HTTP statuses.
+      // A user's own protocol has no HTTP statuses.
       const text =
         trace.header.module === "protocol"
           ? answerText(line) || "ok"

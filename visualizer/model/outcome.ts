@@ -1,4 +1,4 @@
-/** How a simulated run ended. The simulator has judged that, and the page only repeats it. */
+/** Reads from a trace how its simulated run ended. The simulator has judged that, and the page only repeats it. */
 import { isObject } from "../../core/base/is-object.ts";
 import type { TraceResult } from "../../core/trace/trace-event.ts";
 import { type Outcome, verdictOf } from "../../sim/measure/verdict.ts";
@@ -36,7 +36,7 @@ export function outcomeOf(trace: Trace, index: TraceIndex): RunEnd | null {
   };
 }
 
-/** An earlier release did not record the sides, so the nodes are grouped by their last states. */
+/** An earlier release did not record the sides of a lasting partition, so the nodes are grouped by their last states. */
 function lastStates(trace: Trace, { timeline }: TraceIndex): Pick<Outcome, "apart" | "stopped"> {
   const hashOf = new Map<number, number>();
   for (let i = 0; i < trace.count; i++)

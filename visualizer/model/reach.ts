@@ -1,4 +1,4 @@
-/** How a write reached the nodes: who held it when, from commit to the last. */
+/** Computes from a trace how a write spread: how long after its commit each node came to hold it. */
 import { coveredFrom } from "./covered.ts";
 import { Kind } from "./kinds.ts";
 import { isMeantFor } from "./regions.ts";
@@ -18,9 +18,7 @@ export interface Reach {
   readonly commit: number;
   /** Ascending by delay. */
   readonly arrivals: readonly Arrival[];
-  /**
-   * The nodes that should hold it and whose data is in the trace: the maximum length of `arrivals`.
-   */
+  /** How many nodes should hold the version and have their data in the trace: the maximum length of `arrivals`. */
   readonly total: number;
   /** Nodes whose data is not in the trace, as happens in a live trace. */
   readonly untold: number;

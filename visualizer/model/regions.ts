@@ -1,4 +1,4 @@
-/** Which region a node is in when, and which actors write a region's own tables (`core/node/region.ts`). */
+/** Finds in a trace which region a node is in when, and which actors write regional tables (`core/node/region.ts`). */
 import { markOf } from "../../core/node/region.ts";
 import { Kind } from "./kinds.ts";
 import { sideObject, type Trace } from "./trace.ts";

@@ -1,7 +1,7 @@
 /**
- * The state of a row as seen with some of the versions: the largest causal length of each slot first, then cell by cell
- * over the living slots (CR36, CR37). Here the winners are looked up among all writes instead of merged one by one, so
- * that the losers can be shown as well.
+ * Computes from a trace the state of a row under a given set of versions (a vision). A row has a slot for each actor that inserted
+ * its key. The largest causal length decides whether a slot lives, and the living slots are merged cell by cell (CR36, CR37). Here
+ * the winners are looked up among all writes instead of merged one by one, so that the losers can be shown as well.
  */
 import { textOf } from "../../sim/history/operation.ts";
 import { getOrAdd } from "../../core/base/get-or-add.ts";
@@ -35,7 +35,7 @@ export interface CellState {
   readonly additions: readonly number[];
   /** Under a custom policy: the writes that no other includes, oldest first. `value` is their join. */
   readonly siblings?: readonly number[];
-  /** Their join as the policy shows it, or "join(…)" of their values if the trace does not have it. */
+  /** The siblings' join as the policy shows it, or "join(…)" of their values if the trace does not have it. */
   readonly text?: string;
 }
 

@@ -1,4 +1,6 @@
-/** The members that each node takes for silent at one moment. */
+/**
+ * Reconstructs each node's failure reports at one moment of a trace: the members it takes for silent (unresponsive, not yet down).
+ */
 import { Kind } from "./kinds.ts";
 import type { Trace } from "./trace.ts";
 
@@ -7,7 +9,7 @@ export type FailureReports = ReadonlyMap<number, number>;
 
 const none: FailureReports = new Map();
 
-/** Failure reports are kept in memory, so they end with the node's process, without a `cleared`. */
+/** A node keeps failure reports only in memory, so they end with its process, without a `cleared` event. */
 export function endsFailureReports(kind: number): boolean {
   return kind === Kind.crash || kind === Kind.restart || kind === Kind.leave;
 }

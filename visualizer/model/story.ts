@@ -1,6 +1,4 @@
-/**
- * Summarizes a run: which nodes were partitioned, how far the data diverged, and when it converged.
- */
+/** Summarizes a run as episodes: which nodes were partitioned, how far the data diverged, and when it converged. */
 import { behind } from "./convergence.ts";
 import { countUpTo } from "./count-up-to.ts";
 import { formatCount, formatDuration } from "./format.ts";
@@ -19,7 +17,7 @@ export interface Episode {
   readonly faults: readonly string[];
   /** The node that was furthest behind; null if none ever was. */
   readonly peak: { readonly n: number; readonly versions: number; readonly t: number } | null;
-  /** By when all nodes held every version written until `to`; Infinity for never, null if unknown or nothing drifted. */
+  /** By when all nodes held every version written until `to`; Infinity for never, null if unknown or no node fell behind. */
   readonly metAt: number | null;
 }
 
@@ -86,7 +84,7 @@ export function longestFirst(
   return b.to - b.from - (a.to - a.from) || a.from - b.from;
 }
 
-/** A node's lag shrinks only at its own steps, so it is largest just before one of them, or at the end. */
+/** Finds the largest lag. A node's lag shrinks only at its own `HeldSteps`, so it peaks just before one of them, or at the end. */
 function peakOf(
   trace: Trace,
   { heldSteps: steps, timeline, told }: Known,

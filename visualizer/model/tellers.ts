@@ -1,12 +1,14 @@
 /**
- * Finds the nodes whose data and membership view are in a trace. A simulated trace covers all
- * nodes. A live trace covers only the nodes that it comes from; for the others it has only
- * messages.
+ * Finds the tellers: the nodes whose data and membership view are in a trace. A simulated trace covers all nodes. A live trace
+ * covers only the nodes that it comes from; for the others it has only messages.
  */
 import { Kind } from "./kinds.ts";
 import type { Trace } from "./trace.ts";
 
-/** A live trace begins with its node's view of the others, whether or not anything is written. */
+/**
+ * The kinds of events that only a teller has. A live trace begins with its node's view of the others, whether or not anything is
+ * written.
+ */
 const ofTellers: ReadonlySet<number> = new Set([Kind.member, Kind.state, Kind.commit, Kind.apply]);
 
 /** By node number: 1 where the trace comes from the node. */

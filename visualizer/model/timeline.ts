@@ -1,5 +1,5 @@
 /**
- * States that last for a while: active faults, and nodes that are down, paused, gone or not yet
+ * Finds the intervals of a trace in which something is amiss: active faults, and nodes that are down, paused, gone or not yet
  * joined.
  */
 import { isObject } from "../../core/base/is-object.ts";
@@ -10,8 +10,7 @@ import { hostFaultText, sicknessOf } from "./words/fault-words.ts";
 import { nodeName, sideObject, type Trace } from "./trace.ts";
 
 /**
- * `down` and `suspect` are other nodes' view of a silent node, which is all that a live trace knows
- * about it.
+ * `down` and `suspect` are other nodes' view of a node that reports nothing itself, which is all that a live trace knows about it.
  */
 export type NodeStatus = "crashed" | "paused" | "left" | "removed" | "absent" | "down" | "suspect";
 
@@ -49,7 +48,7 @@ export interface FaultBand {
   /** The nodes it is about, for faults of one or two. */
   readonly nodes: readonly number[];
   readonly text: string;
-  /** What ails its node, if it makes that sick. */
+  /** A description such as "disk full" if the fault makes its node sick (running, but working badly); otherwise null. */
   readonly sickness: string | null;
 }
 
@@ -169,7 +168,7 @@ export function conditionText(timeline: Timeline, n: number, t: number): string 
   return sickness === "" ? statusText[statusAt(timeline, n, t)] : `running, but sick: ${sickness}`;
 }
 
-/** "n3 is sick: disk full", for each node that is at `t`. */
+/** "n3 is sick: disk full", for each node that is sick at `t`. */
 export function sickLines(trace: Trace, timeline: Timeline, t: number): string[] {
   const nodes = bandsAt(timeline, t).flatMap((band) => (band.sickness === null ? [] : band.nodes));
   return [...new Set(nodes)].flatMap((n) => {
@@ -193,7 +192,7 @@ function readFault(trace: Trace, event: number): FaultBand {
   return { ...band, text, sickness: sicknessOf(fault) };
 }
 
-/** Null for the faults whose names say enough. */
+/** Describes a fault of a host in plain words; null for the faults whose names say enough. */
 export function plainText(trace: Trace, fault: Readonly<Record<string, unknown>>): string | null {
   const { node } = fault;
   return typeof node === "number" ? hostFaultText(fault, nodeName(trace, node)) : null;

@@ -1,6 +1,4 @@
-/**
- * Indexes that are built once, in the worker that reads the trace, and afterwards only looked up.
- */
+/** The indexes over a trace that the views use. They are built once, in the worker that reads the trace. */
 import {
   type AgreementSteps,
   buildAgreement,
@@ -24,7 +22,7 @@ import { endTime, type Trace } from "./trace.ts";
 import { buildTraffic, type Traffic } from "./traffic.ts";
 import { buildWaits, type Waits } from "./waits.ts";
 
-/** Events of one block of the outcome index. */
+/** The number of events in one block of `earliestSend`. */
 export const blockEvents = 1024;
 
 export interface TraceIndex {
@@ -35,7 +33,7 @@ export interface TraceIndex {
   };
   /** `member` and `restart` events, ascending. */
   readonly memberEvents: Int32Array<ArrayBuffer>;
-  /** Events that begin or end failure reports of silence, ascending. */
+  /** Events that begin or end failure reports (that a member is silent), ascending. */
   readonly silenceEvents: Int32Array<ArrayBuffer>;
   /** See `knownFromStart`. */
   readonly known: Uint8Array<ArrayBuffer>;

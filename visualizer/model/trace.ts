@@ -1,6 +1,6 @@
 /**
- * A trace in columns: each has one slot per event, 35 bytes in total, and side tables for what is
- * rare or irregular. Plain data throughout, so that a worker can hand it over without copying.
+ * The in-memory form of a trace. Each column has one slot per event, 35 bytes in total, and side tables hold what is rare or
+ * irregular. Plain data throughout, so that a worker can hand it over without copying.
  */
 import { countBefore } from "../../core/base/bisect.ts";
 import { countUpTo } from "./count-up-to.ts";
@@ -14,7 +14,7 @@ export interface TraceHeader {
   /** The resolved scenario of a simulated run. */
   readonly options: Readonly<Record<string, unknown>>;
   readonly schema: readonly string[];
-  /** What a module brought: clients, properties and the like, or the nodes' whole protocol. */
+  /** What a user's module supplied: `parts` such as clients and properties, or the nodes' whole `protocol`. */
   readonly module: "none" | "parts" | "protocol";
 }
 
@@ -34,7 +34,7 @@ export interface ActorInfo {
   readonly node: number;
 }
 
-/** A message kind on a plane. `plane` indexes `planeNames`; −1 for a plane that is not known. */
+/** A message kind on a plane (class of messages). `plane` indexes `planeNames`; −1 for a plane that is not known. */
 export interface Label {
   readonly plane: number;
   readonly msg: string;
@@ -122,7 +122,7 @@ export interface VersionTable {
   readonly rank: Int32Array<ArrayBuffer>;
 }
 
-/** Heads by state ordinal, as changes against the same node's state before. */
+/** The heads (highest version of each actor) of each `state` event, by ordinal, as changes from the node's previous state. */
 export interface HeadChanges {
   readonly offsets: Int32Array<ArrayBuffer>;
   readonly actor: Int32Array<ArrayBuffer>;
@@ -147,9 +147,9 @@ export interface RowTable {
   readonly writeLength: Int32Array<ArrayBuffer>;
   /** The slot that it writes: an index in `inserters`. */
   readonly writeSlot: Int32Array<ArrayBuffer>;
-  /** The actors that have inserted named generations (CR36). The first is "", for the common slot. */
+  /** The actors that have inserted named generations (CR36). The first is "", for the common slot of unnamed inserts. */
   readonly inserters: readonly string[];
-  /** Which entry of the commit's `changes` it is; −1 if the commit is a census, which ends this generation. */
+  /** Which entry of the commit's `changes` it is; −1 if the commit is a census (list of live rows) that ends this generation. */
   readonly writeChange: Int32Array<ArrayBuffer>;
   /** `cellStart[w]` to `cellStart[w + 1]`: the columns (index in the table's `columns`) of write w. */
   readonly cellStart: Int32Array<ArrayBuffer>;

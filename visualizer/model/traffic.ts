@@ -1,4 +1,4 @@
-/** Messages and bytes sent over time, by plane, in equal bins. */
+/** Counts the messages and bytes that a trace's nodes sent, by plane (class of messages), in equal bins of time. */
 import { Kind, planeNames } from "./kinds.ts";
 import { firstAt, type Trace } from "./trace.ts";
 

@@ -1,4 +1,4 @@
-/** Versions that have arrived whole at a node, and wait there for an earlier write. */
+/** Finds the staged versions in a trace: those that have arrived whole at a node, and wait there for an earlier write. */
 import type { HeldIndex } from "./held.ts";
 import { Kind } from "./kinds.ts";
 import { pairFirst, pairSecond, type Trace } from "./trace.ts";
@@ -6,7 +6,7 @@ import { pairFirst, pairSecond, type Trace } from "./trace.ts";
 /** By the event that begins a wait, ascending: the event that ends it, or `trace.count` if none does. */
 export type Waits = ReadonlyMap<number, number>;
 
-/** A version that is buffered with all its parts waits for something else than a part. */
+/** Whether the event begins a wait: a version that is buffered with all its chunks can only be waiting for an earlier write. */
 export function isWait(trace: Trace, event: number): boolean {
   const parts = trace.aux[event] as number;
   return trace.kind[event] === Kind.buffer && pairFirst(parts) === pairSecond(parts);

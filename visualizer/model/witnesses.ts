@@ -1,6 +1,6 @@
 /**
- * What a live trace knows about nodes that do not report anything themselves. A killed node reports
- * nothing, but the traced nodes consider it suspect, down or gone.
+ * Infers outages and partitions in a live trace from the traced nodes' membership views. A killed node reports nothing, but the
+ * traced nodes consider it suspect, down or gone.
  */
 import { Kind, State } from "./kinds.ts";
 import { tellers } from "./tellers.ts";

@@ -40,7 +40,7 @@ export class Dialog {
     this.element.close();
   }
 
-  /** Closes it for a trace that is about to open. Space shall then play that, not press the dialog's button again. */
+  /** Closes the dialog and drops the focus, so that Space plays the new trace instead of pressing the dialog's button again. */
   protected handOver(): void {
     this.close();
     if (document.activeElement instanceof HTMLElement) document.activeElement.blur();

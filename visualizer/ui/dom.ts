@@ -1,4 +1,4 @@
-/** Makes elements: `h("button", { class: "icon", "aria-label": "Play", onclick }, "…")`. */
+/** Helpers that build DOM elements: `h("button", { class: "icon", "aria-label": "Play", onclick }, "…")`. */
 
 export type Child = Node | string | null | undefined | false;
 type Handler = (event: never) => void;
@@ -39,7 +39,7 @@ export function replace(element: Element, ...children: readonly Child[]): void {
   append(element, children);
 }
 
-/** Sets text only where it changed: a live region stays quiet otherwise. */
+/** Sets text only where it changed: otherwise a screen reader would announce a live region again. */
 export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }

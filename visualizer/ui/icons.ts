@@ -1,4 +1,4 @@
-/** Outlines on a 20 × 20 grid. */
+/** The visualizer's icons, as SVG paths on a 20 × 20 grid. */
 export const icons = {
   play: "M6 4l10 6-10 6z",
   pause: "M6 4h3v12H6zM11 4h3v12h-3z",

@@ -1,4 +1,4 @@
-/** The side panel: the selection, its causes and effects, and the events around the cursor. */
+/** The inspector, the visualizer's side panel: the selection, its causes and effects, and the events around the cursor. */
 import type { AppApi } from "../app/app-api.ts";
 import type { Loaded } from "../app/loaded.ts";
 import { buildCone, outcomesOf } from "../model/causality.ts";

@@ -1,4 +1,4 @@
-/** What is being opened or run, how far it is, and what went wrong. */
+/** The card that shows the progress of opening or simulating a trace, or why that failed. */
 import type { Side } from "../app/state.ts";
 import { h, setText } from "./dom.ts";
 import { textButton } from "./widgets.ts";

@@ -1,7 +1,4 @@
-/**
- * The milestones that a trace has: sign, meaning and number of each kind, and a link to the next
- * one.
- */
+/** The legend of a trace's milestones (rare events such as purges): each kind's sign, meaning and count, and a link to the next. */
 import type { AppApi } from "../app/app-api.ts";
 import { milestoneGlyph } from "../draw/milestone-glyph.ts";
 import { formatCount } from "../model/format.ts";

@@ -1,6 +1,6 @@
 /**
- * The whole run on one strip: traffic by plane, faults in force, agreement among the nodes, the
- * window shown and the cursor. Drag to scrub; drag the window's bar or its edges to move or resize it.
+ * The minimap, which shows the whole run on one strip: traffic by plane (class of messages), faults in force, agreement among the
+ * nodes, the window shown and the cursor. Drag to scrub; drag the window's bar or its edges to move or resize it.
  */
 import type { AppApi } from "../app/app-api.ts";
 import type { Ctx, Size } from "../draw/ctx.ts";

@@ -1,4 +1,4 @@
-/** Open a file, a URL or a live cluster; or a second trace to compare with. */
+/** The dialog that opens a trace from a file, a URL or a live cluster, alone or to compare with the open one. */
 import type { AppApi } from "../app/app-api.ts";
 import type { Side } from "../app/state.ts";
 import { Dialog } from "./dialog.ts";

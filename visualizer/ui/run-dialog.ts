@@ -1,4 +1,4 @@
-/** Run a scenario in this page: a built-in one, changed by form or as JSON. */
+/** The dialog that simulates a scenario in the browser: a built-in one, which the user may change by form or as JSON. */
 import { parseScenarioText } from "../../sim/scenario/parse.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
 import { type BuiltIn, buildScenario, builtIns, findBuiltIn } from "../../sim/built-in/built-in.ts";

@@ -1,4 +1,4 @@
-/** A line above all views that names the hosts that are sick at the cursor. */
+/** A line above all views that names the hosts that are sick (running, but working badly) at the cursor. */
 import { sickLines } from "../model/timeline.ts";
 import type { Scene } from "../views/view.ts";
 import { h, setText } from "./dom.ts";

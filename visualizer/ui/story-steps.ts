@@ -1,4 +1,7 @@
-/** The story of a split, for newcomers: what each step says and shows. Times come from the trace itself. */
+/**
+ * The guided tour of a network partition ("The story of a split"): what each step says and shows. Times come from the trace
+ * itself.
+ */
 import type { AppApi } from "../app/app-api.ts";
 import type { Loaded } from "../app/loaded.ts";
 import { compareRow, Difference, nodeVision, referenceVision } from "../model/diff.ts";
@@ -8,13 +11,13 @@ import { lastAt } from "../model/trace.ts";
 
 export interface StoryStep {
   readonly title: string;
-  /** The card leaves the inspector free. */
+  /** Whether the step's card is moved aside, so that it does not cover the inspector. */
   readonly aside?: true;
   text(loaded: Loaded): string;
   show(app: AppApi, loaded: Loaded): void;
 }
 
-/** Begin and end of the first partition; the run's thirds where there is none. */
+/** The start and end of the first partition; the middle third of the run if there is none. */
 function splitOf({ index, end }: Loaded): { from: number; to: number } {
   const band = index.timeline.bands.find(({ kind }) => kind === "partition");
   return band === undefined

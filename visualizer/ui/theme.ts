@@ -3,7 +3,7 @@ import { darkPalette, lightPalette, type Palette } from "../draw/palette.ts";
 
 const storageKey = "patina-theme";
 
-/** Light, dark, or as the system says; remembered where the browser lets us. */
+/** Switches between the light, the dark and the system's theme, and remembers the choice if the browser allows it. */
 export class ThemeSwitch {
   #theme: Theme;
   readonly #dark = matchMedia("(prefers-color-scheme: dark)");
@@ -35,7 +35,7 @@ export class ThemeSwitch {
     this.#apply();
   }
 
-  /** The next of auto, the opposite of what the system says, and what it says. */
+  /** Cycles through the themes: auto, the opposite of the system's, and the same as the system's. */
   next(): void {
     const opposite = this.#dark.matches ? "light" : "dark";
     const same = this.#dark.matches ? "dark" : "light";

@@ -1,5 +1,5 @@
 /**
- * Asks for the token that a node wants. It stays in this tab's memory: it is never put in a URL.
+ * Asks for the API token that a node requires for its live trace. The token stays in this tab's memory, and is never put in a URL.
  */
 import type { AppApi } from "../app/app-api.ts";
 import type { Source } from "../app/source.ts";

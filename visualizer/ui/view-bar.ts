@@ -1,4 +1,4 @@
-/** Which view is shown, and the choices that belong to it. */
+/** The bar above the views, with a tab for each view and the options of the views that are shown. */
 import type { AppApi } from "../app/app-api.ts";
 import { hasView } from "../app/navigation.ts";
 import { hasSteps } from "../app/scale.ts";

@@ -1,4 +1,4 @@
-/** Small parts that the whole page shares. */
+/** Buttons, lists and other small widgets that the whole visualizer shares. */
 import { type Child, h, icon, type Props } from "./dom.ts";
 import { type IconName, icons } from "./icons.ts";
 

@@ -1,6 +1,6 @@
 /**
- * A view made of two canvases: a base that is drawn again only when what it shows has changed, and
- * an overlay with cursor and hover that is drawn every time.
+ * The base class of the views that draw. Each has two canvases: a base that is drawn again only when what it shows has changed,
+ * and an overlay with cursor and hover that is drawn every time.
  */
 import type { Ctx, Size } from "../draw/ctx.ts";
 import { type Figure, type FigureWidth, figureWidths } from "../draw/figure.ts";
@@ -133,7 +133,7 @@ export abstract class CanvasView implements View {
     return Math.min(width, 440);
   }
 
-  /** For a view that does not draw its own. */
+  /** The legend of an exported figure, for a view that does not draw its own legend. */
   protected figureLegend(_size: Size, _scene: Scene): LegendItem[] {
     return [];
   }
@@ -142,7 +142,7 @@ export abstract class CanvasView implements View {
     return [];
   }
 
-  /** Without the overlay, so without cursor and pointer. */
+  /** Draws the view for an exported figure: without the overlay, so without cursor and pointer. */
   protected drawFigure(ctx: Ctx, size: Size, scene: Scene): void {
     this.drawBase(ctx, size, scene);
   }

@@ -1,4 +1,4 @@
-/** The signs that several views have in their legends. */
+/** The colours, dashes and legend entries for messages and faults, which several views share. */
 import { areaSign, type LegendItem, lineSign, strokeSign } from "../draw/legend.ts";
 import { type Palette, planeDash } from "../draw/palette.ts";
 import { cross } from "../draw/shapes.ts";
@@ -12,8 +12,8 @@ const kindDashes = [[], [6, 3], [1.5, 3], [8, 3, 1.5, 3]];
 const maxKindLength = 32;
 
 /**
- * How the messages with this label are drawn. Each kind of a module's protocol has a look of its own. Patina has more
- * kinds than there are colours to tell apart, so they have the look of their plane.
+ * How the messages with this label are drawn. Each kind of a module's protocol has a look of its own. Patina has more kinds than
+ * there are colours to tell apart, so they have the look of their plane (class of messages).
  */
 export function messageLook(
   trace: Trace,

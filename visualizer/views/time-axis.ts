@@ -1,4 +1,4 @@
-/** Ticks of time in microseconds, 1-2-5 by seconds and below, by clock units above. */
+/** Draws the time axis of a view. Times are in microseconds. Ticks are 1, 2 or 5 units apart up to seconds, then by clock units. */
 import type { Ctx } from "../draw/ctx.ts";
 import { font, type Palette } from "../draw/palette.ts";
 

@@ -1,4 +1,4 @@
-/** What a view is given and what it may ask for. */
+/** The interface between the visualizer and its views: what a view is given to draw, and what it may ask for. */
 import type { Loaded } from "../app/loaded.ts";
 import type { AppState, Selection } from "../app/state.ts";
 import type { Figure, FigureWidth } from "../draw/figure.ts";
@@ -27,10 +27,10 @@ export interface Actions {
 export interface View {
   readonly root: HTMLElement;
   update(scene: Scene): void;
-  /** Where there are more lanes than room. */
+  /** Scrolls the lanes, in a view that may have more of them than fit. */
   scrollLanes?(by: number): void;
   /** The view for print; null if the view is not a picture. */
   figure(width: FigureWidth): Figure | null;
-  /** The view is taken off the page. */
+  /** Called when the view is taken off the page. */
   close(): void;
 }

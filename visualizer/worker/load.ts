@@ -1,4 +1,4 @@
-/** Bytes of a trace, plain or gzipped, from any stream into columns. */
+/** Reads a trace, plain or gzipped, from any stream of bytes into its columnar form. */
 import { TraceBuilder } from "../model/ingest/ingest.ts";
 
 export interface LoadProgress {

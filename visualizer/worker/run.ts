@@ -1,4 +1,4 @@
-/** A scenario run in the browser: the simulator itself, its lines fed straight into columns. */
+/** Runs a scenario in the browser with the real simulator, and feeds the lines of its trace straight into a `TraceBuilder`. */
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import type { Scenario } from "../../sim/scenario/scenario.ts";
 import { buildScenario, findBuiltIn, suggestScenario } from "../../sim/built-in/built-in.ts";

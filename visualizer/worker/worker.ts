@@ -1,4 +1,4 @@
-/** The page's worker: reads, runs and indexes, so that the page never freezes. */
+/** The visualizer's web worker. It loads, simulates and indexes traces, so that the page never freezes. */
 import { TraceBuilder } from "../model/ingest/ingest.ts";
 import { buildIndex } from "../model/trace-index.ts";
 import { formatBytes, formatCount } from "../model/format.ts";

@@ -1,14 +1,14 @@
 /**
- * What a node's threads and processes inherit from the program that they belong to. Left alone, Node.js would run the
+ * Limits what a node's threads and processes inherit from the program that they belong to. Left alone, Node.js would run the
  * program's preloads in each, open its debugger's port again, and mix the reports of `--watch` into their messages.
  */
 import { Worker, type WorkerOptions } from "node:worker_threads";
 import { isNodeProgram, quiet } from "./v8-options.ts";
 
-/** These say how the machine reaches others and finds packages, so they hold for the node too. */
+/** These options say how the machine reaches others and finds packages, so they are kept for the node. */
 const ofMachine =
   /^--(dns-result-order|(no-)?network-family-|use-env-proxy|tls-m(in|ax)-|preserve-symlinks)/;
-/** So do these, but a thread has them from its process, and refuses to be given them. */
+/** These options are kept only for processes: a thread inherits them from its process, and refuses to be given them. */
 const ofWholeProcess = /^--(use-\w+-ca|openssl-|(enable|force)-fips|tls-cipher-list)/;
 /** Under Yarn's Plug'n'Play no package is found without these preloads. */
 const ofYarn = /\.pnp\.(cjs|loader\.mjs)"?$/;

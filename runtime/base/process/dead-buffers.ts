@@ -1,6 +1,6 @@
 /**
- * Bounds the memory of a thread's dead buffers. V8 lets up to 64 MiB of them pile up before it collects garbage, has no
- * option for that, and glibc seldom returns their memory. Two such threads fill a node with a small `limits.memory`.
+ * Bounds the memory of a thread's dead (unreachable) buffers. V8 lets up to 64 MiB of them pile up before it collects garbage, has
+ * no option for that, and glibc seldom returns their memory. Two such threads fill a node with a small `limits.memory`.
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";

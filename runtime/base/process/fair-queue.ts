@@ -35,7 +35,6 @@ export class FairQueue<T> {
     return undefined;
   }
 
-  /** Moves the group behind all others. */
   moveLast(name: string): void {
     const group = this.#groups.size > 1 ? this.#groups.get(name) : undefined;
     if (group !== undefined && this.#groups.delete(name)) this.#groups.set(name, group);

@@ -1,4 +1,4 @@
-/** Reads the frames (`frame.ts`) of one pipe, from the pieces in which it delivers them. */
+/** Decodes the messages (frames, `frame.ts`) on a pipe between two of a node's processes, from the pieces in which they arrive. */
 import { deserialize } from "node:v8";
 import { filledArray } from "../../../core/base/arrays.ts";
 import { assert } from "../../../core/base/assert.ts";

@@ -1,4 +1,4 @@
-/** Writes the frames (`frame.ts`) of one pipe. */
+/** Encodes values as messages (frames, `frame.ts`) for a pipe between two of a node's processes. */
 import { serialize } from "node:v8";
 import { isShortString, lengthBytes, newShape, type Shape, tags } from "./frame.ts";
 
@@ -9,7 +9,10 @@ const slabBytes = 32 * 1024;
  * tens of milliseconds.
  */
 export const longBytes = 256 * 1024;
-/** Keys may be data, such as the ids of actors. With more than this many in its shapes, an encoder discards them all. */
+/**
+ * Keys may be data, such as the ids of actors. With more than this many in its shapes (cached key lists), an encoder discards them
+ * all.
+ */
 const maxKnownKeys = 2048;
 /** An object with more keys is a dictionary, and gets no shape. */
 const maxShapeKeys = 32;
@@ -53,7 +56,7 @@ export class FrameEncoder {
     try {
       this.#value(value);
     } catch (error) {
-      // The decoder will not see what this frame has added to them.
+      // The decoder will not see what this frame has added to the shapes.
       this.#discardShapes();
       throw error;
     } finally {

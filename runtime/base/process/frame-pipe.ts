@@ -1,4 +1,4 @@
-/** Frames (`frame.ts`) over a connected socket, in both directions. */
+/** Sends and receives values as frames (`frame.ts`) over a socket between two of a node's processes. */
 import type { OnReadOpts, Socket } from "node:net";
 import { FrameDecoder } from "./frame-decoder.ts";
 import { FrameEncoder } from "./frame-encoder.ts";

@@ -46,7 +46,7 @@ export function newShape(id: number, keys: readonly string[]): Shape {
   return { id, keys, strings: keys.map(() => "") };
 }
 
-/** Such as the types of messages, the names of tables and the ids of actors. */
+/** Whether a value is a string short enough to cache, such as the types of messages, the names of tables and the ids of actors. */
 export function isShortString(value: unknown): value is string {
   return typeof value === "string" && value.length <= 64;
 }

@@ -1,6 +1,4 @@
-/**
- * Coverage marks on rare code paths. A randomized test says nothing about a path it never reached, so it lists those.
- */
+/** Coverage marks on rare code paths. A randomized test says nothing about a path it never reached, so it lists those. */
 import { appendFileSync } from "node:fs";
 
 /** Paths within a store; `npm run search:store` must reach them all. */

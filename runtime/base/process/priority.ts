@@ -1,6 +1,6 @@
 /**
- * Children run at a lower priority than their parent: a merge can wait, an answer to a peer cannot. This many steps of
- * nice(2) give about a third of the normal CPU share.
+ * A node's child processes run at a lower priority than their parent: a merge can wait, an answer to a peer cannot. This many
+ * steps of nice(2) give about a third of the normal CPU share.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";

@@ -1,4 +1,4 @@
-/** The random source of a real node. It uses the operating system's, so forks need no separate streams. */
+/** The random source of a real node. It draws from the operating system, so `fork` needs no separate stream. */
 import { randomBytes } from "node:crypto";
 import type { Rng } from "../../../core/base/rng.ts";
 

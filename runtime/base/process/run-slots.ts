@@ -1,4 +1,4 @@
-/** Limits the runs that are in a pool at a time, so that waiting for a slot does not count against a run's timeout. */
+/** A fair semaphore that limits how many tasks (runs) enter a pool at once, so that waiting does not count against their timeouts. */
 import { FairQueue } from "./fair-queue.ts";
 
 export interface SlotRequest {

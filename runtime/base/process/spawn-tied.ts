@@ -10,8 +10,9 @@ const deathSignal = ["--pdeathsig", "KILL", "--"];
 let method: "setpriv" | "shell" | null | undefined;
 
 /**
- * Linux does it at no cost (prctl(2), PR_SET_PDEATHSIG) if util-linux's `setpriv` is installed and allowed to run: it
- * also sets capabilities, which a service manager may forbid. Null on Windows, where Node.js itself ends the children.
+ * How a child is tied to this process. Linux does it at no cost (prctl(2), PR_SET_PDEATHSIG) if util-linux's `setpriv` is
+ * installed and allowed to run: it also sets capabilities, which a service manager may forbid. Null on Windows, where Node.js
+ * itself ends the children.
  */
 export function tieMethod(): "setpriv" | "shell" | null {
   if (method === undefined) {
@@ -41,6 +42,6 @@ function watch(child: ChildProcess): void {
   });
   // The child works without it.
   watcher.on("error", () => {}).unref();
-  // From now on another process may get the pid.
+  // Once the child has exited, another process may get its pid, so the shell must go.
   child.once("exit", () => watcher.kill("SIGKILL"));
 }

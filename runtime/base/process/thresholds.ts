@@ -1,7 +1,7 @@
 /**
- * The sizes at which the store, the writer, snapshots and backups take another path. Results must not depend on them.
- * Randomized tests pick small values, so that ten rows take the same paths as a million. They are not settings for
- * operators.
+ * The sizes at which the store, the writer, snapshots and backups take another path. Results must not depend on them. Randomized
+ * tests pick small values, so that ten rows take the same paths as a million. They are not settings for operators.
+ * `runtime/engine/store/DESIGN.md` defines the store's terms, such as clock, span, pack and origin.
  */
 import { hashText } from "../../../core/base/hash.ts";
 import type { Rng } from "../../../core/base/rng.ts";
@@ -12,7 +12,7 @@ const MiB = 1024 * KiB;
 /** For each threshold: its default, then the small values that randomized tests choose from. */
 const values = {
   // Clocks
-  /** Consecutive rows that share a span: writing one costs as much as writing this many single clocks. */
+  /** This many consecutive rows share one clock (merge metadata), called a span: it costs as much as this many single clocks. */
   spanRows: [16, 2, 3, 5],
   /** This many rows with close keys fill pages of their own, so their clocks are written directly. */
   denseRows: [16, 1, 2, 4],
@@ -38,13 +38,13 @@ const values = {
   /** A pack is full at this many versions or bytes. A larger one hardly compresses better, and must be read in full. */
   packVersions: [512, 1, 2, 3, 20],
   packBytes: [32 * KiB, 80, 400],
-  /** The timestamps of stripped versions in one row. All are written again when one goes. */
+  /** How many timestamps of stripped versions (those without content) share a row. All are rewritten when one is removed. */
   timestampsInRow: [128, 1, 4, 8],
   /** Versions whose content is dropped in one batch. Few, because a content may be large. */
   strippedVersions: [64, 1, 2],
   /** A redo record up to this size stays in its version's row permanently: writing another page costs more. */
   redoInRowBytes: [64, 0, 30],
-  /** The same for a row that will be packed soon, which frees the space of its redo record. */
+  /** The limit on a redo record in a row that will be packed soon, which frees the space of its redo record. */
   redoUntilPackedBytes: [4 * KiB, 0, 50],
 
   // Caches
@@ -75,7 +75,7 @@ const values = {
   transferRows: [0, 5, 1000],
   /** Changes gathered before rows are read and written. More would outlive V8's young generation. */
   mergeChanges: [1000, 1, 3, 8],
-  /** The same for the bytes of those changes, and for the bytes of the rows that they change. */
+  /** The limit on the bytes of the gathered changes, and on the bytes of the rows that they change. */
   mergeBytes: [2 * MiB, 1, 200],
   /** The bytes of staged versions that are merged at a time, and that share a row of the stage. */
   stageBatchBytes: [MiB, 1, 300],
@@ -104,7 +104,7 @@ const values = {
   idleFlushAtVersions: [128, 1, 4],
   /** A purge round needs this many tombstones. */
   purgeAtTombstones: [1000, 1, 5],
-  /** Or the file has grown by this much. */
+  /** A purge round is also due when the file has grown by this much. */
   purgeAtGrowthBytes: [32 * MiB, MiB],
   /** Tombstones dropped in one step of a purge. */
   purgeClocks: [2048, 1, 4],

@@ -1,6 +1,6 @@
 /**
- * The one way to share a thread's time: work that can wait runs in slices, and the event loop serves other clients
- * between them. `TaskQueue` is for many small tasks, `TimeSlice` for one long loop.
+ * Shares a thread's time among clients: work that can wait runs in slices, and the event loop serves other clients between them.
+ * `TaskQueue` is for many small tasks, `TimeSlice` for one long loop.
  */
 import { FairQueue } from "./fair-queue.ts";
 
@@ -86,7 +86,6 @@ export class TaskQueue {
     this.#begin(0);
   }
 
-  /** Drops the waiting tasks. */
   clear(): void {
     this.#waiting.clear();
     this.wake();

@@ -1,8 +1,8 @@
-/** `currval` and `lastval`. Any connection can answer them if what the session knows is passed as arguments. */
+/** Implements PostgreSQL's `currval` and `lastval`. The session's values are passed as arguments, so any connection can answer. */
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 
-/** What `currval` gives, by the sequence's folded name. The empty name has the name that `lastval` means. */
+/** What `currval` gives, by the sequence's name in lower case. The key "" holds the name of the sequence for `lastval`. */
 export type CurrentValues = ReadonlyMap<string, number | string>;
 
 /** The values that a connection has taken itself. */

@@ -1,4 +1,4 @@
-/** The one connection that writes, with its statements prepared once. */
+/** Helpers for the store's writing SQLite connection: a cache of prepared statements, and fast binding of parameters. */
 import { InconsistencyError } from "./store-error.ts";
 import type Database from "better-sqlite3";
 import type { SqlValue } from "./sql-value.ts";

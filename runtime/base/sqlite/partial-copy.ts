@@ -1,4 +1,4 @@
-/** Like a `schemaCopy`, but a table or view is created only once it is asked for: a statement uses few of hundreds. */
+/** An empty in-memory copy of a schema that creates each table or view on demand, since a statement uses few of hundreds. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { SchemaObject } from "../../../core/schema/schema-source.ts";
 import { takeApart } from "../../../core/schema/schema-text.ts";
@@ -14,7 +14,7 @@ import {
 import type { Column } from "./table-info.ts";
 
 export class PartialCopy {
-  /** It has no triggers. The owner closes it. */
+  /** The copy, which has no triggers. The owner closes it. */
   readonly db: Db = schemaCopy([]);
   /** What has not been created yet, by the folded name of its table or view. */
   readonly #missing: Map<string, SchemaObject[]>;
@@ -22,7 +22,7 @@ export class PartialCopy {
   constructor(objects: readonly SchemaObject[]) {
     const wanted = objects.filter(({ kind }) => kind !== "trigger");
     this.#missing = Map.groupBy(wanted, ({ table }) => foldCase(table));
-    // A virtual table brings tables of other names.
+    // A virtual table creates shadow tables with other names, so it is added at once.
     for (const { kind, name } of wanted) if (kind === "virtual") this.add(name);
   }
 

@@ -1,4 +1,4 @@
-/** A schema in an empty database in memory, where SQLite can answer questions about it. */
+/** Creates a schema in an empty database in memory, where SQLite can answer questions about it. */
 import Database from "better-sqlite3";
 import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import type { Db } from "./db.ts";
@@ -12,7 +12,7 @@ type Connection = Readable & Parameters<typeof addPgFunctions>[0] & { exec(sql: 
 
 export const asidePrefix = "patina_aside_";
 
-/** A copy in the store's build of SQLite, with stand-ins. The caller closes it. */
+/** A copy in the store's build of SQLite, with empty stand-ins for Patina's own tables. The caller closes it. */
 export function schemaCopy(statements: readonly string[]): Db {
   const copy = new Database(":memory:");
   createSchema(copy, statements);
@@ -53,7 +53,7 @@ export function createEach(copy: Connection, statements: readonly string[]): boo
   return isComplete;
 }
 
-/** None for a view that reads a table without a stand-in. */
+/** The columns of a table or view; none for a view that reads a table that the copy lacks. */
 export function knownColumns(copy: Readable, relation: string): Column[] {
   return unlessThrown(() => allColumnsOf(copy, relation), []);
 }

@@ -44,7 +44,7 @@ export function draftOf(base: readonly string[], script: string): Draft {
   }
 }
 
-/** A refusal of the files begins with a file and a line, which the user of a draft never sees. */
+/** Removes the file name and line from the start of a refusal, since the user of a draft never sees its files. */
 export function withoutPlace(refusal: string, files: readonly SchemaSource[]): string {
   const file = files.find(({ name }) => refusal.startsWith(`${name}:`));
   return refusal.slice(file?.name.length ?? 0).replace(/^:\d+: /, "");

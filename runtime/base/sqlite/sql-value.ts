@@ -10,7 +10,7 @@ import { integerValue, realValue, type Value } from "../../../core/crdt/value.ts
 /** The values that better-sqlite3 accepts and returns. */
 export type SqlValue = null | number | bigint | string | Uint8Array;
 
-/** `value`, normalised for the column, as a parameter. */
+/** Converts `value`, which is already normalised for a column of this affinity, to a statement parameter. */
 export function toSql(value: Value, affinity: Affinity): SqlValue {
   switch (typeof value) {
     case "number":

@@ -1,4 +1,6 @@
-/** Errors about the file itself, each as one line that says what to do. */
+/**
+ * Errors about a node's database file, such as damage or a full disk. Each message is one line that tells the operator what to do.
+ */
 import { InvariantError } from "../../../core/base/assert.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
 import { classOfCode, type ErrorClass } from "./error-class.ts";
@@ -77,7 +79,7 @@ function oneLine(message: string): string {
   return text.length > 200 ? `${text.slice(0, 200)} …` : text;
 }
 
-/** Stored bytes fail their checksum or cannot be decoded. Only this, or SQLite's own verdict, proves damage. */
+/** Stored bytes fail their checksum or cannot be decoded. Only this, or SQLite's own report, proves damage. */
 export class CorruptionError extends Error {
   override name = "CorruptionError";
 }

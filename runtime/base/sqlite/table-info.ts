@@ -1,7 +1,7 @@
-/** What SQLite reports about one table or view. One that does not exist has no columns. */
+/** Reads the columns, keys and indexes of a table or view from SQLite's pragmas. A table that does not exist has no columns. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 
-/** A connection of either binding. */
+/** A connection of either SQLite binding: better-sqlite3 or node:sqlite. */
 export interface Readable {
   prepare(sql: string): { all(...parameters: string[]): unknown[] };
 }
@@ -30,7 +30,7 @@ export interface ForeignKey {
   readonly onDelete: string;
 }
 
-/** The columns of `SELECT *`. Those added later come last, wherever the schema lists them. */
+/** The columns of `SELECT *`. Columns that were added to the table later come last, wherever the schema lists them. */
 export function allColumnsOf(db: Readable, table: string): Column[] {
   return db.prepare("SELECT * FROM pragma_table_xinfo(?) WHERE hidden <> 1").all(table) as Column[];
 }
@@ -53,7 +53,7 @@ export function keyOf(db: Readable, table: string): string[] {
   return key.sort((a, b) => a.pk - b.pk).map(({ name }) => name);
 }
 
-/** The indexes that have every row. An expression is null among the columns. */
+/** The table's indexes, except partial ones. An indexed expression appears as null in `columns`. */
 export function fullIndexesOf(
   db: Readable,
   table: string,

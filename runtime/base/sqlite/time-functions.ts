@@ -16,7 +16,7 @@ export const timeKeywords: Readonly<Record<string, string>> = {
   current_timestamp: "datetime",
 };
 
-/** The arguments of a time function, with `nowMs` wherever they mean now. */
+/** The arguments of a time function, with each one that means the current time replaced by the fixed time `nowMs`. */
 export function withNow(name: string, given: readonly unknown[], nowMs: number): unknown[] {
   const now = (): string => new Date(nowMs).toISOString();
   const args = [...given];

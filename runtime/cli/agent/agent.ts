@@ -56,10 +56,10 @@ export async function agentCommand(given: AgentFlags, terminal: Terminal): Promi
       log.warn({ why }, "could not report the node's state to the service manager"),
     );
   });
-  // Waiting for an issuer, and copying or migrating the database, have no time bound either.
+  // Keep extending the start timeout: waiting for an issuer, or copying or migrating the database, has no time bound.
   const opening = setInterval(() => manager.starting("starting"), startingEveryMs).unref();
   const { flags, loaded, started } = await prepare(given, "agent", terminal);
-  // Such a node would be alone, and its API would be open to every user of the host.
+  // An unconfigured node would be alone, and its API would be open to every user of the host.
   if (flags.requireSetup === true && isUnconfigured(loaded))
     throw new CliError(
       exitCodes.configuration,
@@ -86,7 +86,7 @@ export async function agentCommand(given: AgentFlags, terminal: Terminal): Promi
       process.exit(exitCodes.failure);
     },
   });
-  // Otherwise a node that catches up with 100,000 versions needs a third more memory.
+  // Without this tuning of the garbage collector, a node that catches up with 100,000 versions needs a third more memory.
   tuneOnceStarted(100);
   freeWhenIdle();
   holdServedUrl(

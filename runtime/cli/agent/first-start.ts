@@ -1,6 +1,6 @@
 /**
- * `--init` and `--join` in a new folder: they write the files of an ordinary node. The configuration comes last, so an
- * interrupted attempt is simply made again.
+ * The first start of a node, with `--init` or `--join`: writes its keys, certificates and configuration into a new folder. The
+ * configuration comes last, so an interrupted attempt is simply made again.
  */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
@@ -56,9 +56,11 @@ import { nodeFolderMode } from "../../engine/store/file/private-files.ts";
 type Values = Record<string, unknown>;
 
 const configFile = "patina.toml";
-/** The host's key until it has joined. A second attempt with the same key takes no second name or use of the token. */
+/** Holds the host's key until it has joined. A retry with the same key does not take a second name, or a second use of the token. */
 const applicantFile = "joining.key";
-/** A new authority until both of its files are written. One of them alone would look like half of an operator's own. */
+/**
+ * Holds a new CA until both `ca.pem` and `ca.key` are written. One of them alone would look like an operator's own, incomplete CA.
+ */
 const authorityFile = "founding.key";
 const ofMember = {
   "gossip.auto_renew": true,
@@ -70,7 +72,7 @@ const ofIssuer = { ...ofMember, "issuer.key_file": "ca.key" };
 export const defaultCluster = "patina";
 const firstTokenMs = 86_400_000;
 
-/** Uses the folder's `ca.pem` and `ca.key` if it has them. @returns the first token */
+/** Writes the files of a new cluster's first node. Uses the folder's CA if it has one. @returns the first join token */
 export async function foundCluster(
   sources: ConfigSources,
   chosenCluster: string | undefined,
@@ -111,7 +113,7 @@ export async function foundCluster(
   });
   write({ "node.key": own.key, "node.pem": new Credentials({ ...own, ca, cert }, nowMs).tls.cert });
   if (restored !== null) {
-    // The lost host of this name may turn up again.
+    // The lost host of this name may turn up again, so sign a decree (a CA-signed record) that binds the name to the new key.
     const decrees = readDecrees(db.path);
     const known = decrees.find(({ subject }) => subject === subjectOfName(name));
     const ruling = nameGiven(name, [keyHashOf(parseCertificate(cert))], nowMs, known);
@@ -213,7 +215,10 @@ function getsTokens({ api }: NodeConfig): boolean {
   return !api.open || api.tokens.length > 0;
 }
 
-/** The node would refuse to start, but only after it has used its join token and written its configuration. */
+/**
+ * Checks early that API tokens will be encrypted. The node checks too, but only after it has used its join token and written its
+ * configuration.
+ */
 function requireEncryption(config: NodeConfig): void {
   for (const listener of frontEndKinds(config).flatMap((kind) => kind.listener(config) ?? [])) {
     const why = whyUnencrypted(listener, config.api);
@@ -221,7 +226,7 @@ function requireEncryption(config: NodeConfig): void {
   }
 }
 
-/** @param paths further files that must not exist before the first attempt */
+/** The host's new key, which is kept across attempts. @param paths further files that must not exist before the first attempt */
 async function applicant(paths: readonly string[], terminal: Terminal): Promise<KeyAndCertificate> {
   if (!existsSync(applicantFile)) {
     const there = [...paths, "node.key", "node.pem", tokenFileName].find((path) =>

@@ -2,7 +2,7 @@
 import { wholeNumber } from "../common/options.ts";
 import type { AddCommand } from "../common/patina-command.ts";
 
-/** Enough for a small cluster. A join token that has leaked, or was forgotten on a host, admits no more than the rest. */
+/** Enough for a small cluster. A join token that has leaked, or was forgotten on a host, can spend only its remaining uses. */
 export const defaultUses = 5;
 export const maxUses = 1_000_000;
 

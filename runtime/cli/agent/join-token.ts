@@ -1,4 +1,7 @@
-/** `patina join-token`. It works on the issuer's files, so no API token leads to the authority's key. */
+/**
+ * `patina join-token`. It works on the issuer's files instead of calling the API, so that no API token can be used to get the CA's
+ * key.
+ */
 import { existsSync } from "node:fs";
 import { plural } from "../../base/plural.ts";
 import { lifetimeForm, lifetimeMs, lifetimePattern } from "../../engine/config/lifetime.ts";
@@ -94,7 +97,7 @@ export function makeJoinToken(config: NodeConfig, terms: TokenTerms) {
     const { certificate } = readAuthority(files, keyFile);
     const { ca, cert } = readTls(files);
     const { name, cluster } = readCertificate(cert);
-    // The root of its own certificate, which is the former one while the authority is being replaced.
+    // Pin the root of this issuer's own certificate, which is still the former root while the CA is being replaced.
     const path = pathToRoot(parseCertificates(cert), parseCertificates(ca));
     const secret = records.addToken(terms);
     const token = formatToken({

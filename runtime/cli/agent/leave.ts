@@ -17,9 +17,9 @@ export async function leaveCommand(flags: LeaveFlags, terminal: Terminal): Promi
   const changes = await withNode(flags, (client) => client.leave(flags), 0);
   if (flags.json === true) terminal.print(JSON.stringify({ changes }));
   else for (const change of changes) terminal.print(change);
-  // A container ends with its first process, and would kill this command.
+  // Do not wait for a node that is process 1: its container ends with it, which would kill this command.
   if (pid === 1) return exitCodes.ok;
-  // The node tells its peers while it stops, and the caller may end the machine next.
+  // Wait for the node to exit: it tells its peers while it stops, and the caller may shut down the machine next.
   if (path !== null && pid !== null) while (runningPid(path) === pid) await sleep(100);
   return exitCodes.ok;
 }

@@ -43,7 +43,8 @@ export async function joinAgain(
 
 /**
  * An issuer certifies its own key again.
- * @param cluster its name, if the database does not tell @returns false if the node is no issuer, or has lost its key too
+ * @param cluster the cluster's name, used if the database does not record it @returns false if the node is no issuer, or has lost
+ *   its key too
  */
 export async function certifyOwnKey(
   config: NodeConfig,

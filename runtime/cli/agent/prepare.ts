@@ -46,7 +46,7 @@ export interface StartFlags extends ConfigFlags {
 }
 
 interface Prepared<Flags> {
-  /** With `--name` and `--join` as settings. */
+  /** The given flags, with `--name` and `--join` also turned into `--set` settings. */
   readonly flags: Flags;
   readonly loaded: LoadedConfig;
   /** Call once the node listens. */
@@ -132,7 +132,7 @@ async function prepareFolder<Flags extends StartFlags>(
   }
   const loaded = configOf(flags);
   const { config } = loaded;
-  // Before a renewal, which may wait for ever.
+  // Check this before the certificate is renewed, because a renewal may wait for ever.
   refuseIfLeft(config.db.path);
   if (config.gossip.tls === null && existsSync(pathOf("restored", config.db.path)))
     terminal.complain(
@@ -181,10 +181,10 @@ async function checkCertificate(
   const { name, notBeforeMs, expiresMs, role } = readCertificate(readTls(tls).cert);
   if (name !== (flags.name ?? name))
     throw new TakenFolderError(`${dirname(tls.certFile)} belongs to the member ${name}`);
-  // Only a running node can give its name to a key that was certified by hand.
+  // A key that was certified by hand needs a decree (a CA-signed record) that gives it the name. Only a running node can make one.
   const needsDecree =
     role === null && decrees.some(({ subject }) => subject === subjectOfName(name));
-  // Peers learn of a new issuer from its first handshakes.
+  // A node that has become an issuer renews now, so that peers see the new role in its first handshakes.
   const isPromoted = isIssuing(config) && role !== "issuer" && !needsDecree;
   const isValidFor = (ms: number): boolean =>
     notBeforeMs <= Date.now() && Date.now() + ms < expiresMs;
@@ -217,7 +217,7 @@ function whyTokenIsForeign(config: NodeConfig, token: () => JoinToken): string |
   try {
     pin = token().pin;
   } catch {
-    // A member starts although its token is gone.
+    // A node that has already joined may start even if its join token is gone.
     return null;
   }
   const { ca, cert } = readTls(tls);
@@ -286,7 +286,7 @@ async function repeat(
   }
 }
 
-/** Reads the token on demand, since a member starts without one. */
+/** Reads the token on demand, since a node that has already joined needs none. */
 function tokenSource({
   token,
   tokenFile,
@@ -298,7 +298,7 @@ function tokenSource({
   if (tokenFile?.startsWith("patina_join_"))
     throw usageError("--token-file takes a file; use --token");
   const [file, inherited] = [tokenFile && resolve(tokenFile), process.env["PATINA_JOIN_TOKEN"]];
-  // Programs of health checks inherit the environment.
+  // Hide the token from the programs that health checks run, which inherit the environment.
   delete process.env["PATINA_JOIN_TOKEN"];
   let text = token;
   return () => {

@@ -1,4 +1,4 @@
-/** The command line of a node. It is bundled apart, so that a node loads no other command. */
+/** The entry point of `patina agent`. It is bundled separately, so that a node loads no other command. */
 import { runCommands } from "../common/command-line.ts";
 // These are imported on demand elsewhere. Every node needs them, so they belong in the bundle's first file.
 import "../../front/workers/api-front.ts";

@@ -1,6 +1,6 @@
 /**
- * `patina agent --reload PID`, for service managers. It takes the node's own options to find the node's files, because
- * a hardened unit hides the node's process even from the unit's other commands.
+ * `patina agent --reload PID`, for service managers. It takes the node's own options to find the node's files, because a hardened
+ * systemd unit hides the node's process even from the unit's other commands.
  */
 import { notedPid } from "../../node/pid-file.ts";
 import { configOf } from "../common/config-source.ts";
@@ -25,7 +25,7 @@ export async function reloadProcess(flags: Flags, terminal: Terminal): Promise<E
   }
   const { path } = configOf(flags).config.db;
   if (notedPid(path) !== pid) {
-    // A drop-in may start the node with other options. Its reloads must still take effect.
+    // A systemd drop-in file may have started the node with other options. A reload must still take effect then.
     sendReloadSignal(pid);
     terminal.complain(
       `process ${pid} was told to reload, but it does not use ${path}, so only its log has the outcome; give this command the options with which the node was started`,

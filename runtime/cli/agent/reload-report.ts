@@ -1,4 +1,4 @@
-/** Prints what a reload has changed. */
+/** Prints what a reload of a node's configuration has changed, and chooses the command's exit code. */
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import type { CommonFlags } from "../common/patina-command.ts";
 import type { Terminal } from "../common/terminal.ts";

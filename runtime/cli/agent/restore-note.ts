@@ -1,6 +1,6 @@
 /**
- * What a restore on a new machine leaves for the first start: that the database is meant to be there, and the settings
- * without which its rows could not be verified or kept.
+ * A file that `patina restore` leaves on a new machine for the node's first start. It says that the database is meant to be there,
+ * and holds the settings without which the restored rows could not be verified or kept.
  */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { pathOf } from "../../engine/config/member-files.ts";

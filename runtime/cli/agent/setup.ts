@@ -1,6 +1,6 @@
 /**
- * `patina setup`. It founds or joins before the service starts, so that errors reach the operator's terminal and the
- * join token is stored nowhere. `packaging/host/service.sh` makes the changes to the system.
+ * `patina setup`: runs the node as a systemd service. It founds or joins a cluster before the service starts, so that errors reach
+ * the operator's terminal and the join token is stored nowhere. `packaging/host/service.sh` makes the changes to the system.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
@@ -118,7 +118,7 @@ function refuseOtherSettings({ set = [] }: StartFlags): void {
   }
 }
 
-/** So that nobody takes a command that changed nothing for one that founded or joined. */
+/** Says that the host is already a member, so that the operator does not think that this run has founded or joined a cluster. */
 function reportMembership({ gossip }: NodeConfig, flags: StartFlags, terminal: Terminal): void {
   if (gossip.tls === null) return;
   const { name, cluster } = readCertificate(readTls(gossip.tls).cert);
@@ -129,7 +129,7 @@ function reportMembership({ gossip }: NodeConfig, flags: StartFlags, terminal: T
 }
 
 function checkNewNode(flags: StartFlags): void {
-  // Its readiness would pass for that of the new node.
+  // The readiness of a service that is already running would be mistaken for the new node's.
   if (servicePid() !== null)
     throw usageError(
       `the service is already running, without ${configFile}; ${takenFolderRemedies.setup}`,
@@ -137,7 +137,7 @@ function checkNewNode(flags: StartFlags): void {
   checkDatabasePath(flags);
 }
 
-/** The unit lets the node write nowhere else. */
+/** The database must be in the service's folder, because the systemd unit lets the node write nowhere else. */
 function checkDatabasePath(flags: StartFlags): void {
   let path: string;
   try {

@@ -1,4 +1,4 @@
-/** A folder whose files keep a new node from being made there. */
+/** The error for a folder that cannot hold a new node, because it already has a node's files. */
 
 /** The commands that found or join a cluster. */
 export type StartCommand = "agent" | "setup";

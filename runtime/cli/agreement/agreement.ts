@@ -1,4 +1,4 @@
-/** Sends an order of `patina agreement` to a node, and prints the group as it is afterwards. */
+/** Sends a subcommand of `patina agreement` to a node, and then prints the state of the voters (the cluster's consensus group). */
 import type { AgreementStatus } from "../../client/wire/node-status.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";
 import type { AgreementOrder } from "../../engine/service/agreement-service.ts";

@@ -161,7 +161,10 @@ export async function bringBackup(
   });
 }
 
-/** Backups share packs, so the one before may be damaged too. */
+/**
+ * Suggests an earlier backup. Backups share packs (files of database blocks), so it must be one that does not use the damaged
+ * pack.
+ */
 function withAdvice({ pack, message }: DamagedPackError, { earlier }: ChosenBackup): BackupError {
   const other = earlier.find(({ head }) => head.packs.every(({ name }) => name !== pack));
   const older =
@@ -196,7 +199,6 @@ function refuseOtherRegion(regional: Regional | null, own: string | null | undef
   );
 }
 
-/** Prints the backup's origin and its row counts. */
 function printContents({ origin, tables }: BackupContents, terminal: Terminal): void {
   if (origin !== null) {
     const { made, node, cluster } = origin;

@@ -65,7 +65,7 @@ export async function backupToTarget(
       full: flags.full === true,
       run: randomBytes(4).toString("hex"),
     });
-    // No node may be using this target, so clean up interrupted backups here.
+    // There may be no node that uses and tidies this target, so clean up interrupted backups here.
     await collectUnfinished(target, Date.now()).catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error;
       terminal.talk(`could not remove the files left by interrupted backups: ${error.message}`);
@@ -86,9 +86,9 @@ export async function backupToTarget(
   });
 }
 
-/** A restore takes the newest backup, so one of a node that lacks data would hide better ones. */
+/** A restore takes the newest backup, so a backup of a node that lacks data would hide better backups. */
 async function requireReady(flags: BackupFlags): Promise<void> {
-  // The files can be read without a token, and if the node does not answer.
+  // Go on if the status is unavailable: reading the files needs neither an API token nor a node that answers.
   const status = await withNode(flags, (client) => client.status()).catch(() => null);
   if (status?.phase === "joining" || status?.phase === "behind")
     throw new CliError(exitCodes.failure, `no backup was made, because ${status.unready}`);

@@ -22,14 +22,17 @@ const companionSuffixes = [
   ".pid",
 ];
 
-/** @param file is consumed @returns the folder; null if there was nothing to keep @throws StoreOpenError */
+/**
+ * @param file the new database, which is consumed @returns the folder with the former one; null if there was nothing to keep
+ *   @throws StoreOpenError
+ */
 export async function replaceDatabase(path: string, file: string): Promise<string | null> {
   // An embedded node, or one in another container, is not found by its process id.
   const lock = existsSync(`${path}-lock`) ? lockDatabase(path) : null;
   const folder = `${path}-before-${new Date().toISOString().replace(/[-:.]/g, "")}`;
   try {
     mkdirSync(folder, closedFolderMode);
-    // The empty log that a stopped node leaves is not worth keeping without its database.
+    // The empty write-ahead log that a stopped node leaves is not worth keeping without its database.
     if (!existsSync(path) && walBytesOf(path) === 0) removeDatabase(path);
     if (!existsSync(path) || !(await overwrite(path, file, folder))) {
       moveInto(folder, path, [...companionSuffixes, ...ownSuffixes]);

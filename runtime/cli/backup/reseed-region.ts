@@ -1,6 +1,6 @@
 /**
- * Regional tables in a reseed. The first node's backup has the rows of its own region only, so one
- * node of each other region restores that region's versions from a backup made there.
+ * Restores regional tables in a reseed (the reset of a whole cluster to a backup). The first node's backup has the rows of its own
+ * region only, so one node of each other region restores that region's versions from a backup made there.
  */
 import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * `patina reseed`: resets a whole cluster to a snapshot. One node restarts from a backup under a new reseed id, and the
- * others join it with empty databases, or with regional rows alone. A copy of each former database is kept.
+ * `patina reseed`: resets a whole cluster to a backup. One node restarts from a backup under a new reseed id, and the others join
+ * it with empty databases, or with regional rows alone. A copy of each former database is kept.
  */
 import { randomInt } from "node:crypto";
 import { existsSync, renameSync } from "node:fs";
@@ -196,10 +196,7 @@ async function joinWithRegion(reseed: Reseed, id: number, from: string): Promise
   }
 }
 
-/**
- * Restores the backup next to the database. @param region considers only backups made in this
- * region
- */
+/** Restores the backup to a file next to the database. @param region considers only backups made in this region */
 async function fetchBeside(
   { loaded, path, flags, terminal }: Reseed,
   from: string,

@@ -108,7 +108,7 @@ export function prepareFirstStart(
   );
 }
 
-/** @param isForAnyCluster lets the database join whichever cluster its seeds lead to */
+/** @param isForAnyCluster lets the database join whichever cluster its bootstrap nodes lead to */
 function markForJoining(path: string, isForAnyCluster: boolean): void {
   const db = new Database(path, { fileMustExist: true });
   try {
@@ -139,7 +139,6 @@ export function warnOfRegion(
   );
 }
 
-/** The backup's origin and row counts, for `--json`. */
 export function backupContentsJson({ origin, tables }: BackupContents): Record<string, unknown> {
   const rows = Object.fromEntries(tables.map((table) => [table.name, table.rows]));
   return { made: origin?.made, node: origin?.node.name, cluster_id: origin?.cluster.id, rows };
@@ -173,7 +172,7 @@ export function stoppedConfigOf(flags: ConfigFlags): LoadedConfig {
     // The file may be incomplete without the environment of its service.
     if (!(error instanceof CliError)) throw error;
   }
-  // The database goes where `patina agent` would look for it, so not into a project above.
+  // The database goes where `patina agent` would look for it, so do not look for a project in parent folders.
   return runningConfigOf(flags, null);
 }
 
@@ -190,14 +189,14 @@ function fileLackingDbPath({ config, settings, files }: LoadedConfig): string | 
   return existsSync(`${path}-lock`) ? null : first;
 }
 
-/** As for a new database, the folder says whether its group may read. The mode of a backup says nothing about that. */
+/** Lets the file's group read it if the folder's mode allows that, as for a new database. The backup's own mode is no guide. */
 export function openToReaders(file: string): void {
   giveToNode(file);
   const [folder, { gid, mode }] = [statSync(dirname(file)), statSync(file)];
   if (isForGroup(folder.mode) && folder.gid === gid) chmodSync(file, mode | 0o040);
 }
 
-/** Lets the node and its readers open the database. One that the node owns keeps the group that it was given. */
+/** Lets the node and its readers open the database. A database that the node already owns keeps its group. */
 export function handOverDatabase(path: string): void {
   if (statSync(path).uid !== statSync(dirname(path)).uid) giveToNode(path);
   provideLog(path);

@@ -1,4 +1,4 @@
-/** `patina check`: judges a history from a file. */
+/** `patina check`: reads a history of calls from a file, and checks whether it is linearizable. */
 import { writeFileSync } from "node:fs";
 import { checkLinearizable, readModel } from "../../../sim/history/linearizable.ts";
 import { CallError, type Model } from "../../../sim/history/model.ts";
@@ -72,7 +72,7 @@ export async function checkCommand(
   }
   const counts = { ok: 0, fail: 0, unknown: 0 };
   for (const { outcome } of history.calls) counts[outcome]++;
-  // Knossos and Porcupine accept such a history too, and their verdicts are published.
+  // Accept a history in which no call succeeded, to agree with the published results of the checkers Knossos and Porcupine.
   const isVacuous = counts.ok === 0 && history.calls.length > 0;
   if (isVacuous) {
     found = { verdict: "ok" };
@@ -105,7 +105,7 @@ export async function checkCommand(
   ];
 }
 
-/** @returns the file, if one was written. A folder that cannot be written must not cost the verdict. */
+/** Draws a violation. A failed write is only reported, so that the result is still printed. @returns the file, if written */
 function draw(
   file: string | false,
   { calls }: History,
@@ -165,7 +165,7 @@ async function readText(path: string, encoding?: string): Promise<string> {
     }
     return text;
   } catch (error) {
-    // A damaged file must not exit as a violation does.
+    // A damaged file must not give the same exit code as a violation.
     const isDamaged = error instanceof CliError && error.exitCode === exitCodes.failure;
     throw isDamaged ? new CliError(exitCodes.configuration, error.message) : error;
   } finally {

@@ -1,4 +1,4 @@
-/** Splits the text of a history into entries, whether it is EDN, JSON or Jepsen's log. */
+/** Splits the history that `patina check` reads into entries, whether it is EDN, JSON or Jepsen's log. */
 import { stripVTControlCharacters } from "node:util";
 import { brief } from "../../../sim/history/operation.ts";
 import { EdnReader, integerOf, LineError } from "./edn.ts";
@@ -55,7 +55,7 @@ export function parseJson(text: string): unknown {
   );
 }
 
-/** A log has other messages between its events. These are skipped, but not in a table of events alone. */
+/** A log has other messages between its events. These are skipped in `jepsen.log`, but are an error in `history.txt`. */
 function logEntries(text: string, firstLine: number): Entry[] {
   const isLog = loggerPattern.test(text);
   return text.split("\n").flatMap((whole, i): Entry | [] => {

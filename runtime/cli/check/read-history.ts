@@ -1,4 +1,4 @@
-/** Turns the entries of a file into calls. An entry is one of Jepsen's events, or a whole call. */
+/** Turns a history file's entries into calls for `patina check`. An entry is one of Jepsen's events, or a whole call. */
 import { nearest } from "../../../core/base/nearest.ts";
 import { brief, isEqual, type Operation, textOf } from "../../../sim/history/operation.ts";
 import { LineError } from "./edn.ts";
@@ -6,9 +6,9 @@ import { type Entry, readEntries } from "./entries.ts";
 
 export interface History {
   readonly calls: readonly Operation[];
-  /** What ids count. Entries, if several share a line. */
+  /** Whether a call's id is its line number or, if several entries share a line, the number of its entry. */
   readonly unit: "line" | "entry";
-  /** Whether calls have times. Otherwise `start` and `end` count the same as ids. */
+  /** Whether calls have times. Otherwise `start` and `end` are line or entry numbers, like ids. */
   readonly isTimed: boolean;
   /** Whether the values were `[key value]`, as `jepsen.independent` writes them. */
   readonly isIndependent: boolean;
@@ -65,8 +65,8 @@ const knownFields = [
 ];
 
 /**
- * A call that states no outcome, or a cas that states no result, counts as a success. An unknown field may say otherwise.
- * @throws LineError if its name suggests that it does
+ * A call that states no outcome, or a cas that states no result, counts as a success. Warns if such a call has an unknown field,
+ * which may say otherwise. @throws LineError if the field suggests that the call failed
  */
 function checkFields(entries: readonly Entry[]): Pick<History, "warnings"> {
   const warnings = new Map<string, string>();
@@ -106,7 +106,10 @@ function isPair(value: unknown): value is [unknown, unknown] {
   return Array.isArray(value) && value.length === 2;
 }
 
-/** A `cas` has a pair anyway, and a register may hold pairs. But `[key nil]` and `[key [from to]]` are clear. */
+/**
+ * Guesses whether values are `[key value]`. A pair alone proves nothing, since a `cas` takes one and a register may hold pairs.
+ * But `[key nil]` and `[key [from to]]` are unambiguous.
+ */
 function looksIndependent(invokes: readonly Entry[]): boolean {
   if (!invokes.every(({ fields }) => isPair(fields["value"]) && !("key" in fields))) return false;
   return invokes.some((entry) => {
@@ -218,7 +221,7 @@ function wholeCalls(entries: readonly Numbered[]): Operation[] {
     const end = until === null ? null : timeOf(until, "end", line);
     const isLost = end === null || Boolean(entry.fields["error"]);
     const stated = word(field(entry, ...outcomeFields));
-    // The end may be misspelt, and a call of unknown outcome is hardly checked.
+    // The field `end` may be misspelt. The call's outcome would then be unknown, and it would hardly be checked.
     if (end === null && stated === undefined && field(entry, "result", "output") != null)
       throw new LineError(line, 'the call has a result, but has no "end"');
     const said = stated ?? (isLost ? "unknown" : "ok");
@@ -234,7 +237,7 @@ function wholeCalls(entries: readonly Numbered[]): Operation[] {
   });
 }
 
-/** An integer in quotes as it is, and a date in nanoseconds. */
+/** Parses a time in quotes. An integer is taken as it is, and a date becomes nanoseconds since 1970. */
 function timeIn(text: string): bigint | null {
   if (/^\d+$/.test(text)) return BigInt(text);
   const [, seconds, fraction = "", zone] =

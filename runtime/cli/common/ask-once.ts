@@ -1,8 +1,7 @@
-/** A question to the person at the terminal. */
 import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Asks one question at the terminal. Resolves to null on Ctrl-D, or when `signal` aborts. */
+/** Asks the user one question at the terminal. Resolves to null on Ctrl-D, or when `signal` aborts. */
 export async function askOnce(question: string, signal?: AbortSignal): Promise<string | null> {
   const readline = createInterface({
     input: process.stdin,

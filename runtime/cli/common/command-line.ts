@@ -42,7 +42,7 @@ export async function runCommands(groups: CommandGroups, args: readonly string[]
   }
 }
 
-/** Errors quote misplaced arguments, and a service's errors end up in its log. */
+/** Redacts tokens: an error may quote a misplaced argument, and a service's errors end up in its log. */
 function withoutTokens(text: string): string {
   return text.replace(/patina_(join_\S+_[0-9a-f]{32,}|[\w-]{43}(?![\w-]))/g, "[token]");
 }

@@ -21,8 +21,8 @@ export function configOf(flags: ConfigFlags): LoadedConfig {
 }
 
 /**
- * The full configuration of the node running with this file, or else with that of the project, including its environment
- * and flags. Falls back to the files alone.
+ * The configuration of the running node that uses the given file (by default, the project's file), including that node's
+ * environment and flags. If no such node is found, falls back to the files alone.
  * @throws CliError (exit 3)
  */
 export function runningConfigOf(

@@ -1,4 +1,7 @@
-/** Signs decrees and hands them to a node. The authority's key never leaves this process. */
+/**
+ * Signs decrees (the CA's records for all members, such as API tokens) and hands them to a node. The CA's key never leaves this
+ * process.
+ */
 import type { Ruling } from "../../../core/wire/decree-messages.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import type { Authority } from "../../engine/security/authority.ts";

@@ -44,9 +44,7 @@ export function usageError(message: string): CliError {
   return new CliError(exitCodes.usage, message);
 }
 
-/**
- * The first line of an operating system error, without the path, which the caller prints anyway.
- */
+/** The first line of an operating system error, without the path, which the caller already prints. */
 export function systemReason(error: unknown): string {
   if (error instanceof NotTextError) return `it ${error.message}`;
   const code = (error as NodeJS.ErrnoException).code;

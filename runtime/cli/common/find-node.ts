@@ -1,7 +1,4 @@
-/**
- * Finds the node and the token that a client command uses: from a flag, the environment or the
- * configuration.
- */
+/** Finds the node and the API token that a client command uses: from a flag, the environment or the configuration. */
 import { dirname, join } from "node:path";
 import { rootCertificates } from "node:tls";
 import { PatinaClient } from "../../client/client.ts";
@@ -88,7 +85,7 @@ export function isAddressGiven(flags: NodeFlags): boolean {
   return givenAddress(flags) !== undefined;
 }
 
-/** Whether the node is one of `patina dev`. Its catalog is there for locks, and is no part of the user's schema. */
+/** Whether the node is one of `patina dev`. Its catalog tables exist only for locks, and are not in the user's schema. */
 export function isDevNode(flags: NodeFlags): boolean {
   return !isAddressGiven(flags) && projectOf(flags)?.devConfig != null;
 }

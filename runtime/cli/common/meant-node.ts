@@ -11,7 +11,10 @@ import { hostOf, isLoopback } from "../../engine/config/listen-guard.ts";
 import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { isDevRunning, type Project } from "./project-files.ts";
 
-/** The client's `headers`. They throw a PatinaError while the project's `patina dev` has not started. */
+/**
+ * The client's `headers` function, which identifies the expected database. It throws a PatinaError while the project's `patina
+ * dev` has not started.
+ */
 export function headersForNode(
   loaded: LoadedConfig,
   project: Project | null,
@@ -42,7 +45,10 @@ function hasLocalAddress({ config }: LoadedConfig): boolean {
     .some((one) => one?.address === host);
 }
 
-/** A file may also give only the address of a node, which can be in a container or behind a tunnel. */
+/**
+ * Whether the configuration identifies the node's database. It may give only the address of a node, which can be in a container or
+ * behind a tunnel.
+ */
 function describesDatabase(
   { config, files, settings }: LoadedConfig,
   project: Project | null,

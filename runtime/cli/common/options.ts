@@ -45,7 +45,6 @@ export function wholeNumber(option: string, least: number, most: number): (text:
   };
 }
 
-/** A parser for a number of seconds. */
 export function seconds(option: string): (text: string) => number {
   return (text) => {
     if (!/^\d{1,9}(\.\d{1,9})?$/.test(text)) {
@@ -55,7 +54,6 @@ export function seconds(option: string): (text: string) => number {
   };
 }
 
-/** Parses the value of --shard. */
 export function shardOf(text: string): readonly [shard: number, of: number] {
   const [, i = "", n = ""] = /^(\d{1,6})\/(\d{1,6})$/.exec(text) ?? [];
   const shard = Number(i);

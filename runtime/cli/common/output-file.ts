@@ -15,7 +15,6 @@ import {
 import { crc32, deflateRawSync, constants as zlib } from "node:zlib";
 import { orUsageError } from "./exit-codes.ts";
 
-/** Bytes gathered before they are compressed and written. */
 const blockBytes = 1 << 20;
 
 /** @throws CliError (exit 2) naming `option`, the path and the reason, when `path` cannot be written. Leaves no file behind. */

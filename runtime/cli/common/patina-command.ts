@@ -5,7 +5,6 @@ import type { ExitCode } from "./exit-codes.ts";
 import { addsUp, preferenceList, repeated, wholeNumber } from "./options.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Adds one command to the program. */
 export type AddCommand = (program: PatinaCommand) => void;
 
 /** Receives the exit code of the command that ran. */
@@ -35,7 +34,7 @@ export class PatinaCommand extends Command {
     return new PatinaCommand(name, this.#done);
   }
 
-  /** No value is dropped in silence. Repeating an option that takes one is no error, since scripts override options so. */
+  /** Notes a single-valued option that is repeated, to warn of it. It is no error, since scripts override options that way. */
   override addOption(option: Option): this {
     const takesPairs = /<(KEY=VALUE|COLUMN=TYPE|NAME=TEXT)>$/.test(option.flags);
     if (takesPairs || (option.required && !addsUp(option))) {
@@ -130,7 +129,7 @@ export class PatinaCommand extends Command {
     });
   }
 
-  /** For code that stands in the definition itself. */
+  /** Like `loads`, for code that is written inline in the command's definition. */
   runs(run: Run): this {
     return this.loads(() => Promise.resolve(run));
   }

@@ -1,7 +1,4 @@
-/**
- * Preserves the symlinks to a user's file, and its owner, when a command renames a new file over
- * it.
- */
+/** Preserves the symlinks to a user's file, and its owner, when a command replaces it by renaming a new file over it. */
 import { chownSync, lstatSync, readlinkSync, realpathSync, type Stats, statSync } from "node:fs";
 import { dirname, isAbsolute, sep } from "node:path";
 

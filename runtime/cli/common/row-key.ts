@@ -16,7 +16,7 @@ export async function keyOf(
   words: readonly string[],
 ): Promise<Parameter[]> {
   if (words.every((word) => literalIn(word) === word)) return [...words];
-  // The request for the row says what is wrong with the node or the token.
+  // Ignore errors here: the request for the row, which follows, reports any problem with the node or the token.
   const { tables } = await client.tables().catch(() => ({ tables: [] }));
   const { columns = [] } =
     tables.find(({ name }) => name.toLowerCase() === table.toLowerCase()) ?? {};

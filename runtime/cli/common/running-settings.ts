@@ -9,8 +9,8 @@ import { type ConfigSources, usualFilesFor } from "../../engine/config/load-conf
 import { servedUrlOf } from "./served-url.ts";
 
 /**
- * Returns the sources of the node running with the same configuration file, or else `own`. This works only on Linux,
- * and only for root and the node's own user. Returns `own` if the user gave settings of their own, or if several nodes
+ * Returns the configuration sources of the node running with the same file, or else `own`, this command's sources. This works only
+ * on Linux, and only for root and the node's own user. Returns `own` if the user gave settings of their own, or if several nodes
  * share the file, which makes it ambiguous.
  */
 export function orOfRunningNode(own: ConfigSources): ConfigSources {

@@ -24,7 +24,6 @@ export interface Terminal {
   complain(text: string): void;
   /** Rewrites the progress line at the bottom. Does nothing unless standard error is a terminal. */
   progress(text: string): void;
-  /** Removes the progress line. */
   clearProgress(): void;
   /** Overwrites the lines from the previous call with these. Only for a terminal. */
   repaint(lines: readonly string[]): void;

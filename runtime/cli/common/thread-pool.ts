@@ -14,10 +14,7 @@ export interface TaskMessage<Task> {
 
 export type AnswerMessage<Answer> =
   | { readonly index: number; readonly answer: Answer }
-  /**
-   * The task threw, which is a bug unless there is an exit code. `story` names the task and has the
-   * stack trace.
-   */
+  /** The task threw, which is a bug unless there is an exit code. `story` names the task and holds the stack trace. */
   | {
       readonly index: number;
       readonly thrown: {
@@ -33,7 +30,7 @@ export interface PoolOptions<Task, Answer> {
   /** Given to every thread as its worker data; must survive structured cloning. */
   readonly shared: unknown;
   readonly taskCount: number;
-  /** If it returns undefined, it is asked again after the next answer. If none is awaited, the work ends. */
+  /** Makes a task. If it returns undefined, it is called again after the next answer; if no answer is pending, the work ends. */
   readonly task: (index: number) => Task | undefined;
   readonly threads: number;
   /** The size of the largest cluster that a task simulates; Infinity if unknown. */
@@ -46,15 +43,12 @@ export interface PoolOptions<Task, Answer> {
   readonly finish?: (worker: Worker) => Promise<void>;
 }
 
-/**
- * Resolves when every task is answered; rejects at the first one that threw. All threads have
- * exited by then.
- */
+/** Resolves when every task is answered; rejects at the first task that threw. All threads have exited by then. */
 export async function runOnThreads<Task, Answer>(
   options: PoolOptions<Task, Answer>,
 ): Promise<void> {
   const workers: Worker[] = [];
-  /** Each thread has two places, so that it never waits for the main thread between tasks. */
+  /** Each thread has slots for two tasks, so that it never waits for the main thread between tasks. */
   const freePlaces: Worker[] = [];
   const { signal } = options;
   let next = 0;

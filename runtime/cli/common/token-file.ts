@@ -1,4 +1,4 @@
-/** A token in a file, which an operator may replace while a command runs. */
+/** An API token in a file, which an operator may replace while a command runs. */
 import { statSync } from "node:fs";
 import type { ConnectionOptions } from "../../client/connection.ts";
 import { readText } from "../../engine/config/read-text.ts";

@@ -1,6 +1,6 @@
 import type { Unanswered } from "../../client/wire/why.ts";
 
-/** One line for each member that a question has not reached. */
+/** For commands that ask all members of the cluster: one line of output for each member that did not answer. */
 export function unansweredLines(members: readonly Unanswered[]): string[] {
   return members.map(({ name, reason }) => `no answer: ${name} ${reason}`);
 }

@@ -8,7 +8,6 @@ interface Entry {
   readonly words: readonly { readonly word: string; readonly about: string }[];
 }
 
-/** Returns the completion script, or null if the shell is not supported. */
 export function completionFor(shell: string, program: Command): string | null {
   const entries = entriesOf(program, "");
   switch (shell) {

@@ -142,8 +142,7 @@ function checkSchema({ config }: LoadedConfig, sources: readonly SchemaSource[])
 }
 
 /**
- * Tries the migration. Skips stored views and triggers: they are recreated anyway, and those from an older release may
- * be broken.
+ * Skips stored views and triggers: they are recreated anyway, and those from an older release may be broken.
  * @throws SchemaRefusedError
  */
 function tryMigration(

@@ -1,4 +1,7 @@
-/** Started by root: becomes the node's user, and prints the obstacle to each use that standard input lists. */
+/**
+ * A child process that root starts to check a node's file permissions. It becomes the node's user and, for each read or write that
+ * standard input lists, prints the path whose permissions forbid it.
+ */
 import { readFileSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { obstacleTo, type Use } from "./denials.ts";

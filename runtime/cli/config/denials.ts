@@ -1,4 +1,7 @@
-/** Asks the kernel what this process may use, so that access control lists and symbolic links count too. */
+/**
+ * Checks whether this process may read or write a node's files. It asks the kernel, so that access control lists and symbolic
+ * links count too.
+ */
 import { accessSync, constants } from "node:fs";
 import { dirname } from "node:path";
 

@@ -1,4 +1,4 @@
-/** Judges the files of a configuration by what the node's user may do with them, whoever runs the command. */
+/** Checks that the user that the node runs as can read or write the files that its configuration names, whoever runs the command. */
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -19,7 +19,7 @@ interface Need extends Use {
 export interface NodeAccess {
   /** What the node may not use, with the remedy. */
   readonly denied: readonly { readonly what: string; readonly preventsStart: boolean }[];
-  /** Says so if the caller cannot tell all that the node may do. */
+  /** A warning if the caller lacks the privileges to check all of the node's files; otherwise null. */
   readonly doubt: string | null;
   /** Whether a complaint is about a file that is closed to the caller, and so says nothing about the node. */
   readonly isCallersFault: (complaint: string) => boolean;
@@ -33,7 +33,7 @@ const readInFolder: Readonly<Record<string, RegExp>> = {
   "catalog.definition_paths": /^[^.].*\.(?:json|hcl)$/i,
 };
 
-/** Finds nothing if the caller is the node's user: the other checks then meet what the node would. */
+/** Finds nothing if the caller is the node's user: the other checks then run into the same errors as the node would. */
 export function nodeAccess(loaded: LoadedConfig): NodeAccess {
   const user = otherNodeUser(loaded);
   if (user === null) return { denied: [], doubt: null, isCallersFault: () => false };

@@ -1,4 +1,4 @@
-/** Finds the user that a node runs as, who need not be the one who asks about it. */
+/** Finds the system user that a node runs as, who may differ from the user who runs the command. */
 import { spawnSync } from "node:child_process";
 import { readFileSync, realpathSync, type Stats, statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -21,7 +21,7 @@ const dynamicFolders = "/var/lib/private/";
 
 /**
  * The user of the running process, or else of the last one, or else the owner of the database's folder.
- * @returns null if that is the caller, or if nothing tells
+ * @returns null if that is the caller, or if the user cannot be determined
  */
 export function otherNodeUser({ config, files, settings }: LoadedConfig): NodeUser | null {
   if (process.setgroups === undefined) return null;

@@ -1,6 +1,6 @@
 /**
- * One round of `patina consul sync`. Each round compares the agent with the rows that the node has now, so it also
- * repairs rows that were reaped, restored from a backup or changed with SQL.
+ * One round of `patina consul sync`. Each round compares the Consul agent's services and checks with the rows that the node has
+ * now, so it also repairs rows that were reaped, restored from a backup or changed with SQL.
  */
 import { hostname } from "node:os";
 import type { Parameter, PatinaClient, Status } from "../../client/client.ts";
@@ -9,7 +9,7 @@ import { CliError, exitCodes } from "../common/exit-codes.ts";
 import type { ConsulAgent } from "./consul-agent.ts";
 import { catalogChanges, type Changes, corrosionChanges } from "./mirrors.ts";
 
-/** Corrosion's interval. */
+/** How often unchanged rows of Corrosion's tables are written again. Corrosion uses the same interval. */
 const rewriteEveryMs = 15 * 60_000;
 /** A large cluster's status is costly, and the node's name and tables rarely change. */
 const keepStatusMs = 30_000;
@@ -51,7 +51,9 @@ export class ConsulSync {
     clearInterval(this.#heartbeats ?? undefined);
   }
 
-  /** A node without the catalog refuses it. The rounds report any other failure. */
+  /**
+   * Sends a heartbeat, and ignores errors: a node without the catalog refuses heartbeats, and the rounds report any other failure.
+   */
   async #beat(): Promise<void> {
     if (!this.#isAgentUp) return;
     await this.#client.changeServices("heartbeat", { id: mirrorCheckId }).catch(() => {});
@@ -63,7 +65,7 @@ export class ConsulSync {
     if (this.#status === null || nowMs - this.#status.atMs > keepStatusMs)
       this.#status = { value: await this.#client.status(), atMs: nowMs };
     const status = this.#status;
-    // After a failure it is read again: the node may have restarted with another name or schema.
+    // After a failure the status is read again: the node may have restarted with another name or schema.
     this.#status = null;
     const rewritesAll = nowMs - this.#rewrittenMs >= rewriteEveryMs;
     const changes = (await this.#changes(status.value, rewritesAll)).filter(
@@ -103,7 +105,7 @@ export class ConsulSync {
     if (hasCatalog) await this.#requireName(status);
     const [beats, wasUp] = [this.#heartbeats !== null, this.#isAgentUp];
     this.#isAgentUp = hasCatalog;
-    // Otherwise the node would fail the instances again as soon as this round has repaired them.
+    // Send a heartbeat first, or the node would make the instances critical again as soon as this round has repaired them.
     if (beats && !wasUp) await this.#beat();
     return [
       ...(hasCatalog ? await catalogChanges(this.#client, name, state, beats) : []),

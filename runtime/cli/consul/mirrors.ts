@@ -1,4 +1,7 @@
-/** The statements that make a host's rows equal to what its Consul agent has: in the catalog, and in Corrosion's tables. */
+/**
+ * Builds the SQL with which `patina consul sync` makes a host's rows match its Consul agent: in the service catalog, and in the
+ * tables `consul_services` and `consul_checks`, which follow those of Corrosion (Fly.io's replicated SQLite).
+ */
 import { remoteMaintenanceName } from "../../engine/catalog/own/definitions.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { mirrorCheckId } from "../../engine/catalog/mirror-watch.ts";
@@ -43,7 +46,7 @@ const mirrorCheck: Wanted = {
 };
 
 /**
- * What is registered at the Patina node itself has a `registration`, and takes precedence together with its checks.
+ * An instance that is registered at the Patina node itself has a `registration`, and takes precedence together with its checks.
  * @param sendsHeartbeats whether the instances are to become critical when the command stops
  */
 export async function catalogChanges(
@@ -109,7 +112,10 @@ export async function corrosionChanges(
   ];
 }
 
-/** Corrosion lets a check choose them with the notes `{"hash_include": ["status", "output"]}`. */
+/**
+ * The fields whose change rewrites a check's row. As in Corrosion, a check can choose them with the notes `{"hash_include":
+ * ["status", "output"]}`.
+ */
 function comparedFields({ Notes }: AgentCheck): readonly ("status" | "output")[] {
   try {
     const fields: unknown = Notes.startsWith("{") && JSON.parse(Notes).hash_include;

@@ -24,7 +24,6 @@ export interface ClusterNode {
   readonly hash: string;
 }
 
-/** The results of the cluster demo. */
 export interface ClusterStory {
   readonly nodes: readonly ClusterNode[];
   /** Whether all nodes hold the same rows, and as many as were acknowledged. */
@@ -115,7 +114,6 @@ export class DemoCluster {
     };
   }
 
-  /** Stops all processes gracefully. */
   async stop(): Promise<void> {
     await this.#cluster?.stopAll("SIGTERM");
   }

@@ -38,15 +38,11 @@ export interface DemoStory {
   readonly command: string;
 }
 
-/** The default number of nodes in the real cluster. */
 const usualProcesses = 3;
-/** The sampling interval, in virtual time. */
+/** How often the nodes are sampled, in virtual time. */
 const sampleEveryUs = 250_000;
 
-/**
- * @throws CliError: exit 2 for a number of nodes that is out of range, or a folder that cannot be
- * written.
- */
+/** @throws CliError (exit 2) for a number of nodes that is out of range, or a folder that cannot be written. */
 export async function demoCommand(flags: DemoFlags, terminal: Terminal): Promise<ExitCode> {
   if (flags.proxy) return await proxyDemo(flags, terminal, untilInterrupted());
   const story = runSimulation(flags, terminal);

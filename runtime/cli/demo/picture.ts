@@ -1,4 +1,4 @@
-/** Small text charts: sparklines and strips of shaded blocks, one character per time slot. */
+/** Small text charts for `patina demo`: sparklines and strips of shaded blocks, one character per time slot. */
 
 const bars = ["▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"] as const;
 const shades = ["█", "▓", "▒", "░"] as const;

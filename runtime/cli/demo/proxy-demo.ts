@@ -1,4 +1,4 @@
-/** `patina demo --proxy`: sends requests through the example's proxies while instances, hosts and regions fail. */
+/** `patina demo --proxy`: sends requests through proxies (`experiments/examples/proxy`) while instances, hosts and regions fail. */
 import { basename, join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { programFolder } from "../../base/program-folder.ts";
@@ -92,7 +92,7 @@ const requestsPerSec = 20;
 const postEvery = 10;
 /** A step goes on for this many requests after the last proxy knows, to show the new routes in use. */
 const lastRequests = 10;
-/** Routes are in memory, but each question to the witness is a request. */
+/** The witness is polled less often than the routes, which are in memory, because each poll of it is an HTTP request. */
 const askEveryMs = 100;
 
 /** What one proxy did during one step. */
@@ -100,7 +100,7 @@ interface Tally {
   readonly proxy: string;
   /** From the event until the proxy's routes were right; null if they were right before. */
   knewMs: number | null;
-  /** By instance. */
+  /** The number of requests that each instance answered. */
   readonly answered: Record<string, number>;
   sent: number;
   failed: number;

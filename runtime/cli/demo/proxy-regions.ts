@@ -1,4 +1,4 @@
-/** Three regions on 127.0.0.1. Each has a real node, the example's proxy, and instances of a web service. */
+/** The setting of `patina demo --proxy`: three regions on 127.0.0.1, each with a real node, a proxy and web service instances. */
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -11,7 +11,10 @@ import { UdpNetwork } from "../../lab/cluster/udp-network.ts";
 export const regions = ["london", "virginia", "oregon"] as const;
 export type Region = (typeof regions)[number];
 
-/** Each region's first host runs its proxy. A host that is cut off alone cannot tell that from being deaf, so Virginia has two. */
+/**
+ * Each region's first host runs its proxy. Virginia has two hosts, because a host that is cut off alone cannot tell a partition
+ * from its own failure to receive packets.
+ */
 const hosts = [...regions, "virginia-b"] as const;
 type Host = (typeof hosts)[number];
 const regionOf = (host: number): Region => regions[host] ?? "virginia";

@@ -1,6 +1,6 @@
 /**
- * The built site as one Brotli stream: a line of JSON that lists the files, and then their bytes. VitePress writes each
- * page as HTML and as scripts, and the sidebar into every page, so the files are far smaller if compressed together.
+ * Packs the manual's website as one Brotli stream: a line of JSON that lists the files, and then their bytes. VitePress writes
+ * each page as HTML and as scripts, and the sidebar into every page, so the files are far smaller if compressed together.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

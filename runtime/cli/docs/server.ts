@@ -1,4 +1,4 @@
-/** Serves the site from memory, so no request can reach another file. */
+/** Serves the manual's website for `patina docs`. It serves from memory, so no request can reach another file. */
 import type { ServerResponse } from "node:http";
 import { extname } from "node:path";
 import { unescape } from "node:querystring";

@@ -1,5 +1,5 @@
 /**
- * Checks that this node has a recent backup. A bucket's keys and address may be in the node's environment alone, so
+ * `patina doctor`'s check for a recent backup of this node. A bucket's keys and address may be in the node's environment alone, so
  * what the running node reports counts for more than a test from the operator's shell.
  */
 import { isInFuture } from "../../../core/clock/stored-time.ts";

@@ -44,7 +44,7 @@ import { readPem } from "../../front/common/server-tls.ts";
 
 const dayMs = 86_400_000;
 
-/** @param code if a running node lists the same thing */
+/** @param code the code under which a running node would list the same problem */
 export function finding(
   check: string,
   verdict: Verdict,
@@ -80,9 +80,7 @@ export function* checkRuntime(): Generator<Finding> {
   );
 }
 
-/**
- * Says where the settings come from, so that a user in the wrong folder does not mistake the defaults for their node's.
- */
+/** Says where the settings come from, so that a user in the wrong folder does not take the defaults for their node's. */
 export function checkSources({ files, settings }: LoadedConfig): Finding {
   if (files.length > 0) return finding("settings", "ok", `read from ${files.join(", ")}`);
   const isGiven = settings.some(({ origin }) => origin !== "default");
@@ -158,7 +156,7 @@ export function* checkDatabase(config: NodeConfig, deep: boolean): Generator<Fin
   }
 }
 
-/** Checks every row: clocks, digests and bookkeeping. */
+/** Checks the clocks, digests and bookkeeping of every row. */
 function* checkEveryRow(path: string): Generator<Finding> {
   const schema = storedSchema(path);
   // The node could not use a lock file that root has created.

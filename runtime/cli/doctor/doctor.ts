@@ -62,7 +62,7 @@ export async function doctorCommand(flags: DoctorFlags, terminal: Terminal): Pro
   return ok ? exitCodes.ok : exitCodes.failure;
 }
 
-/** The checks of the machine and its files, and then the list of the node, if it runs. */
+/** The checks of the machine and its files, and then the problems that the node itself lists, if it is running. */
 async function* findingsOf(loaded: LoadedConfig, deep: boolean): AsyncGenerator<Finding> {
   const { config, files } = loaded;
   // Every further finding would be about a node that does not exist.

@@ -22,7 +22,7 @@ interface Health {
 
 export interface NodeReport {
   readonly findings: readonly Finding[];
-  /** Empty if the node did not tell them. */
+  /** The node's counters; empty if it did not report them. */
   readonly counters: Status["counters"];
 }
 

@@ -1,4 +1,4 @@
-/** Finds keys and tokens that the readers of the database, or all users, can read. */
+/** The `patina doctor` check for key and token files that the database file's group, or all users, can read. */
 import { readFileSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type LoadedConfig, serviceFolder } from "../../engine/config/load-config.ts";
@@ -35,7 +35,7 @@ function* secretFiles({ config, files, settings }: LoadedConfig): Generator<stri
     yield serviceEnvironmentFile;
 }
 
-/** A join token, as a variable or an option, or the secret key of a bucket. */
+/** Whether the file holds a join token, as a variable or an option, or the secret key of a bucket. */
 function hasSecret(environmentFile: string): boolean {
   try {
     return /patina_join_|^\s*\w*(SECRET|TOKEN)\w*=./m.test(readFileSync(environmentFile, "utf8"));
@@ -44,7 +44,7 @@ function hasSecret(environmentFile: string): boolean {
   }
 }
 
-/** For a user who owns nothing on the path, and is a member of this group only. */
+/** Whether the file can be read by a user who owns nothing on the path, and is a member of this group only. */
 function isReadable(path: string, group: number | null): boolean {
   if (!grants(path, mayRead, group)) return false;
   for (let inner = realpathSync(path); dirname(inner) !== inner; inner = dirname(inner))

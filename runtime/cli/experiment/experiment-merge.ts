@@ -1,4 +1,4 @@
-/** Merges the shards of one experiment into its results. */
+/** Merges the shards of one experiment (the partial results of runs with `--shard`) into its results. */
 import type { Experiment, Flat } from "../../../experiments/framework/experiment.ts";
 import { type Results, resultsOf, type Shard } from "../../../experiments/framework/results.ts";
 import { usageError } from "../common/exit-codes.ts";

@@ -1,4 +1,4 @@
-/** Runs the cells of an experiment, or of one shard, on threads, and shows progress. */
+/** Runs the cells (combinations of parameters) of an experiment, or of one shard, on threads, and shows progress. */
 import { availableParallelism } from "node:os";
 import type { Experiment, Flat } from "../../../experiments/framework/experiment.ts";
 import type { Done, Plan } from "../../../experiments/framework/results.ts";
@@ -63,7 +63,7 @@ export async function runCells(options: CellsOptions, terminal: Terminal): Promi
   return done;
 }
 
-/** On this thread, whose CPU time the cells share equally. */
+/** Runs cells that mostly wait concurrently on this thread. Each is charged an equal share of its CPU time. */
 async function runSideBySide(
   experiment: Experiment,
   cells: readonly { readonly cell: Flat; readonly index: number }[],

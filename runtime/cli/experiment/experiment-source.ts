@@ -6,7 +6,7 @@ import type { Source } from "../../../experiments/framework/results.ts";
 import { programFolder } from "../../base/program-folder.ts";
 import { programFingerprint } from "../common/version.ts";
 
-/** What rows depend on. Results and pages are left out, since a run rewrites them. */
+/** The files that measurements depend on. Results and pages are left out, since a run rewrites them. */
 const sources = ["core/*.ts", "sim/*.ts", "runtime/*.ts", "experiments/*.ts", "package-lock.json"];
 
 export function programSource(): Source {

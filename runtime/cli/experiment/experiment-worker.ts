@@ -1,4 +1,4 @@
-/** A thread that runs cells of experiments. */
+/** A worker thread of `patina experiment run`. Each of its tasks is a cell: one combination of an experiment's parameters. */
 import { parentPort } from "node:worker_threads";
 import { type CellAnswer, type CellTask, runCell } from "./experiment-cell.ts";
 import type { AnswerMessage, TaskMessage } from "../common/thread-pool.ts";

@@ -20,7 +20,7 @@ export interface ExportedTable {
   readonly columns: readonly string[];
   /** A table's name or a subquery, as SQL. */
   readonly from: string;
-  /** It is read with the others, but is no part of the export. */
+  /** Set for a table that is read with the others, but is not itself exported. */
   readonly isInternal?: true;
   readonly isRegional?: boolean;
 }
@@ -33,7 +33,7 @@ export interface ExportPlan {
   readonly sequences?: readonly Sequence[];
 }
 
-/** The result becomes a table whose columns have no type, so that every value keeps its own. */
+/** Plans the export of a query. Its result becomes a table whose columns have no type, so that every value keeps its own. */
 export async function planOfQuery(
   client: PatinaClient,
   sql: string,
@@ -44,7 +44,7 @@ export async function planOfQuery(
   return { before: [untypedTable(table)], tables: [table], after: [] };
 }
 
-/** For a token that may read the table, but not the schema. */
+/** Plans the export of one table, for an API token that may read the table, but not the schema. */
 export async function planOfTable(client: PatinaClient, name: string): Promise<ExportPlan> {
   const from = quoteName(name);
   const table = { name, columns: await resultColumns(client, from), from };
@@ -138,8 +138,8 @@ function pick(all: readonly SchemaObject[], names: readonly string[]): SchemaObj
 }
 
 /**
- * Triggers are created after the rows, so they do not fill the virtual tables. Temporary copies do, which contain only
- * the writes to those tables.
+ * Triggers are created after the rows, so they do not fill the virtual tables. Temporary copies of the triggers do that instead;
+ * the copies contain only the writes to those tables.
  */
 function fillVirtualTables(objects: readonly SchemaObject[]): Omit<ExportPlan, "tables"> {
   const triggers = new VirtualTriggers(objects);

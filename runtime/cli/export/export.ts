@@ -1,4 +1,4 @@
-/** `patina export`. A file is written in a scratch folder beside its place, and renamed when it is complete. */
+/** `patina export`. A file is written in a scratch folder beside its destination, and renamed when it is complete. */
 import {
   chmodSync,
   createReadStream,
@@ -127,7 +127,7 @@ export async function exportCommand(
         const leaveOut = (what: string): void => void leftOut.schema.push(what);
         const script = postgresDump({ client, read, warn, leaveOut, leaveOutData });
         if (isDraft) return await write(script);
-        // The last row may still be a reason to refuse, and a pipe cannot take back what it was given.
+        // Write to a scratch file first: even the last row may fail the export, and output to a pipe cannot be taken back.
         await pipeline(script, createWriteStream(join(folder, "script")));
         return await write(createReadStream(join(folder, "script"), "utf8"));
       }

@@ -1,4 +1,7 @@
-/** Finds the rows that belong to exported tables, and that a SELECT at this node does not return. */
+/**
+ * Finds the rows that an export would miss because a SELECT at this node does not return them: rows of other regions, and rows
+ * that stand aside (are kept outside their table after a merge, for example because of a UNIQUE conflict).
+ */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import { asidePrefix } from "../../base/sqlite/schema-copy.ts";

@@ -1,4 +1,4 @@
-/** Reads the rows of several tables by one query, which sees one state of the database. */
+/** Reads the rows of several tables for an export. It uses a single query, so that all rows come from one snapshot. */
 import { randomUUID } from "node:crypto";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { PatinaClient } from "../../client/client.ts";

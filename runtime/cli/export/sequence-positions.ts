@@ -1,4 +1,4 @@
-/** Records in an export where its sequences must go on. */
+/** Records the position of each sequence in an export, so that the sequence repeats no number after an import. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { exportedPositions, type Sequence } from "../../../core/schema/sequences.ts";
 import { quoteText } from "../../../core/sql/quoting.ts";
@@ -35,7 +35,7 @@ export async function positionsOf(
   return sequences.map((sequence) => {
     const { name, start, increment, maxvalue, columns } = sequence;
     const { next = start, last } = known.get(name) ?? {};
-    // Other nodes may own all that is left. A column's keys then tell how far they have come.
+    // All remaining numbers may be allotted to other nodes. Only a column's keys then show how many they have used.
     const isVague = last === undefined || (last >= next && 2 * last > next + maxvalue);
     const bound = last === undefined || (isVague && columns.length > 0) ? next - 1 : last;
     const value = start + Math.floor((bound - start) / increment) * increment;

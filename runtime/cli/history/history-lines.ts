@@ -14,13 +14,13 @@ import { formatCount, plural } from "../common/format.ts";
 import type { Paint } from "../common/terminal.ts";
 import { timeText } from "../common/time-text.ts";
 
-/** `--json` has them whole. */
+/** Longer values are cut short. `--json` prints them whole. */
 const maxValueLength = 120;
 
-/** Of a transaction in a list. */
+/** The most statements that are shown for each transaction in a list. */
 const maxStatements = 5;
 
-/** @param asked what the question was about. For a row, the transaction's other rows are not missing. */
+/** @param asked what the question was about. For a row, the transaction's other rows are not reported as omitted. */
 export function transactionLines(
   { id, time, token, statements, tables, changes }: HistoryTransaction,
   asked: "transaction" | "row" | "list",
@@ -92,7 +92,7 @@ function valueText(value: Value): string {
   return text.length > maxValueLength ? `${text.slice(0, maxValueLength).toWellFormed()}…` : text;
 }
 
-/** What the answer may lack. */
+/** Remarks on what the answer may lack: older transactions, members that did not answer, and gaps in their history. */
 export function reachLines(answer: HistoryAnswer): string[] {
   const shown = (time: string): string => timeText(Date.parse(time));
   const last = answer.more ? answer.transactions.at(-1) : undefined;

@@ -1,4 +1,4 @@
-/** Converts the cells of one column to the values of its declared type. An ambiguous cell is refused. */
+/** Converts the cells of one column of an imported file to values of the column's declared type. An ambiguous cell is refused. */
 import { affinityOf } from "../../../core/crdt/affinity.ts";
 import { isReal, type Value } from "../../../core/crdt/value.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
@@ -8,7 +8,7 @@ import type { ImportFlags } from "./source.ts";
 import { type Column, unknownType } from "./table-shape.ts";
 import { isSerialType } from "../../../core/schema/sequences.ts";
 
-/** A cell that cannot be stored. The caller adds its place. */
+/** A cell that cannot be stored. The caller adds its position in the file to the message. */
 export class WrongCell extends Error {
   override name = "WrongCell";
 }
@@ -25,7 +25,7 @@ export function kindOf(type: string): Kind {
 }
 
 export interface Habits {
-  /** Null until a cell decides it. */
+  /** The column's decimal mark. Like `order` (day or month first), it is null until a cell decides it. */
   mark: Mark | null;
   order: Order | null;
   /** Whether 1.234 is read as a fraction when nothing decides it. */

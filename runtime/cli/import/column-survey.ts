@@ -1,4 +1,4 @@
-/** What the cells of a column have in common: the type that holds them all, and how numbers and dates are written. */
+/** Infers from the cells of an imported column which type holds them all, and how its numbers and dates are written. */
 import { storageClassOf } from "../../../core/crdt/value.ts";
 import { isExact } from "../../client/wire/value-text.ts";
 import { isIsoDate, isoDate, type Order } from "./dates.ts";
@@ -17,7 +17,7 @@ interface Found {
 export class ColumnSurvey {
   /** Cells that are not NULL. */
   filled = 0;
-  /** The decimal marks and orders of dates that some cell allows alone, the first seen first. */
+  /** Each decimal mark, and each order of day and month, that is the only valid reading of some cell. In the order seen. */
   readonly marks = new Set<Mark>();
   readonly orders = new Set<Order>();
   /** The first cell that has two readings. */
@@ -28,7 +28,7 @@ export class ColumnSurvey {
   literal: Found | null = null;
   /** The first cell that the file states to be text, and that is no date. */
   undated: Found | null = null;
-  /** Numbers, dates and booleans, less the cells of plain text. */
+  /** The count of cells with numbers, dates or booleans, minus the count of cells with plain text. */
   lead = 0;
   /** Whether every cell is a date that `--dates` can rewrite. */
   isAllDates = true;

@@ -1,6 +1,6 @@
 /**
- * Compares each value with the cell that it was read from. This is apart from the code that converts, so that no
- * conversion goes unreported, not even one that SQLite makes for a column's affinity.
+ * Reports the values that an import stores otherwise than the file has them. This is separate from the code that converts, so that
+ * no conversion goes unreported, not even one that SQLite makes for a column's affinity.
  */
 import { affinityOf, normalise } from "../../../core/crdt/affinity.ts";
 import type { Affinity } from "../../../core/crdt/schema.ts";

@@ -1,10 +1,10 @@
-/** `--create`: adds tables and other objects to the cluster's schema, and keeps all that is there. */
+/** `patina import --create`: adds tables and other objects to the cluster's schema, and keeps all that is there. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { planChange } from "../schema/schema-change.ts";
 import type { SchemaObject } from "./source.ts";
 
-/** Those that the node lacks. @throws PatinaError */
+/** The objects that the node's schema lacks. @throws PatinaError */
 export async function missingObjects(
   client: PatinaClient,
   objects: readonly SchemaObject[],

@@ -1,4 +1,4 @@
-/** Dates as people write them, rewritten in ISO 8601, which SQLite's functions read and which sorts. */
+/** Converts the dates in an imported file, as people write them, to ISO 8601, which SQLite's functions read and which sorts. */
 export type Order = "dmy" | "mdy";
 
 const months =

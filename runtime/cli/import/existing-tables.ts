@@ -22,7 +22,7 @@ const uniqueSql = `
   GROUP BY t.name, i.name HAVING count(c.name) = count(*)`;
 
 /**
- * For the tables that the node has now.
+ * Describes the tables that the node has now.
  * @param given `--key`, whose columns are known to be unique also if the token may not read the schema.
  * @throws PatinaError
  */

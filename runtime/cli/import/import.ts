@@ -1,4 +1,4 @@
-/** `patina import`. */
+/** `patina import`: opens a file, creates the tables that are missing, loads the rows through a node's API, and reports. */
 import { stat } from "node:fs/promises";
 import { setFlagsFromString } from "node:v8";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";

@@ -1,4 +1,4 @@
-/** A file or standard input as bytes and as text: unzipped and decoded. */
+/** Reads the input of an import, a file or standard input, as unzipped bytes or as decoded text. */
 import { createReadStream, createWriteStream } from "node:fs";
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -80,7 +80,7 @@ export class Input {
     return this.#file !== null;
   }
 
-  /** The part that the current pass has read; null for a pipe. */
+  /** The fraction of the file, from 0 to 1, that the current pass has read; null for a pipe. */
   get progress(): number | null {
     return this.#file === null ? null : this.#position / Math.max(1, this.#file.size);
   }
@@ -197,7 +197,6 @@ async function peek(chunks: AsyncGenerator<Buffer>): Promise<[Buffer, AsyncGener
   return [head, all()];
 }
 
-/** An error in the file's content. */
 export function wrongAt(name: string, line: Line, what: string, column?: string): CliError {
   return new CliError(exitCodes.failure, `${placeOf(name, line, column)}: ${what}`);
 }

@@ -1,9 +1,10 @@
 /**
- * Remembers which parts of a file a cluster has, for rows that have no key to tell. A batch is recorded before it is
- * sent and after it is answered. If the answer is missing, the next run sends it with the same idempotency key.
+ * Records which batches of a file were imported, so that an import of rows without a key can resume without duplicates. A batch is
+ * recorded before it is sent and after it is answered. If the answer is missing, the next run sends it with the same idempotency
+ * key.
  *
- * A journal has two names (hard links): one from the file's path, which finds it after the file was corrected, and one
- * from the file's first bytes, which finds it for a copy. A run locks both names.
+ * A journal has two names (hard links): one from the file's path, which finds it after the file was corrected, and one from the
+ * file's first bytes, which finds it for a copy. A run locks both names.
  */
 import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import { isRecent } from "../../../core/clock/stored-time.ts";
@@ -250,7 +251,7 @@ function digest(text: string | Buffer): string {
   return createHash("sha256").update(text).digest("hex").slice(0, 32);
 }
 
-/** Of the values, not of their spelling or their lines. */
+/** Hashes a batch's values, so their spelling and line numbers in the file do not count. */
 export function hashOf(groups: readonly Group[]): string {
   let text = "";
   for (const group of groups) {

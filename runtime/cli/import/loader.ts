@@ -1,5 +1,5 @@
 /**
- * Writes a source through a node's API. The next batch is read while the node works on one, but only one is sent at a
+ * Writes the rows of an import through a node's API. The next batch is read while the node works on one, but only one is sent at a
  * time: rows may depend on earlier ones, and after an error exactly the rows before it are written.
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -33,7 +33,7 @@ export interface Loading {
   readonly key: string | undefined;
   readonly tally: Tally;
   readonly placeOf: (item: Item) => string;
-  /** Also called for the groups that an earlier run has written. */
+  /** Called for each group (rows that must share a transaction), even one that an earlier run has written. */
   readonly onRead?: (group: Group) => void;
   readonly onBatch: (written: readonly Group[]) => void;
   readonly note: (text: string) => void;
@@ -224,7 +224,7 @@ export class Loader {
 
 const notNull = "SQLITE_CONSTRAINT_NOTNULL";
 
-/** SQLite reports these before a duplicate key, so the row may exist all the same. */
+/** Whether a NOT NULL or CHECK failed. SQLite reports these before a duplicate key, so the row may exist all the same. */
 function isOfValues({ sqlite }: PatinaError): boolean {
   return sqlite === notNull || sqlite === "SQLITE_CONSTRAINT_CHECK";
 }

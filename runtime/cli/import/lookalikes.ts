@@ -1,7 +1,7 @@
-/** Recognizes columns whose cells can all be read as numbers or dates, but that often are something else. */
+/** Recognizes imported columns that parse as numbers or dates, but may hold something else, such as versions or IP addresses. */
 import { isIPv4 } from "node:net";
 
-/** Versions repeat early, if they do at all. */
+/** Distinct numbers kept for each column. Signs of version numbers, such as 1.1 beside 1.10, appear early if at all. */
 const maxRemembered = 2000;
 
 /** What the rest of the file suggests about a column. */
@@ -21,7 +21,7 @@ export class Lookalikes {
   #first = "";
   /** Whether each of them is grouped like an IP address or a telephone number. */
   #areCodes = true;
-  /** Those that are two integers with a point or a comma between them. Null once another is seen, such as 4.05. */
+  /** The numbers that are two integers with a point or a comma between them. Null once another is seen, such as 4.05. */
   #pairs: Set<string> | null = new Set();
   /** The first spelling of each fraction, by its digits without the zeros at the end. */
   readonly #spellings = new Map<string, string>();

@@ -1,4 +1,4 @@
-/** Designs a table for a file, from a survey of all its rows. */
+/** Designs the table that `patina import --create` makes for a CSV or JSON file, from a survey of all its rows. */
 import { valueText } from "../../client/wire/value-text.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
 import { usageError } from "../common/exit-codes.ts";
@@ -12,7 +12,7 @@ const maxRemembered = 200_000;
 
 /** Tells in bounded memory whether a column can be the key. */
 export class KeyCheck {
-  /** Why it cannot. */
+  /** Why the column cannot be the key; null if no reason has been found. */
   #flaw: string | null = null;
   #seen: Set<string | number> | null = new Set();
   /** Null once the values have failed to ascend. */

@@ -1,4 +1,4 @@
-/** Numbers as people write them. */
+/** Parses the numbers in an imported file as people write them: with a decimal point or comma, and thousands separators. */
 import { integerValue, isInt64, realValue, type Value } from "../../../core/crdt/value.ts";
 import { isExact, significant } from "../../client/wire/value-text.ts";
 

@@ -1,4 +1,4 @@
-/** Finds the format of a file, by its content and its name, and opens it as a source. */
+/** Finds the format of a file, by its content and its name, and opens it as the source of an import. */
 import { usageError } from "../common/exit-codes.ts";
 import type { Input } from "./input.ts";
 import type { Format, Opening, Source } from "./source.ts";

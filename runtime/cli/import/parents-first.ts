@@ -1,4 +1,4 @@
-/** Orders the rows of a table that refers to itself, so that each comes after the row it refers to. */
+/** Orders the imported rows of a table that refers to itself, so that each comes after the row it refers to. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { valueText } from "../../client/wire/value-text.ts";
 import type { Group, Row } from "./source.ts";

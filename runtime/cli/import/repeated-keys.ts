@@ -1,4 +1,4 @@
-/** Counts the rows that overwrite an earlier row of the same import. The node reports them like any other. */
+/** Counts the rows that overwrite an earlier row of the same import. The node's answers do not tell them apart. */
 import { rowText } from "../../client/wire/value-text.ts";
 import { formatCount } from "../common/format.ts";
 import { looseName } from "./formats/records.ts";
@@ -7,7 +7,7 @@ import type { Item } from "./source.ts";
 export class RepeatedKeys {
   readonly #given: readonly string[] | undefined;
   readonly #seen = new Set<string>();
-  /** In characters. */
+  /** How many more characters of keys may be remembered. */
   #room = 2_000_000;
   #count = 0;
 

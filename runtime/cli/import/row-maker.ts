@@ -1,4 +1,4 @@
-/** Matches the columns of a file with those of a table, and makes its rows. */
+/** Matches the columns of an imported CSV or JSON file with those of a table, and converts the file's cells to table rows. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { CellReader, type Habits, WrongCell } from "./cell-reader.ts";
@@ -13,7 +13,7 @@ export interface Matching {
   readonly input: Input;
   readonly shape: TableShape;
   readonly flags: ImportFlags;
-  /** The file's names, which may grow. */
+  /** The file's column names. For JSON, the list grows as new keys are read. */
   readonly names: readonly string[];
   readonly habitsOf: (place: number) => Habits;
 }
@@ -34,7 +34,7 @@ export class RowMaker {
   /** Whether a row without its key is refused, since a second run could not recognise it. */
   needsKey = false;
   readonly #job: Matching;
-  /** Places without a name, which must stay empty. */
+  /** The positions of the file's columns that have no name. Their cells must be empty. */
   readonly #unnamed: number[] = [];
   readonly #targets = new Map<string, Target>();
   #matched = 0;

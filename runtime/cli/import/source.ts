@@ -1,4 +1,4 @@
-/** What the loader needs from a file, whatever its format. */
+/** The interface between the readers of each import format (`Source`) and the loader, which writes their rows to a node. */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import type { NodeFlags } from "../common/find-node.ts";
@@ -55,7 +55,7 @@ export interface Row {
   readonly at: Line;
 }
 
-/** Completes rows that were written before. It is not counted. */
+/** A statement that completes rows written before, such as an UPDATE of their foreign keys. It does not count as a row. */
 export interface Statement {
   readonly sql: string;
   readonly values: readonly Value[];
@@ -66,7 +66,7 @@ export interface Statement {
 
 export type Item = Row | Statement;
 
-/** Commits in one transaction. Usually a single row. */
+/** Items that must commit in one transaction. Usually a single row. */
 export type Group = readonly Item[];
 
 export interface SchemaObject {
@@ -88,7 +88,7 @@ export interface LeftOutRule {
 
 /** What the output of pg_dump has besides its rows. */
 export interface Dump {
-  /** All of it, whatever the cluster has. */
+  /** The dump's whole schema, including objects that the cluster already has. */
   readonly schema: readonly SchemaObject[];
   /** What was left out or has another meaning, a sentence each. */
   readonly notes: readonly string[];
@@ -121,7 +121,7 @@ export interface Source {
    * journal, and the same file must give the same groups in every run.
    */
   readonly isRepeatable: boolean;
-  /** Whether rows are written in another order than that of their places. */
+  /** Whether rows are written in another order than that of the file. */
   readonly isReordered?: boolean;
   /** The groups in the order of writing, any number at a time. Called once. @throws CliError at a wrong value. */
   read(): AsyncIterable<readonly Group[]> | Iterable<readonly Group[]>;

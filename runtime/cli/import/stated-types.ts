@@ -1,4 +1,4 @@
-/** `--type` and `--all-text`. */
+/** Applies the column types that the user states with `patina import --type` and `--all-text`, in place of detected ones. */
 import { usageError } from "../common/exit-codes.ts";
 import { kindOf } from "./cell-reader.ts";
 import { type Cell, looseName, nameAt, type Records } from "./formats/records.ts";

@@ -1,4 +1,4 @@
-/** Turns groups of rows into the statements of a transaction. */
+/** Turns a batch of imported rows into the SQL statements of a transaction. */
 import { skipUnchangedComment } from "../../../core/schema/parse-table.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
@@ -7,7 +7,7 @@ import { resetFunction } from "../../base/sqlite/text/counter-reset.ts";
 import type { ExistingTable, ExistingTables } from "./existing-tables.ts";
 import type { Group, Item, OnConflict, Target } from "./source.ts";
 
-/** `insert` refuses every existing key. It is tried before `fail`, which must read the table. */
+/** How to treat existing keys. `insert` refuses them all. It is tried before `fail`, which must read the table to compare rows. */
 export type Manner = OnConflict | "insert";
 
 export interface Part {

@@ -1,4 +1,4 @@
-/** Looks at the rows of a file before any is written. */
+/** Examines the rows of a CSV or JSON file before any is imported, to infer column types and the format of numbers and dates. */
 import { CliError } from "../common/exit-codes.ts";
 import type { Habits } from "./cell-reader.ts";
 import { ColumnSurvey } from "./column-survey.ts";
@@ -52,7 +52,7 @@ export class Survey {
     return {
       mark: decimal ?? mark,
       order: dates === undefined || dates === "text" ? order : dates,
-      // Semicolons come from places where 1.234 may well be a thousand and more.
+      // Files with semicolons come from countries where the point in 1.234 may well be a thousands separator.
       prefersPoint: this.#records.delimiter !== ";" && !hasCommas,
       isAllDates: this.at(place).isAllDates && !this.#isText(place),
     };

@@ -1,4 +1,4 @@
-/** The columns of a table, as a node has them. */
+/** Asks a node for the columns of the table that an import fills. */
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import { usageError } from "../common/exit-codes.ts";

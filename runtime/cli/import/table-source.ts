@@ -1,4 +1,4 @@
-/** A CSV or JSON file as the rows of one table. */
+/** Opens a CSV or JSON file as the source of an import into one table, and designs that table if it does not exist. */
 import { basename } from "node:path";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
 import { type Habits, kindOf } from "./cell-reader.ts";
@@ -138,7 +138,7 @@ function design(
   return newTable(name, found, flags.key, survey.id);
 }
 
-/** What is imported as it stands, but may not be what the user expects. */
+/** Notes on what is imported as it stands, but may not be what the user expects. */
 function remarks(
   file: string,
   shape: TableShape,

@@ -1,4 +1,4 @@
-/** `patina left-out`: the writes that a node could not bring into the cluster. */
+/** `patina left-out`: lists, applies or discards the writes that a node could not safely merge, for example after a rebuild. */
 import type { PatinaClient } from "../../client/client.ts";
 import { leftOutTable } from "../../base/sqlite/text/left-out-columns.ts";
 import type { StoredEntry } from "../../engine/store/database/left-out-table.ts";
@@ -111,7 +111,7 @@ async function discard(
   );
 }
 
-/** Writes to the entries' tables wait on all nodes during a request. */
+/** Requests are kept small, because during one, other writes to the entries' tables are blocked on all nodes. */
 const entriesInRequest = 200;
 
 /** @returns the entries that remain in the list */

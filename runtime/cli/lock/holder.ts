@@ -33,7 +33,7 @@ export interface Report {
 /** Its reason is the name of a signal. */
 const cancelled = new AbortController();
 let pid: number | undefined;
-/** Those of the command and its descendants. Once a parent has ended, nothing links its children to the command. */
+/** The POSIX sessions of the command and its descendants. Once a parent has ended, nothing links its children to the command. */
 const sessions = new Set<number>();
 const trackEveryMs = 500;
 let wasSignalled = false;

@@ -24,7 +24,7 @@ export async function lockCommand(
   if (obstacle !== null) throw new CliError(obstacle[0] as ExitCode, obstacle[1]);
   const { ttl, wait = Infinity } = flags;
   const options = { ttl, wait, value: `${hostname()}:${process.pid}` };
-  // A whole TTL lies between the loss of a lock and its next holder.
+  // A lost lock is not granted again for a whole TTL, so the command can be given a third of that to stop.
   const job: Job = { ...connectionOf(flags), name, options, command, graceMs: ttl * 333 };
   const holder = fork(new URL("./holder.ts", import.meta.url), {
     detached: true,

@@ -1,4 +1,4 @@
-/** Signals a command that leads a session of its own, and the processes that it has started. */
+/** Signals the command of `patina lock`, which leads a POSIX session of its own, and the processes that it has started. */
 import { accessSync, constants, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

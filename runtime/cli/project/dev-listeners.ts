@@ -4,7 +4,7 @@ import { asCliError } from "../common/config-source.ts";
 import { usageError } from "../common/exit-codes.ts";
 
 export const listenerKeys = ["api.pg.addr", "catalog.http_addr", "catalog.dns_addr"];
-/** The nodes are found by these, and the schema is applied to the cluster as a whole. */
+/** Settings that `--set` may not change: the nodes are found by them, and the schema is applied to the cluster as a whole. */
 const fixedKeys = ["name", "db.path", "db.schema_paths", "gossip.addr"];
 
 /** Addresses as "host:port". `--set` may have closed a listener. */

@@ -29,7 +29,7 @@ interface Saved {
 const savedFile = join(devFolder, "nodes.json");
 const firstDatabase = join(devFolder, "n1.db");
 
-/** A name of the catalog that the project uses itself, in its schema file or its data. */
+/** A name that the service catalog needs, but that the project already uses in its schema file or its database. */
 export function takenName(schema: string): string | undefined {
   // The node creates a missing file, and reports a damaged one.
   const stored = unlessThrown(() => storedObjects(storedSchema(firstDatabase)), []);
@@ -103,7 +103,7 @@ export async function startNodes(wanted: {
   }
 }
 
-/** The ports of the other nodes are still free, too. */
+/** A free port that is not in `taken`. The ports chosen for the other nodes are not bound yet, so they seem free too. */
 async function portBesides(taken: readonly (number | undefined)[]): Promise<number> {
   const [port = 0] = await freePorts(1);
   return taken.includes(port) ? await portBesides(taken) : port;
@@ -118,7 +118,7 @@ function readSaved(): Saved {
   }
 }
 
-/** Only the first node votes, since the next run may have fewer nodes. @throws PatinaError */
+/** Starts the voters, which locks need. Only the first node votes, since the next run may have fewer nodes. @throws PatinaError */
 export async function startGroup(client: PatinaClient): Promise<void> {
   const { group } = await client.agreement();
   const voters = ["n1"];

@@ -1,6 +1,6 @@
 /**
- * Carries the edits of a schema file over to the cluster's schema, as a three-way merge. Whatever was not edited stays
- * as the cluster has it, so a save neither drops nor undoes what the shell or an import has changed.
+ * For `patina dev`: carries the edits of a schema file over to the cluster's schema, as a three-way merge. Whatever was not edited
+ * stays as the cluster has it, so a save neither drops nor undoes what the shell or an import has changed.
  */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import {
@@ -34,7 +34,7 @@ interface Item<T> {
   readonly value: T;
 }
 
-/** One item in the three versions. */
+/** One item as it is in the file that was last applied (`base`), in the file now, and in the cluster. */
 interface Match<T> {
   readonly base?: Item<T> | undefined;
   readonly file?: Item<T> | undefined;
@@ -87,7 +87,7 @@ export function mergeSchema(
   return { files, kept, dropped };
 }
 
-/** Leaves out what the edit has removed. */
+/** Matches up the items of the three versions. Leaves out the items that the edit has removed from the file. */
 function matches<T>([
   base = [],
   file = [],

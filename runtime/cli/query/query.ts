@@ -8,7 +8,6 @@ import type { Terminal } from "../common/terminal.ts";
 import { typedStatement } from "./typed-statement.ts";
 
 interface SqlFlags extends NodeFlags {
-  /** Passes every parameter as TEXT. */
   readonly text?: true;
 }
 

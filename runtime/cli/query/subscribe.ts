@@ -17,7 +17,6 @@ import { tableCell } from "../common/row-format.ts";
 import { typedStatement } from "./typed-statement.ts";
 
 export interface SubscribeFlags extends NodeFlags {
-  /** Passes every parameter as TEXT. */
   readonly text?: true;
 }
 

@@ -1,4 +1,7 @@
-/** Decides what a recording or a schedule says about the module as it is now. */
+/**
+ * For `patina repeat`: replays a recording of real nodes, or a schedule (an order of events), against the current code of the
+ * user's protocol module, and collects the violations.
+ */
 import type { ProtocolRun } from "../../../sim/protocol/process.ts";
 import type { Run } from "../../../sim/run/run.ts";
 import { isSameFailure } from "../../../sim/shrink/same-failure.ts";
@@ -17,9 +20,9 @@ export interface Judgement {
   readonly steps: number;
   /** Whether the run has gone exactly as recorded. Otherwise it has only followed the recorded order of events. */
   readonly exact: boolean;
-  /** The step at which a node has left the recording, or why the clients and checks have. */
+  /** The step at which a node diverged from the recording, or why the clients and checks did. */
   readonly divergence: Divergence | string | null;
-  /** The violations of the real run; null if it has no verdict. */
+  /** The violations of the real run; null if the recording lacks the result of its checks. */
   readonly recorded: readonly Violation[] | null;
   readonly violations: readonly Violation[];
   /** What is missing from the recording, if the verdict depends on it. */
@@ -70,7 +73,7 @@ export function judgeRecording(
     beforeStep: breakpointOf(flags, steps),
   });
   const listed = scheduleOf(recording, timeline, nodes.survivingWrites);
-  // A module's own clients stop when they did. Otherwise there is time to spare, for a mend that makes timers longer.
+  // A module's own clients stop when they did. Otherwise there is time to spare, for a fix that makes timers longer.
   const durationMs =
     module.clients === undefined
       ? Math.ceil(1.2 * lengthMs(listed.steps))
@@ -106,7 +109,7 @@ export function judgeRecording(
   };
 }
 
-/** A handler that throws needs neither a watching run nor the other hosts' files. */
+/** Adds a violation if a handler threw. That is a failure even without the recordings of the checks and of the other hosts. */
 function withThrown(
   found: readonly Violation[],
   { failures: [first] }: RepeatedNodes,

@@ -1,4 +1,4 @@
-/** `patina repeat`: from the recording of a real run to a verdict, a short story and a page. */
+/** `patina repeat`: replays a recorded run of real nodes, shrinks its failure, and reports it as text and as an HTML page. */
 import { accessSync, constants, existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -155,7 +155,7 @@ async function shrink(job: Job, whole: Judgement, violation: Violation): Promise
       : {};
   }
   const { schedule, runs } = shrunk;
-  // A mistake in a mend must not replace the schedule by which the next mend is judged.
+  // A new failure that a wrong fix causes must not replace the schedule by which the next fix is judged.
   const name = whole.recorded?.length && recurring(whole) === undefined ? "other" : "shrunk";
   const file = join(job.out, `${name}.json`);
   const saved: ScheduleFile = { ...schedule, format: recordingFormat, setup, violation };

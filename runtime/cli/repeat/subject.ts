@@ -1,4 +1,4 @@
-/** The module and scenario of a recording, with the changes that the flags ask for. */
+/** Loads what `patina repeat` tests: a recording's protocol module and scenario, with the changes that the flags ask for. */
 import { existsSync } from "node:fs";
 import inspector from "node:inspector";
 import type { SimModule } from "../../../sim/module/api.ts";

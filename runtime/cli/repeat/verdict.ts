@@ -18,7 +18,7 @@ const sentences = {
 
 export type Verdict = keyof typeof sentences;
 
-/** @param mayBeMended whether a run that passes on another way than the recorded one shows a mend */
+/** @param mayBeMended whether a run that diverges from the recording and passes counts as evidence of a fix */
 export function verdictOf(judgement: Judgement, mayBeMended: boolean): Verdict {
   const { violations, recorded, exact, gaps, run } = judgement;
   const hadFailed = recorded !== null && recorded.length > 0;

@@ -1,4 +1,4 @@
-/** The nodes whose live traces a command follows. */
+/** Parses the addresses of the nodes whose live traces `patina record` or `patina replay --live` follows. */
 import type { LiveSources } from "./live-proxy.ts";
 import { usageError } from "../common/exit-codes.ts";
 
@@ -14,12 +14,11 @@ export function liveSources(what: string, list: string, token: string | undefine
       throw usageError(
         `${what} ${address}: invalid address; expected host:port, such as 127.0.0.1:8080`,
       );
-    // A path that names neither a trace nor a file is the prefix under which a proxy serves the
-    // node.
+    // A path that names neither a trace nor a file is the prefix under which a reverse proxy serves the node.
     if (!/(?:trace|\.)[^/]*$/.test(url.pathname))
       url.pathname = url.pathname.replace(/\/?$/, "/v1/trace");
     return url.href;
   });
-  // Remove duplicates: following a node twice would record every event twice.
+  // Following a node twice would record every event twice.
   return { urls: [...new Set(urls)], token: token ?? process.env["PATINA_TOKEN"] ?? null };
 }

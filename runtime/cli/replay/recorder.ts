@@ -18,9 +18,7 @@ export class RecordError extends Error {
 }
 
 export interface RecordOptions {
-  /**
-   * Receives complete lines, the header first. If it throws, the recording ends with that error.
-   */
+  /** Receives complete lines, starting with the header. If it throws, the recording ends with that error. */
   readonly write: (lines: string) => void;
   /** Called when a node's trace begins or is interrupted. */
   readonly say: (text: string) => void;

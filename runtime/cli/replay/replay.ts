@@ -61,7 +61,6 @@ export function writePage(out: string, trace: string): void {
   file.close();
 }
 
-/** Serves until the first signal. */
 async function serve(
   trace: string | null,
   live: LiveSources | null,

@@ -1,4 +1,4 @@
-/** The page and a trace as one file that needs no server: it can be mailed, and opened from a disk. */
+/** Packs the visualizer and a trace into one HTML file that needs no server: it can be mailed, and opened from a disk. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";

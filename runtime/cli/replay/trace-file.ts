@@ -34,7 +34,6 @@ function readHead(path: string): Buffer {
   }
 }
 
-/** Decompresses the start of a gzip file, tolerating the missing end. */
 function unzipHead(head: Buffer): Buffer {
   return gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH });
 }

@@ -1,4 +1,4 @@
-/** A revert's plan as text. */
+/** Formats the plan of `patina revert`: the transactions to undo, the rows that would change, and the rows that stay. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { quoteText } from "../../../core/sql/quoting.ts";
 import type { RevertAnswer } from "../../client/client.ts";
@@ -49,7 +49,7 @@ export function planLines(plan: RevertAnswer): string[] {
     .flatMap((lines, i) => (i === 0 ? lines : ["", ...lines]));
 }
 
-/** Null if it changes nothing. */
+/** A one-line summary of a revert; null if it changes nothing. */
 export function summaryOf(answer: RevertAnswer): string | null {
   const part = (name: Count, noun: string, verb: string): string[] =>
     totalOf(answer, name) === 0 ? [] : [`${plural(totalOf(answer, name), noun)} ${verb}`];

@@ -1,4 +1,4 @@
-/** Warns of properties that pass on real nodes because they cannot see into other processes. */
+/** Warns of a module's properties (checks) that pass in `patina run` only because they cannot see into the nodes' processes. */
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { createRun } from "../../../sim/run/run.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";

@@ -1,4 +1,4 @@
-/** A simulated and a real run side by side. */
+/** The table of `patina run --compare`, which shows the measurements of a simulated and a real run side by side. */
 import type { RunResult } from "../../../sim/measure/result.ts";
 import { formatBytes, formatCount } from "../common/format.ts";
 import { formatTable } from "../common/table.ts";

@@ -1,4 +1,7 @@
-/** `patina run --drive`: a node that is already running, reached through `request-server.ts`. */
+/**
+ * `patina run --drive`: sends a workload's requests over HTTP to a node that is already running. Its server is
+ * `request-server.ts`.
+ */
 import { machineMs } from "../../base/process/clock.ts";
 import type { Link, Listener, Order, Reply, Report } from "../../lab/real/reports.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";

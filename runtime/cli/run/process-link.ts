@@ -1,4 +1,4 @@
-/** The nodes of a run as processes on this machine. */
+/** Starts, signals and kills the nodes of `patina run`, each of which is a child process on this machine. */
 import type { ChildProcess } from "node:child_process";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { getCompileCacheDir } from "node:module";
@@ -61,7 +61,7 @@ class ProcessLink implements Link {
   readonly #options: RealNodeOptions;
   #listener: Listener = () => {};
   #child: ChildProcess | null = null;
-  /** The next process, which has only loaded its code. Many bugs need a node that returns within one round. */
+  /** The next process, which has only loaded its code. Many bugs show only if a killed node restarts very quickly. */
   #spare: ChildProcess | null = null;
   /** Resolves when all processes that were killed have freed the port and the disk. */
   #freed: Promise<unknown> = Promise.resolve();

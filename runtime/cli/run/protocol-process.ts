@@ -1,4 +1,4 @@
-/** The program of each process that `patina run` starts. */
+/** The program of each process that `patina run` starts. It runs one node of the user's protocol module. */
 import { flushCompileCache } from "node:module";
 import type { ProtocolRun } from "../../../sim/protocol/process.ts";
 import { describeError } from "../../../sim/protocol/user-code.ts";
@@ -16,7 +16,7 @@ import { defaultExportOf, moduleOf } from "../sim/module-file.ts";
 
 interceptOutsideCalls();
 const loaded = load(process.argv[2] as string);
-// A spare process loads all that it can. Failures show when it opens.
+// Load early, so that a spare process can replace a killed node at once. `open` reports any failure.
 void Promise.allSettled([loaded, loadQuic()]).then(() => flushCompileCache());
 const opened = Promise.withResolvers<RealNode>();
 

@@ -1,4 +1,4 @@
-/** `patina run`: a checked run on real nodes, or with `--peers` one node of a cluster. */
+/** `patina run`: runs a user's protocol module on real processes and checks the run. With `--peers`, runs just one node. */
 import { randomInt } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

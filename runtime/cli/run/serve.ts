@@ -1,4 +1,4 @@
-/** `patina run --peers`: one node of a cluster, in this process. */
+/** `patina run --peers`: runs one node of a user's protocol module in this process, until it is stopped. */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { address } from "../../../core/base/ids.ts";

@@ -3,7 +3,7 @@ import { withoutCatalog } from "../../engine/catalog/schema.ts";
 import { type SchemaObject, splitSchema } from "../../../core/schema/schema-source.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 
-/** They come from no file, so their `source` is empty. @throws CliError */
+/** Parses CREATE statements into schema objects. They come from no file, so their `source` is empty. @throws CliError */
 export function objectsOf(statements: readonly string[]): readonly SchemaObject[] {
   const split = splitSchema(statements.map((text) => ({ name: "", text })));
   if (!split.ok) throw new CliError(exitCodes.schemaRefused, split.refusal.why);

@@ -91,7 +91,7 @@ export async function schemaUndoCommand(flags: UndoFlags, terminal: Terminal): P
   return exitCodeAfter(changes);
 }
 
-/** A command that stops halfway reports that among its changes, since those before it stand. */
+/** A command that stops halfway reports that among its changes, since the earlier changes remain in effect. */
 function exitCodeAfter(changes: readonly string[]): ExitCode {
   return changes.some((line) => /^stopped\b/.test(line)) ? exitCodes.failure : exitCodes.ok;
 }

@@ -1,4 +1,4 @@
-/** Completes dot commands, keywords, tables and columns at the prompt. */
+/** Completes dot commands, keywords, tables and columns at the prompt of `patina sql`. */
 import { readdirSync } from "node:fs";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { keywords, nameInSql } from "../../../core/schema/schema-text.ts";

@@ -1,4 +1,4 @@
-/** The shell's own commands, and the loop that runs a script. */
+/** The dot commands of the `patina sql` shell, such as `.tables`, and the loop that runs a script. */
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
 import { type Command, CommanderError } from "commander";
@@ -103,7 +103,7 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
         for (const what of data) terminal.complain(`left out ${what}`);
       };
       const rows = readWithMissing(client, plan.tables, missing);
-      // A refusal comes with the first row, and the writer prints the tables at once.
+      // Fetch the first rows before making the writer, which prints the schema at once: the fetch may refuse the dump.
       const first = await rows.next();
       const writer = exportWriter("sql", plan, (line) => terminal.printExact(line));
       if (first.done !== true) for (const row of first.value) writer.row(row);

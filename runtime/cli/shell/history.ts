@@ -1,4 +1,4 @@
-/** The shell's history. Statements may hold secrets, so only the owner can read the file. */
+/** The command history of `patina sql`. Statements may hold secrets, so only the owner can read the file. */
 import { appendFileSync, chmodSync, statSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";

@@ -50,7 +50,7 @@ export class Session {
   mode: Mode;
   headers = true;
   nullValue: string | null = null;
-  /** Whether a table that is too wide for the screen is shown a column to a line. */
+  /** Whether a table that is too wide for the screen may be shown with each column on its own line. */
   mayTurn = true;
   timer = false;
   /** Set by `.quit`. */
@@ -92,7 +92,7 @@ export class Session {
     this.terminal = path === undefined ? terminal : printingTo(path, terminal);
   }
 
-  /** Runs `work` for this statement. @throws PlacedError */
+  /** Runs `work`, and adds the statement's position to any error. @throws PlacedError */
   async placing(statement: Statement, work: () => Promise<void>): Promise<void> {
     const { signal } = this;
     try {
@@ -114,10 +114,10 @@ export class Session {
     }
   }
 
-  /** Runs one SQL statement. @throws CliError, PatinaError */
+  /** Runs one SQL statement, as opposed to a dot command. @throws CliError, PatinaError */
   async run(statement: Statement): Promise<void> {
     const verb = firstWord(statement.text);
-    // Many scripts begin by asking for what always holds here.
+    // Many scripts begin by turning on foreign keys, which are always on here.
     if (verb === "PRAGMA" && foreignKeysOn.test(wordsOf(statement.text))) return;
     const began = performance.now();
     if (/^(BEGIN|COMMIT|END|ROLLBACK)$/.test(verb) && !isRollbackTo(statement.text))
@@ -265,7 +265,7 @@ export class Session {
     return { exact: true, infinity: true, ...(timeout === undefined ? {} : { timeout }) };
   }
 
-  /** Scripts print only their rows. */
+  /** Prints a status message, but only for a statement typed at the prompt. Scripts print only their rows. */
   #tell({ source }: Statement, text: string): void {
     if (source === null) this.terminal.talk(this.terminal.paintTalk("dim", text));
   }

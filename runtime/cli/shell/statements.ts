@@ -1,4 +1,4 @@
-/** Splits lines of input into SQL statements and dot commands. */
+/** Splits the input lines of `patina sql` into SQL statements and dot commands. */
 import { StatementSplitter } from "../../../core/sql/sql-splitter.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 

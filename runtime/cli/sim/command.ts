@@ -157,7 +157,6 @@ export const add: AddCommand = (program) => {
     .loads(async () => (await import("./sim-merge.ts")).mergeCommand);
 };
 
-/** Parses a node count or a range of counts, such as "5" or "3-9". */
 function nodeRange(text: string): readonly [least: number, most: number] {
   const [, from = "", to = from] = /^(\d{1,6})(?:-(\d{1,6}))?$/.exec(text) ?? [];
   const least = Number(from);

@@ -1,4 +1,4 @@
-/** The lines of a protocol that a thread never ran, by V8's block coverage. */
+/** Finds the lines of a user's protocol module that this thread's simulations never ran, using V8's block coverage. */
 import { Session } from "node:inspector";
 import { swarmScenario } from "../../../sim/built-in/swarm.ts";
 import type { SimModule } from "../../../sim/module/api.ts";

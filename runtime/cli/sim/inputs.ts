@@ -1,4 +1,7 @@
-/** Hashes of all that decides the results of a sweep besides its seed. Shards are merged only if these are equal. */
+/**
+ * Hashes everything but the seed that decides the results of a sweep (a scenario run with many seeds). The shards of a sweep are
+ * merged only if their hashes are equal.
+ */
 import { hash } from "node:crypto";
 import { programFingerprint } from "../common/version.ts";
 import { moduleFingerprint } from "./module-file.ts";

@@ -7,7 +7,7 @@ import { usageError } from "../common/exit-codes.ts";
 export interface Variant {
   readonly name: string;
   readonly changes: Changes;
-  /** What replaces the options of these names. */
+  /** The variant's own values for `--use` and `--baseline`. */
   readonly flags: { readonly use?: string; readonly baseline?: boolean };
 }
 

@@ -1,4 +1,4 @@
-/** How a protocol fared in the runs in which some nodes stayed broken. */
+/** Counts how a protocol fared in the simulated runs with a lasting fault: one that leaves some nodes broken to the end. */
 import { type LastingFault, lastingFaults, lastingTexts } from "../../../sim/module/tolerance.ts";
 import { formatCount, plural } from "../common/format.ts";
 import type { Paint } from "../common/terminal.ts";
@@ -8,7 +8,7 @@ interface Count {
   readonly passed: number;
   /** How many runs failed only under this fault, which the module does not claim to tolerate. */
   readonly stopped: number;
-  /** One of those. */
+  /** One of the runs that `stopped` counts. */
   readonly example?: { readonly detail: string; readonly repro: string };
 }
 

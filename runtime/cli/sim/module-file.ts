@@ -1,4 +1,4 @@
-/** Loads the file that `--use` names, once on each thread. */
+/** Loads the user's test module that `--use` names, once on each thread. */
 import { hash } from "node:crypto";
 import fs, { readFileSync, realpathSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";

@@ -1,4 +1,4 @@
-/** The part of a sweep's report about SQL errors and a module. It does not depend on the order of the runs. */
+/** Totals the SQL errors and the results of a user's module over a sweep (many simulated runs), regardless of their order. */
 import { addDetection, type DetectionReport } from "../../../sim/measure/detection.ts";
 import { countUntested, type UntestedCounts } from "../../../sim/measure/untested.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";
@@ -24,7 +24,7 @@ export interface ModuleTotals {
   /** How many runs tested nothing, by reason. */
   readonly untested?: UntestedCounts;
   readonly timers?: RunResult["timers"];
-  /** How many runs were stretched, and to what timeout at most. */
+  /** How many runs were lengthened to outlast one of the protocol's timeouts, and the longest such timeout. */
   readonly stretched?: { readonly runs: number; readonly longestMs: number };
   /** The lines of a protocol's files that no run executed. */
   readonly unreachedLines?: Lines;

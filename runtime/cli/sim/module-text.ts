@@ -1,4 +1,4 @@
-/** The lines of `patina sim` about SQL errors and a module. */
+/** Formats the part of `patina sim`'s report about SQL errors and the user's module: calls, metrics, warnings and coverage. */
 import { reasonTexts, type Untested, type UntestedCounts } from "../../../sim/measure/untested.ts";
 import type {
   CallCounts,

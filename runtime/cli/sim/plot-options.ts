@@ -1,4 +1,4 @@
-/** Reads `--label`, `--theory`, `--cdf` and `--over-time`. */
+/** Reads the options for the plots of `patina sim`: `--label`, `--theory`, `--cdf` and `--over-time`. */
 import { compileFunction } from "node:vm";
 import { readOneOf } from "../../../sim/scenario/json-reader.ts";
 import { seriesLabels } from "../../lab/study/course.ts";

@@ -1,4 +1,4 @@
-/** The lines of a module's merge policies that a test never ran, by V8's block coverage. */
+/** Finds the lines of a user's merge policies that a test never ran, by V8's block coverage. */
 import { randomUUID } from "node:crypto";
 import { realpathSync } from "node:fs";
 import type { Profiler } from "node:inspector";
@@ -73,7 +73,7 @@ async function loadAgain(file: string): Promise<{ module: SimModule; urls: Set<s
   }
 }
 
-/** Leaves out the module's other functions, such as its clients. Of a helper that never ran, the call is listed. */
+/** Leaves out the module's other functions, such as its clients. If a helper never ran, the line that calls it is listed. */
 function withinCalled(
   functions: readonly Profiler.FunctionCoverage[],
 ): Profiler.FunctionCoverage[] {

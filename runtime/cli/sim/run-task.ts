@@ -1,6 +1,6 @@
 /**
- * Runs a scenario once for the command line: opens its store, writes its files and, if asked, repeats it to compare.
- * Used both on the main thread and on the threads of a sweep.
+ * Runs a scenario once for the command line: opens its store, writes its files and, if asked, repeats it to compare. Used both on
+ * the main thread and on the threads of a sweep (many runs with different seeds).
  */
 import { writeFileSync } from "node:fs";
 import { shellWord } from "../../../core/base/shell-word.ts";
@@ -52,9 +52,9 @@ export interface RunPlan {
   readonly trace: string | null;
   readonly dump: string | null;
   readonly doublecheck: boolean;
-  /** Whether a scenario without a window is measured over its first phase, as in a study. */
+  /** Whether a scenario that sets no measurement window is measured over its first phase, as in a study (`--vary`). */
   readonly measure?: boolean;
-  /** Whether each result has its `course`, for a plot. */
+  /** Whether each result has its `course` (its measurements over time), for a plot. */
   readonly course?: boolean;
 }
 
@@ -180,7 +180,7 @@ async function runOnce(...given: Parameters<typeof runSeed>): Promise<TaskResult
   return { ...result, builtInDetection: builtIn.detection };
 }
 
-/** Runs the seed's scenario, and then any stretched ones. Returns the last, whose files replace the others'. */
+/** Runs the seed's scenario, and then any longer ones needed to outlast its timeouts. Returns the last, and keeps its files. */
 export async function runSeed(
   plan: RunPlan,
   seed: string,
@@ -253,7 +253,7 @@ async function withLastingTrial(
   return { ...ran, result: { ...ran.result, lasting: { [lasting.fault]: count } } };
 }
 
-/** Times that the user chose stay, and the runs of a study must be comparable. */
+/** Whether a run may be lengthened to outlast a timeout: not if the user chose its times, nor in a study, which compares runs. */
 export function mayStretch({ source, measure }: RunPlan): boolean {
   const isTimed = Object.keys(source.set ?? {}).some((key) =>
     /^(durationMs|faults(.*Ms)?)$/.test(key),
@@ -326,7 +326,7 @@ async function runScenario(
   });
 }
 
-/** Without its last line, the violation, which the result has anyway. */
+/** An account of what led to a failure. Omits its last line, the violation, which the result has anyway. */
 function storyOf(run: Run, lines: readonly string[]): string[] {
   const [violation] = run.world.violations;
   return shortStory(run, lines, violation).slice(0, violation === undefined ? undefined : -1);
@@ -348,10 +348,7 @@ async function withDoublecheck(plan: RunPlan, seed: string, first: RunResult): P
   return { ...first, ok: first.ok && equal && outside.length === 0, doublecheck };
 }
 
-/**
- * Adds the command that repeats the run, if it failed without a violation. Violations already
- * include that command.
- */
+/** Adds the command that repeats the run, if it failed without a violation. A violation already includes that command. */
 function withRepro(plan: RunPlan, seed: string, result: TaskResult): TaskResult {
   if (result.ok || result.violations.length > 0) return result;
   const flag = plan.doublecheck ? " --doublecheck" : "";

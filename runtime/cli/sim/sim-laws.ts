@@ -1,4 +1,7 @@
-/** Tests a module's merge policies before any run: a broken law is easier to read in three values than in a trace. */
+/**
+ * Tests that a module's merge policies are commutative, associative and idempotent. This precedes any run, because a
+ * counterexample of three values is easier to read than a trace.
+ */
 import { hashText } from "../../../core/base/hash.ts";
 import type { CustomPolicies } from "../../../core/crdt/custom-policy.ts";
 import { plural } from "../../base/plural.ts";

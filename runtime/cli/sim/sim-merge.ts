@@ -1,4 +1,4 @@
-/** `patina sim merge`: combines the shards of one sweep into a single report. */
+/** `patina sim merge`: combines the shards of one sweep (a scenario run with many seeds) into a single report. */
 import { statSync } from "node:fs";
 import { type ExitCode, exitCodes, usageError } from "../common/exit-codes.ts";
 import { readJsonFile } from "../common/json-file.ts";
@@ -11,10 +11,7 @@ import { isShardReport, mergeReports, type SweepReport } from "./sweep-report.ts
 import { resultJson } from "./result-json.ts";
 import type { Terminal } from "../common/terminal.ts";
 
-/**
- * @throws CliError (exit 2) if a file is missing or not a shard, or the shards are from different
- * sweeps.
- */
+/** @throws CliError (exit 2) if a file is missing or is not a shard, or the shards are from different sweeps. */
 export function mergeCommand(
   files: readonly string[],
   flags: Pick<SimFlags, "json" | "csv" | "measure"> & PlotFlags,

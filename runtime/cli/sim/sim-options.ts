@@ -59,7 +59,7 @@ export interface PlannedScenario {
   readonly plan: RunPlan;
   readonly name: string;
   readonly summary: string;
-  /** The seed of the run, or the one that the seeds of a sweep derive from. */
+  /** The seed of the run, or the one from which the seeds of a sweep (many runs of the scenario) derive. */
   readonly seed: string;
   /** Whether the seed was chosen at random, in which case it must be printed. */
   readonly seedDrawn: boolean;
@@ -73,7 +73,7 @@ export interface PlannedScenario {
 /** By the name of the variant, if any. */
 type Modules = Map<string | undefined, SimModule | undefined>;
 
-/** Runs per cell of a study, unless `--runs` is given. */
+/** Runs per cell (combination of `--vary` values) of a study, unless `--runs` is given. */
 const usualRuns = 10;
 
 /** Whether the options ask for a sweep whose length is not simply `--runs`. */
@@ -132,7 +132,7 @@ export async function planScenarios(
   await strategyOf(flags.strategy);
   // A merge policy is best tested by long partitions, purges and snapshots.
   const usual = modules.values().some((one) => one?.policies) ? "forgotten-rows" : swarm.name;
-  // The default faults strike at single messages, which a whole node sends in one stream.
+  // The default faults strike single messages, so they do not suit whole nodes (full agents), which send messages in streams.
   const isWhole = flags.wholeNodes ?? modules.values().some(asksForWholeNodes);
   const hasPrograms = modules.values().some((one) => one?.programs !== undefined);
   const hasClients = modules.values().some((one) => one?.clients !== undefined);

@@ -1,4 +1,4 @@
-/** What `patina sim` prints for people. */
+/** Formats the results of `patina sim` as text, for a single run and for a sweep (a scenario run with many seeds). */
 import { shellWord } from "../../../core/base/shell-word.ts";
 import type { RunResult, Times } from "../../../sim/measure/result.ts";
 import { failingReasons } from "../../../sim/measure/untested.ts";
@@ -226,10 +226,7 @@ export function sweepText(report: SweepReport, paint: Paint): string[] {
   return [...lines, ...failedLines(eachKindFirst(report.failed), report.failed.length, paint)];
 }
 
-/**
- * Lists the first few failed runs from `some`, out of `count` in all. `where` returns text to add
- * after a run's number.
- */
+/** Lists the first few failed runs from `some`, out of `count` in all. `where` returns text to put after a run's number. */
 export function failedLines(
   some: readonly TaskResult[],
   count: number,

@@ -1,4 +1,4 @@
-/** What `patina sim --vary` prints for people. */
+/** Formats a study (`patina sim --vary`) as text, with a table row for each cell: one combination of the varied values. */
 import { cellText, valueText } from "../../lab/study/design.ts";
 import { captionOf, shownMeasures, type StudyEstimate } from "../../lab/study/summary.ts";
 import { formatCount, formatDuration } from "../common/format.ts";

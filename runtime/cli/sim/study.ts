@@ -1,4 +1,4 @@
-/** `patina sim --vary`: a sweep over every combination of some values, with a row for each run. */
+/** `patina sim --vary`: a study, which runs several seeds for each cell (combination of values) and records a row for each run. */
 import { hash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { readOneOf } from "../../../sim/scenario/json-reader.ts";

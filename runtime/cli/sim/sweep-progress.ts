@@ -1,4 +1,4 @@
-/** What a sweep prints while it runs: each failure at once, and how far it has come. */
+/** What a sweep (a scenario run with many seeds) prints while it runs: each failure at once, and how far it has come. */
 import { shellWord } from "../../../core/base/shell-word.ts";
 import type { Search } from "../../../sim/search/search.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";

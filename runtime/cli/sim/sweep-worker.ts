@@ -1,4 +1,4 @@
-/** A thread of a sweep: runs the seeds that it is handed. */
+/** A worker thread of a sweep (a scenario that `patina sim` runs with many seeds). It runs the seeds that it is handed. */
 import { parentPort, workerData } from "node:worker_threads";
 import { CliError } from "../common/exit-codes.ts";
 import { startCoverage } from "./coverage.ts";

@@ -1,4 +1,4 @@
-/** A sweep: many seeds of one scenario on all cores. */
+/** Runs a sweep for `patina sim`: many seeds of one scenario, on all cores. */
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import type { Worker } from "node:worker_threads";
@@ -20,10 +20,7 @@ import type { SweepTask } from "./sweep-worker.ts";
 
 export interface SweepOptions {
   readonly name: string;
-  /**
-   * One for each cell of a study. Each gets the same `runs` seeds; runs are numbered across all
-   * cells.
-   */
+  /** One for each combination of `--vary` values. Each gets the same `runs` seeds; runs are numbered across all plans. */
   readonly plans: readonly RunPlan[];
   readonly seed: string;
   /** May be Infinity if there is one plan. */
@@ -42,9 +39,9 @@ export interface SweepOptions {
   readonly onError?: (report: SweepReport) => void;
 }
 
-/** Of each kind, in a sweep whose runs are not limited. The others are only counted. */
+/** The most failed runs of each kind that a sweep without a limit on its runs keeps. The others are only counted. */
 const maxKeptFailures = 100;
-/** A kill loses the runs of this time, or of longer if saving would take more than this share. */
+/** Progress is saved to `--corpus` this often, or less often if saving would take more than `savingShare` of the time. */
 const saveEveryMs = 2000;
 const savingShare = 0.02;
 
@@ -150,7 +147,7 @@ class Sweep {
     };
   }
 
-  /** The task with its own seed, from which a search may depart. */
+  /** The task with its default seed. A search may replace that seed with one that branches from an earlier run. */
   #freshTask(index: number): SweepTask {
     const { runs, seed } = this.#options;
     const run = this.#shard.index + (index + (this.#resumed?.runs ?? 0)) * this.#shard.of;

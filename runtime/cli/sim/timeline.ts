@@ -1,11 +1,10 @@
-/** Samples a run between its events, to show how far its nodes diverge over time. */
+/** Samples a simulated run between its events, to show how far its nodes diverge over time. */
 import { assert } from "../../../core/base/assert.ts";
 import { IntervalSet } from "../../../core/base/interval-set.ts";
 import type { Run } from "../../../sim/run/run.ts";
 
 type SimNode = Run["world"]["nodes"][number];
 
-/** The state of a run at one sample time. */
 export interface Moment {
   readonly atMs: number;
   /** By node: versions that some running node holds and this one does not; null while it does not run. */

@@ -1,4 +1,4 @@
-/** The parts of `patina members` that concern the absent members. */
+/** Formats the table of absent members for `patina members`: since when each is away, and how long the cluster waits for it. */
 import type { AbsentMember } from "../../client/client.ts";
 import { formatTable } from "../common/table.ts";
 

@@ -1,4 +1,4 @@
-/** `patina ping`: asks `/livez` wherever the node serves its API. It is the image's health check. */
+/** `patina ping`: requests `/livez` from the API of this host's node. The container image uses it as its health check. */
 import { once } from "node:events";
 import http, { type IncomingMessage } from "node:http";
 import https from "node:https";

@@ -1,4 +1,4 @@
-/** `patina purge`: prints which members have erased, and why the others have not. */
+/** `patina purge`: starts a purge, and prints which members have erased the deleted values and why the others have not. */
 import { type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { type NodeFlags, withNode } from "../common/find-node.ts";
 import { plural } from "../common/format.ts";

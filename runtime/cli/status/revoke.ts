@@ -1,4 +1,4 @@
-/** `patina members revoke NAME`: signs the statements that a node proposes. The key never leaves this process. */
+/** `patina members revoke NAME`: signs the revocation that a node proposes with the CA's key, which never leaves this process. */
 import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ export interface RevokeFlags extends NodeFlags {
   readonly keepWrites?: true;
 }
 
-/** Two are usual. A cut is proposed again if its signature came too late. */
+/** A revocation usually takes two. The node proposes the cut (the last valid versions) again if its signature came too late. */
 const maxSignatures = 4;
 const hint = "run the command on an issuer, or give --dir, or --signer-key and --signer-cert";
 
@@ -36,7 +36,7 @@ export async function revokeCommand(
     for (let count = 0; answer.statement !== null; count++) {
       const { statement, cluster } = answer;
       const bytes = Buffer.from(statement, "base64");
-      // The node may be the stolen one.
+      // The node that answers may itself be the stolen one, so check what it asks us to sign.
       if (decodeStatement(bytes).name !== name || count === maxSignatures)
         throw new CliError(
           exitCodes.failure,

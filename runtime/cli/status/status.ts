@@ -90,7 +90,7 @@ export async function statusCommand(flags: NodeFlags, terminal: Terminal): Promi
 function statusLines(status: Status): string[] {
   const { counters, db, members, queues, schema } = status;
   const states = Object.entries(members).filter(([, count]) => count > 0);
-  // Some are never empty, such as the list of members.
+  // Show only queues that are more than a tenth full, because some, such as the member list, are never empty.
   const busy = queues.filter(({ size, max }) => size > max / 10);
   const ready = status.ready ? "ready" : `not ready: ${status.unready ?? "no reason given"}`;
   const whyNew = status.fresh_author === null ? "" : `; it is new: ${status.fresh_author}`;

@@ -34,7 +34,7 @@ function noteOf({ id, asks, full_runs_for: part }: Followed): string[] {
 
 function placeOf({ asks, runs, lag }: Followed): string {
   if (runs === "queued") return "queued";
-  // A large query's first run is in a reader, although its next will be by keys.
+  // A large query first runs in a reader process, even if its later runs read only the changed keys.
   if (asks === "keys" && (runs === "shared" || lag === 0)) return "by keys";
   return runs === "reader" ? "in a reader" : "in full";
 }

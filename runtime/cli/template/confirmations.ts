@@ -1,4 +1,4 @@
-/** Tells the node when a template's file and command have followed a change of maintenance, for which a drain waits. */
+/** Tells the node when a template's file and command have caught up with a service's maintenance mode. A drain waits for this. */
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
@@ -12,7 +12,7 @@ export interface Confirming {
 }
 
 const askEveryMs = 500;
-/** The node is of an older release, has no catalog, or does not let the token read it. */
+/** The pause after a refusal, which means that the node is of an older release, has no catalog, or denies the token access. */
 const refusedPauseMs = 30_000;
 
 /** Runs until the signal aborts. */
@@ -37,7 +37,7 @@ export async function confirmChanges(
     try {
       const { done } = state;
       const open = await template.client()?.changeServices("confirm", { ...self, changes: done });
-      // It goes on asking meanwhile, or the node would take it to have ended.
+      // Keep polling while the template catches up, or the node would assume that this process has ended.
       if (open?.length && !state.isCatchingUp && state.done === done) void catchUp(open);
     } catch (error) {
       // The template's own queries report a node that is away.

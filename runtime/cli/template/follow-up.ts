@@ -1,4 +1,4 @@
-/** Runs commands after files are written. Templates that name the same command share one run. */
+/** Runs the user's commands after `patina template` has written files. Templates that name the same command share one run. */
 import { pause } from "../../client/repeat.ts";
 import { longestTimerMs, type Outcome, runShell, type ShellLimits } from "./shell.ts";
 

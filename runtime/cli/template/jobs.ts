@@ -30,10 +30,7 @@ interface ForFile<T> {
   readonly value: T;
 }
 
-/**
- * Matches a path up to the next colon, except that of a Windows drive letter. On other platforms,
- * `a:/etc/b` is two paths.
- */
+/** Matches a path up to the next colon, except that of a Windows drive letter. On other platforms, `a:/etc/b` is two paths. */
 function pathPattern(platform: NodeJS.Platform): string {
   const separator = platform === "win32" ? String.raw`[\\/]` : String.raw`\\`;
   const drive = String.raw`(?:\\\\[?.]\\)?[A-Za-z]:${separator}`;

@@ -7,7 +7,7 @@ import { statementText } from "../../client/statement-text.ts";
 interface Answer {
   readonly rows: Promise<readonly RowObject[]>;
   readonly leaving: AbortController;
-  /** Runs the query once more; null if it cannot show maintenance. */
+  /** Runs the query once more; null if it reads no table that shows whether a service is in maintenance mode. */
   readonly again: (() => Promise<readonly RowObject[]>) | null;
   /** The number of the last rendering that used the query. */
   asked: number;
@@ -38,12 +38,12 @@ export class LiveAnswers {
     }
   }
 
-  /** Whether some query can show maintenance. */
+  /** Whether some query reads a table that shows whether a service is in maintenance mode. */
   get showsMaintenance(): boolean {
     return this.#answers.values().some(({ again }) => again !== null);
   }
 
-  /** Whether those queries have the rows that the node has now. A live query may lag behind. @throws PatinaError */
+  /** Whether the live queries that show maintenance mode have caught up with the node's current rows. @throws PatinaError */
   async areCurrent(): Promise<boolean> {
     for (const [text, { again }] of Array.from(this.#answers)) {
       if (again === null) continue;

@@ -1,15 +1,13 @@
 /**
- * Gives templates the numbers of Liquid, which `liquidjs` computes in floating point: integers of any size that divide
- * to integers, and floats that are added and multiplied as decimals (0.1 plus 0.2 is 0.3).
+ * Replaces the floating-point arithmetic of `liquidjs` with that of the Liquid template language: integers have any size and
+ * divide to integers, and floats are added and multiplied as decimals (0.1 plus 0.2 is 0.3).
  */
 import { type Engine, type Filter, liquidPackage } from "./liquid.ts";
 
 const { Drop, Tokenizer } = liquidPackage;
 const { rawJSON } = JSON as unknown as { rawJSON(this: void, text: string): unknown };
 
-/**
- * A float without a fraction, such as 4.0, which JavaScript cannot distinguish from an integer. It is written as `4`.
- */
+/** A float without a fraction, such as 4.0, which JavaScript cannot distinguish from an integer. It is written as `4`. */
 export class WholeFloat extends Drop {
   readonly #value: number;
 
@@ -51,10 +49,7 @@ interface Decimal {
   readonly isFloat: boolean;
 }
 
-/**
- * Liquid counts nil as 0, and reads numbers in text. @returns null if the value is not a finite
- * number.
- */
+/** Liquid counts nil as 0, and reads numbers in text. @returns null if the value is not a finite number. */
 function decimalOf(value: unknown): Decimal | null {
   const text = String((value ?? 0) as string | number).trim();
   const parts = /^([+-]?\d+)(?:\.(\d*))?(?:e([+-]?\d{1,3}))?$/.exec(text);
@@ -76,10 +71,7 @@ function valueOf({ digits, scale, isFloat }: Decimal): bigint | number | WholeFl
   return Number.isInteger(number) ? new WholeFloat(number) : number;
 }
 
-/**
- * Both operands have `scale` digits after the point. @returns the digits, and their scale if it
- * differs
- */
+/** Both operands have `scale` digits after the point. @returns the digits, and their scale if it differs */
 type Operation = (a: bigint, b: bigint, scale: number) => readonly [digits: bigint, scale?: number];
 
 function remainder(a: bigint, b: bigint): bigint {
@@ -111,10 +103,7 @@ function compute(operation: Operation, a: Decimal, b: Decimal): Decimal {
 }
 
 export function useLiquidNumbers(liquid: Engine): void {
-  /**
-   * @param exact returns null to fall back to the engine's own filter, which also handles values
-   * that are not numbers.
-   */
+  /** @param exact returns null to fall back to the engine's own filter, which also handles values that are not numbers. */
   const replace = (
     name: string,
     exact: (a: Decimal, b: Decimal, third: unknown) => Decimal | null,

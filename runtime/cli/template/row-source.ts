@@ -1,6 +1,6 @@
 /**
- * Chooses the node whose rows a template uses. It must be ready, since a node that has just started takes the services of
- * members that it has yet to meet for dead. And it must still be the same node when the rows are written.
+ * Chooses the node whose rows a template uses. The node must be ready, because one that has just started reports the services of
+ * members it has not yet met as dead. It must also still be the same node when the file is written.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type PatinaClient, PatinaError, type Status } from "../../client/client.ts";
@@ -15,9 +15,7 @@ export type Node = Pick<PatinaClient, "status" | "url">;
 interface Choice<Client> {
   readonly client: Client;
   readonly status: Status;
-  /**
-   * Why the node may have lost its rows, although it is ready; null if there is no sign of that.
-   */
+  /** Why the node may have lost its rows, although it is ready; null if there is no sign of that. */
   readonly doubt: string | null;
 }
 

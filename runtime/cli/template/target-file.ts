@@ -4,7 +4,6 @@ import { chmod, open, readFile, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
 import { keepOwner, linkTarget } from "../common/replaced-file.ts";
 
-/** The file's content, or null if it does not exist. */
 export async function textOfFile(path: string): Promise<string | null> {
   try {
     return await readFile(path, "utf8");
@@ -14,7 +13,6 @@ export async function textOfFile(path: string): Promise<string | null> {
   }
 }
 
-/** Gives an existing file this mode, unless it has it. */
 export async function setMode(path: string, mode: number): Promise<void> {
   if (((await stat(path)).mode & 0o7777) !== mode) await chmod(path, mode);
 }

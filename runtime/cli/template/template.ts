@@ -36,14 +36,14 @@ interface Shared {
   readonly flags: TemplateFlags;
 }
 
-/** A query that the node rejects may succeed later, for example after a schema change. */
+/** Rejected queries are retried, because they may succeed later, for example after a schema change. */
 const firstRetryMs = 1000;
 const longestRetryMs = 30_000;
 const pollEveryMs = 500;
 const catchUpPollMs = 100;
 /** An error that lasts is reported again after this time. */
 const repeatAfterMs = 30_000;
-/** A token that cannot change is given up after this time. Until then, the node may only have yet to hear of it. */
+/** How long to retry a refused token that cannot be reloaded. At first, the node may simply not have learned of the token yet. */
 const refusedForMs = 10_000;
 /** With `--once`: a node that has just started is ready within this time, even if no peer answers. */
 const readyWithinMs = 10_000;
@@ -106,10 +106,7 @@ async function renderOnce(job: Job, shared: Shared): Promise<ExitCode> {
   }
 }
 
-/**
- * Renders the template, and replaces the file if all checks pass. @returns whether the file has
- * changed
- */
+/** Renders the template, and replaces the file if all checks pass. @returns whether the file has changed */
 async function update(
   template: TemplateFile,
   source: RowSource,
@@ -289,7 +286,6 @@ class LiveTemplate {
   }
 }
 
-/** Runs the file's command, and reports. */
 async function followUp(job: Job, changed: boolean, shared: Shared): Promise<Outcome> {
   const outcome = job.command === null ? null : await shared.followUps.run(job.command);
   report(job, changed, outcome, shared);

@@ -1,4 +1,4 @@
-/** Detects signatures in a database that the authorities in this node's configuration do not vouch for. */
+/** Warns if a database holds versions that are unsigned, or signed under a certificate authority that this node does not trust. */
 import { ConfigError } from "../../engine/config/config-error.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { readTls } from "../../engine/config/tls-files.ts";

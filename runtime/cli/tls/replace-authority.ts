@@ -1,6 +1,7 @@
 /**
- * `patina tls replace-authority`. A first decree makes every member renew under the new authority, while all trust both.
- * A second ends the trust in the former one. The issuer's files say how far it got, so the command can be repeated.
+ * `patina tls replace-authority`: moves the cluster to a new certificate authority (CA). A first decree (a statement that the CA
+ * signs for all members) makes every member renew its certificate under the new CA, while all trust both. A second decree ends the
+ * trust in the former CA. The issuer's files record the progress, so an interrupted command can be repeated.
  */
 import { createPublicKey } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
@@ -129,8 +130,8 @@ async function replace(client: PatinaClient, files: OwnFiles, flags: ReplaceFlag
 }
 
 /**
- * Waits for the running members to present their new certificates. That one was issued proves nothing: its member may
- * have crashed, or failed to store it, and would be cut off when the others stop trusting the former authority.
+ * Waits for the running members to present their new certificates. It is not enough that a certificate was issued: the member may
+ * have crashed or failed to store it, and would be cut off when the others stop trusting the former authority.
  */
 async function awaitMoves(client: PatinaClient, authority: Authority, files: OwnFiles) {
   const { name: issuer, cluster } = readCertificate(readTls(files.tls).cert);
@@ -191,7 +192,7 @@ async function addAuthority(
   );
 }
 
-/** Root may run the command for a node that runs as another user. */
+/** Gives the key the owner of the node's own key, because root may run the command for a node that runs as another user. */
 function writeKey(path: string, text: string, { tls }: OwnFiles): void {
   writeFiles([{ path, text, secret: true }], true, "");
   keepOwner(statSync(tls.keyFile), path);

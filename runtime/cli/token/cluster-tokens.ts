@@ -1,4 +1,4 @@
-/** `patina token … --cluster`: API tokens that the authority decrees for all members. */
+/** `patina token … --cluster`: API tokens that all members accept, published as decrees (statements signed with the CA's key). */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
@@ -62,7 +62,7 @@ export async function tokensNamed(client: PatinaClient, name: string): Promise<C
   throw new CliError(exitCodes.notFound, `no such token: ${name}; see patina token list --cluster`);
 }
 
-/** By name, and then by expiry. */
+/** The cluster's tokens, sorted by name and then by expiry. */
 async function tokensOf(client: PatinaClient): Promise<ClusterToken[]> {
   return clusterTokensIn((await client.decrees()).decrees).toSorted(
     (a, b) => a.name.localeCompare(b.name) || expiryMsOf(a) - expiryMsOf(b) || 0,

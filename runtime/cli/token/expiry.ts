@@ -1,4 +1,4 @@
-/** The options that say how long a token is valid. */
+/** Parses the options of `patina token` that say how long an API token is valid. */
 import { lifetimeForm, lifetimeMs, lifetimePattern } from "../../engine/config/lifetime.ts";
 import { usageError } from "../common/exit-codes.ts";
 
@@ -8,7 +8,7 @@ export function spanMsOf(option: string, text: string): number {
   return lifetimeMs(text);
 }
 
-/** The keys of a token that is valid for this long from now. @param lifetime as for `--expires` @throws CliError */
+/** The expiry fields of a token that is valid for `lifetime` from now. @param lifetime as for `--expires` @throws CliError */
 export function expiryOf(lifetime = "never"): { expires?: string; lifetime?: string } {
   if (lifetime === "never") return {};
   const ms = spanMsOf("--expires", lifetime);

@@ -44,7 +44,7 @@ export async function tokenRotateCommand(
     const entry = { ...rights, hash, scram: scramVerifier(token), ...expiry };
     const nowMs = Date.now();
     const endMsOf = (old: ClusterToken): number => Math.min(expiryMsOf(old), nowMs + overlapMs);
-    // A revocation holds whatever a member's clock says.
+    // A token that ends now is revoked rather than expired, because a revocation does not depend on a member's clock.
     const ends = olds.map((old) =>
       endMsOf(old) <= nowMs ? tokenRevoked(old.hash) : tokenReplaced(old, endMsOf(old)),
     );

@@ -2,7 +2,6 @@
 import { parse } from "smol-toml";
 import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 
-/** The lists of tokens under `[api]`. */
 const lists = ["tokens", "host_tokens"];
 
 interface Tokens {

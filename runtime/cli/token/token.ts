@@ -105,7 +105,7 @@ async function checkTables(
   for (const { text } of doubts) terminal.complain(`# warning: ${text.replace(/\p{Cc}/gu, " ")}`);
 }
 
-/** The tokens of a configuration need no node. @returns null unless the configuration's node runs, and answers. */
+/** Asks the configuration's node, which need not be running. @returns null if it is not running or does not answer. */
 export async function askOwnNode<T>(
   flags: TokenFlags,
   ask: (client: PatinaClient) => Promise<T>,
@@ -155,7 +155,7 @@ function listOf(list: string | undefined): string[] {
     .filter((name) => name !== "");
 }
 
-/** Only those that were given. @throws CliError */
+/** The rights to keys and locks that the options grant; empty lists are left out. @throws CliError */
 function keyRightsOf(flags: TokenCreateFlags): Record<string, string[]> {
   const given = { read_keys: flags.readKeys, write_keys: flags.writeKeys, locks: flags.locks };
   const lists = keyRights.map((right) => [right, listOf(given[right])] as const);
@@ -252,7 +252,7 @@ function stillValid(name: string, { origin, file }: SettingInForce): CliError {
   );
 }
 
-/** With the options and environment of the running node, since they override its files. @throws CliError */
+/** Loads the configuration with the running node's options and environment, since they override its files. @throws CliError */
 export function configured(flags: TokenFlags): LoadedConfig {
   const sources = orOfRunningNode({ ...sourcesOf(flags), env: {} });
   try {

@@ -1,4 +1,4 @@
-/** `patina why`: prints what the members have of a row, or offer of a service, and the reasons. */
+/** `patina why`: prints each member's view of a row or of a service's instances, and why these are missing or differ. */
 import type { PatinaClient, RowDiagnosis, ServiceDiagnosis } from "../../client/client.ts";
 import { listed } from "../../engine/observe/problem.ts";
 import { shownLine } from "../../engine/observe/terminal-escape.ts";

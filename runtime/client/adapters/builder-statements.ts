@@ -1,4 +1,4 @@
-/** What the adapters for query builders share. A builder hands over SQL text, and does not say whether it writes. */
+/** Runs statements for the Drizzle and Kysely adapters. These query builders pass SQL text without saying whether it writes. */
 import { firstWord } from "../../../core/sql/sql-text.ts";
 import type { Parameter, PatinaClient, QueryOptions, Value } from "../client.ts";
 import { PatinaError } from "../patina-error.ts";

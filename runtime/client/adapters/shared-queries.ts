@@ -1,7 +1,4 @@
-/**
- * Live queries for UIs. Components with the same query share one subscription, which briefly outlives its last
- * listener.
- */
+/** Live queries for UIs. Components with the same query share one subscription, which briefly outlives its last listener. */
 import { backoffMs } from "../../../core/base/backoff.ts";
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { PatinaClient } from "../client.ts";
@@ -41,8 +38,8 @@ const lingerMs = 3000;
 /** One screen frame. Changes within a frame are rendered together. */
 const pictureMs = 16;
 /**
- * A refused query is retried, because the table or the right may be added later. Retries are less
- * frequent if the node had to run the query to refuse it.
+ * A refused query is retried, because the table or the right may be added later. Retries are less frequent if the node had to run
+ * the query to refuse it.
  */
 const retryMs = { first: 1000, most: 5000, maxIfCostly: 60_000 };
 const cheapRefusals: ReadonlySet<string> = new Set(["sql", "forbidden", "unauthorized"]);

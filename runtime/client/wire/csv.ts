@@ -15,7 +15,10 @@ export function csvQuoted(text: string): string {
  */
 const formula = /^[\s\ufeff]*[=+\-@\uff1d\uff0b\uff0d\uff20]|^[\t\r\n]/;
 
-/** It is reversible: text that already looks escaped gets another apostrophe. */
+/**
+ * Escapes text that a spreadsheet would run as a formula. This is reversible: text that already looks escaped gets another
+ * apostrophe.
+ */
 export function toSheetText(text: string): string {
   return formula.test(text.replace(/^'+/, "")) ? `'${text}` : text;
 }

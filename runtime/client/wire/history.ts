@@ -43,14 +43,14 @@ export interface HistoryTransaction {
   readonly statements: readonly HistoryStatement[] | null;
   /** How many rows it changed in each table that the reader may read. */
   readonly tables: readonly HistoryTable[];
-  /** The changed rows that the question is about, up to its limit. */
+  /** The changed rows that match the request, up to its limit on rows. */
   readonly changes: readonly HistoryChange[];
 }
 
 /** A statement of a recorded transaction. Long texts and values are cut, and then end with "…". */
 export interface HistoryStatement {
   readonly sql: string;
-  /** Those of its first run. */
+  /** The parameters of the statement's first run. */
   readonly parameters: readonly Value[] | Readonly<Record<string, Value>>;
   /** How often it ran in a row. */
   readonly times: Integer;

@@ -1,9 +1,9 @@
-/** What the node and the client share of `/v1/locks/`. */
+/** Constants and types of the HTTP API for cluster-wide locks (`/v1/locks/`), shared by the node and the client. */
 import type { Integer } from "./json-types.ts";
 
 export type LockAction = "open" | "acquire" | "renew" | "release";
 
-/** In seconds. The TTL is also the lock delay, of which a recovery outwaits a minute. */
+/** In seconds. The TTL is also the delay before an expired lock is granted again, and a recovery of the voters waits out 60. */
 export const lockTtl = { least: 2, usual: 15, most: 60 } as const;
 
 /** How many versions a request may list in `wrote`. */

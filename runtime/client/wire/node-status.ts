@@ -14,7 +14,7 @@ export interface Member {
   readonly silence?: {
     /** What does not answer. `flapping`: the member answers again, but has been silent too often. */
     readonly cause: "host" | "region" | "flapping";
-    /** The addresses of the member that made the failure report, and of the one that agreed. */
+    /** The addresses of the member that reported the silence, and of the member that confirmed it. */
     readonly watcher: string;
     readonly witness: string;
   };
@@ -34,19 +34,19 @@ export interface AbsentMember {
   readonly state: "down" | "left";
   /** The time for which the node itself was stopped does not count. */
   readonly since: IsoTime;
-  /** When each wait ends at the latest; null if there is none. */
+  /** Until when, at the latest, each kind of operation waits for this member; null if it does not wait. */
   readonly waits: {
-    /** Of writes with `wait=decided`. */
+    /** The wait of writes with `wait=decided`. */
     readonly decisions: IsoTime | null;
     readonly purges: IsoTime | null;
-    /** Of migrations that need every member. */
+    /** The wait of migrations that need every member. */
     readonly migrations: IsoTime | null;
   };
 }
 
 /** Which members have erased the values that were deleted or overwritten before a purge was asked for. */
 export interface PurgeReport {
-  /** Whether all members have. Forgotten ones do not count. */
+  /** Whether all members have erased the values. Members removed with `patina members forget` do not count. */
   readonly erased: boolean;
   readonly members: readonly {
     /** Null if the node knows only the address. */
@@ -123,7 +123,7 @@ export interface Status {
     readonly name: string;
     /** This node gives no lower number. */
     readonly next: Integer;
-    /** How many numbers it has without the help of other nodes. */
+    /** How many more numbers this node can give without asking other nodes. */
     readonly left: Integer;
     /** The highest number that any node may have given. */
     readonly last: Integer;
@@ -209,7 +209,7 @@ export interface TableList {
     /** Whether the token may write it. False for views and virtual tables. */
     readonly writable: boolean;
     readonly without_rowid: boolean;
-    /** How many rows stand aside. */
+    /** How many rows are kept outside the table after a merge, for example because of a duplicate `UNIQUE` value. */
     readonly aside: Integer;
     readonly columns: readonly {
       readonly name: string;

@@ -1,7 +1,10 @@
-/** The plan of a schema change, for people. */
+/** Formats the plan of a schema change as lines of text for an operator to read. */
 import type { SchemaPlan } from "./node-status.ts";
 
-/** Begins the console's live queries. A plan omits them, since the console adapts to a new schema by itself. */
+/**
+ * The prefix that marks the SQL of the console's live queries. A plan omits them, since the console adapts to a new schema by
+ * itself.
+ */
 export const consoleMark = "/* a page in the console */";
 
 export function planLines(plan: SchemaPlan): string[] {

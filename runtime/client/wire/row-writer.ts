@@ -66,7 +66,7 @@ export function objectText(
   return (row) => `{${row.map((value, i) => `${keys[i]}:${textOf(value)}`).join(",")}}`;
 }
 
-/** As SQL writes it. */
+/** Formats a value as a SQL literal. */
 export function literalText(value: Exclude<Value, string>): string {
   if (value === null) return "NULL";
   return value instanceof Uint8Array ? `x'${hexText(value)}'` : exactText(value);

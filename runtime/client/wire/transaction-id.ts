@@ -8,8 +8,8 @@ export interface TransactionId {
 }
 
 /**
- * Each actor counts its versions from 1. These digits tell apart a node's actors, also those for regional tables,
- * which differ only in their ends.
+ * Returns the mark: eight digits of an actor's id. A node may have had several actors, and each numbers its versions from 1. The
+ * digits are taken from near the end, because the ids of a node's actors for regional tables differ only there.
  * @param present the node's present actor
  */
 export function markOfActor(actor: string, present: string): string | null {

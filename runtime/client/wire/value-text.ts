@@ -24,7 +24,7 @@ export function exactText(value: Value): string {
 
 const [comma, zero] = [0x2c, 0x30];
 
-/** `join` takes ten times as long, and blocks the event loop meanwhile. */
+/** Writes the digits into a buffer, because `join` takes ten times as long and blocks the event loop meanwhile. */
 function blobText(blob: Uint8Array): string {
   // The client sends blobs from browsers too.
   if (typeof Buffer === "undefined") return `[${blob.join(",")}]`;

@@ -34,14 +34,14 @@ export type ServiceCause =
 
 export interface Finding<Cause> {
   readonly cause: Cause;
-  /** For people, like the remedy. Both may change. */
+  /** Text for people to read, as is `remedy`. The wording of both may change. */
   readonly reason: string;
   readonly remedy: string;
 }
 
 export interface Unanswered {
   readonly name: string;
-  /** It follows the name, as in "is down". */
+  /** Why the member did not answer, worded to follow its name, as in "is down". */
   readonly reason: string;
 }
 
@@ -49,7 +49,7 @@ export interface Unanswered {
 export interface RowDiagnosis {
   /** Whether all members have answered and have the same, and no write of the row waits. */
   readonly settled: boolean;
-  /** Members that have the same, for the same reasons. Those that lack the least come first. */
+  /** The members, grouped by their state of the row and the reasons for it. The groups that lack the least come first. */
   readonly groups: readonly {
     readonly members: readonly string[];
     /** `aside`: the row is kept outside its table. A row that was deleted and purged is `missing`. */

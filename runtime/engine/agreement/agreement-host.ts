@@ -1,4 +1,7 @@
-/** Runs the machine of `core/agreement` on the network thread, with a clock, the transport and the voter's file. */
+/**
+ * Runs the consensus state machine of `core/agreement` on the network thread, and gives it a clock, the transport and the file in
+ * which a voter persists its state. A group is the set of voters; the mirror is the copy of their keys in `catalog_keys`.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Agreement } from "../../../core/agreement/agreement.ts";
 import {
@@ -21,7 +24,7 @@ import { type Owner, VoterFile, type Write } from "./voter-file.ts";
 
 type GroupNews = Extract<AgreementEvent, { type: "group" }>;
 type MirrorNews = Extract<AgreementEvent, { type: "mirror" }>;
-/** The versions that clients were told of. The writer may report them to the network thread only later. */
+/** The latest versions whose commit was acknowledged to clients. The writer process may report them to this thread only later. */
 type Written = { readonly type: "written"; readonly heads: readonly Head[] };
 export type HostInput = Question | GroupNews | MirrorNews | Written | { readonly type: "resign" };
 export type HostOutput = Answer | GroupNews | MirrorEvent;
@@ -132,7 +135,7 @@ export class AgreementHost {
       this.#written = input.heads;
       return;
     }
-    // The next holder of a lock is about to wait for them.
+    // Broadcast the batched versions now, because the lock's next holder is about to wait for them.
     if (input.type === "request" && "carried" in input.command && input.command.op !== "renew")
       this.#options.hurry?.();
     if (input.type === "group" && isNewerGroup(input.group, this.#published))
@@ -163,7 +166,7 @@ export class AgreementHost {
       this.#machine.handle(event, performance.now(), effects);
       for (const effect of effects) this.#carryOut(effect);
     } catch (error) {
-      // The protocol survives a crash of its machine, and the rest of the node need not share it.
+      // The protocol tolerates crashes, so restart only the state machine rather than the whole node.
       this.#fail(`a bug in Patina, please report it: ${(error as Error).stack}`);
     }
     const { group, isActive } = this.#machine;

@@ -1,4 +1,7 @@
-/** The steps that an operator's orders share: finding and asking nodes, and writing the reserved key. */
+/**
+ * Steps shared by the `patina agreement` commands: finding and querying nodes, and writing the reserved key, which is the row of
+ * `catalog_keys` that tells all members the group (the voters, and the key prefixes that they decide).
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command, VoterStatus } from "../../../core/agreement/commands.ts";
 import { groupKey } from "../../../core/agreement/checkpoint.ts";
@@ -73,12 +76,12 @@ export class Fleet {
     throw refusal(result.is === "failure" ? result.why : `unexpected answer: ${result.is}`);
   }
 
-  /** Confirmed by a majority; null if there is none. */
+  /** The leader's status, confirmed by a majority of the voters; null if there is no leader. */
   leader(waitMs?: number): Promise<VoterStatus | null> {
     return this.ask({ op: "status" }, undefined, waitMs).catch(() => null);
   }
 
-  /** By address, for the nodes that answer. */
+  /** Asks these nodes for their status. The result is keyed by address, and omits nodes that do not answer. */
   async inspect(addresses: readonly string[], waitMs?: number): Promise<Map<string, VoterStatus>> {
     const found = new Map<string, VoterStatus>();
     const one = async (to: string) =>
@@ -87,7 +90,7 @@ export class Fleet {
     return found;
   }
 
-  /** Members that take no part would accept plain writes under a new prefix, also stopped ones that restart apart. */
+  /** Unless forced, requires all members to answer: one that is cut off, or restarts so, would accept writes under a new prefix. */
   async inspectAll(force: boolean): Promise<Map<string, VoterStatus>> {
     const members = this.node.members().filter(({ state }) => state !== "left");
     const found = await this.inspect(
@@ -124,7 +127,7 @@ export class Fleet {
     const one = async (address: Address): Promise<VoterName> => {
       const name = this.nameOf(address);
       try {
-        // A leader writes the mirror through its catalog.
+        // A voter needs a catalog, through which it copies the agreed keys to `catalog_keys` when it leads.
         await until(name, () => this.catalog.state.nodes.has(name), stepMs / 3);
         return { id: (await this.ask({ op: "enlist" }, address)).id, address };
       } catch {
@@ -144,7 +147,7 @@ export class Fleet {
     )[0]?.key;
   }
 
-  /** The group starts without keys, so its mirror would delete those that are there. */
+  /** The voters start without keys, so mirroring their state to `catalog_keys` would delete existing keys under the prefixes. */
   requireEmpty(prefixes: readonly string[]): void {
     for (const prefix of prefixes) {
       const key = this.keyUnder(prefix);

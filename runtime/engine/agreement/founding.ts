@@ -1,4 +1,4 @@
-/** Starts a cluster's first group. */
+/** Carries out `patina agreement init`, which creates a cluster's first group of voters for locks and agreed keys. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { groupKey } from "../../../core/agreement/checkpoint.ts";
@@ -9,7 +9,7 @@ import type { Group } from "../../../core/agreement/state.ts";
 import type { AgreementOrder } from "../service/agreement-service.ts";
 import { type Fleet, refusal, until } from "./fleet.ts";
 
-/** Resolves when the clock has passed the id. */
+/** Derives a new group's id from the clock, and resolves when the clock has passed that id. */
 export async function drawGroupId(
   marginMs: number,
   known: number,
@@ -25,8 +25,9 @@ export async function drawGroupId(
 }
 
 /**
- * First writes a claim to the reserved key: a group with id 0, and its future id as its version. It stops plain writes
- * under the prefixes, and of two claims only one is read back. The loser's silences no voter, whatever its clock.
+ * First writes a claim to the reserved key (the row of `catalog_keys` that describes the group): a group with id 0, and its future
+ * id as its version. The claim stops ordinary writes under the prefixes, and of two concurrent claims only one is read back. With
+ * id 0, the losing claim cannot supersede the winner's group, even if it was made on a clock that is ahead.
  */
 export async function init(fleet: Fleet, order: AgreementOrder & { order: "init" }): Promise<void> {
   const { catalog } = fleet;

@@ -1,4 +1,7 @@
-/** A node's part in passing writes from one holder of a lock to the next: it reports its own, and waits for the others'. */
+/**
+ * Ensures that the next holder of a lock sees the writes of earlier holders. The node reports its clients' latest versions to the
+ * voters with each lock command, and applies the versions that other nodes have reported before a lock is granted here.
+ */
 import { failure, type Owed, type Result } from "../../../core/agreement/commands.ts";
 import type { Head } from "../../../core/wire/migration-messages.ts";
 import { limits } from "../../../core/agreement/config.ts";
@@ -25,14 +28,14 @@ export interface WritingNode extends Pick<NodeService, "actorId" | "members" | "
   unapplied(heads: readonly Head[], timeoutMs: number): Promise<readonly Head[]>;
 }
 
-/** Less than the time in which clients expect an answer from a node without a majority. */
+/** How long a grant waits for missing writes. It is less than clients allow a node to report that it has no majority. */
 const usualWaitMs = 3000;
-/** The others are asked about a version that has not come within this time. */
+/** Other members are asked about a version that has not arrived within this time. */
 const stepMs = 500;
 const answerMs = 1000;
 /** A member that counts as running, but has not answered this node for so long, is treated as absent. */
 const unansweredMs = 10_000;
-/** Bounds the questions of a node that is far behind. */
+/** The most missing versions to ask about at once, so that a node that is far behind sends few requests. */
 const maxReconsidered = 8;
 
 /** Ends a wait for writes. Its message is for the client. */
@@ -85,7 +88,7 @@ export class HolderWrites {
     }
   }
 
-  /** @returns the versions that have turned out to be others than the voters know @throws Behind */
+  /** @returns the actors' latest versions, where they differ from what the voters have recorded @throws Behind */
   async #catchUp(owed: readonly Owed[], endMs: number, signal?: AbortSignal): Promise<Head[]> {
     const versions = new Map(owed.map(({ actor, version }) => [actor, version]));
     const known = new Map(versions);
@@ -98,7 +101,10 @@ export class HolderWrites {
     return applied.filter(({ actor, version }) => version !== known.get(actor));
   }
 
-  /** What a holder may have written at this actor's node since that last told the voters. @throws Behind */
+  /**
+   * Asks for the latest versions of this actor's node, where a holder may have written since the last report to the voters.
+   * @throws Behind
+   */
   async #latest(actor: ActorId): Promise<readonly Head[]> {
     const fleet = this.#fleet();
     const writer = memberOf(actor, fleet.members);
@@ -132,13 +138,13 @@ export class HolderWrites {
     }
   }
 
-  /** How much of a missing version's past can still arrive. */
+  /** Returns the actor's highest version, up to the missing one, that can still arrive from some member. */
   async #stillAwaited({ actor, version }: Head): Promise<number> {
     const fleet = { ...this.#fleet(), absent: await this.#node.awaitedMembers() };
     const writer = memberOf(actor, fleet.members);
     const headAt = async (member: MemberInfo): Promise<number | null> =>
       (await this.#headsAt(member, [actor]))?.[0]?.version ?? null;
-    // A running actor may have lost its database, or a client may have named a version that does not exist.
+    // A running writer may have lost its database, or a client may have named a version that does not exist.
     const atWriter = writer !== undefined && isRunning(writer) ? await headAt(writer) : null;
     if (atWriter === null ? mayReturn(actor, fleet) : atWriter >= version) return version;
     // A node that is still joining may not know all members.
@@ -155,7 +161,7 @@ export class HolderWrites {
     return surviving;
   }
 
-  /** Null if the member does not answer. One of an older release names no heads. */
+  /** The member's highest version of each actor, or null if it does not answer. A member on an older release reports none. */
   async #headsAt({ addr }: MemberInfo, actors: ActorId[]): Promise<readonly Head[] | null> {
     const options = { to: addr as Address, signal: AbortSignal.timeout(answerMs) };
     const result = await this.#ask({ op: "inspect", actors }, options).catch(() => null);

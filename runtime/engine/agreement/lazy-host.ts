@@ -1,10 +1,10 @@
-/** Loads agreement into the network thread at its first use, so that a fleet without a group pays nothing. */
+/** Loads the consensus code (`AgreementHost`) into the network thread at first use, so that a fleet without voters pays nothing. */
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { Address } from "../../../core/base/ids.ts";
 import type { AgreementHost, HostOptions } from "./agreement-host.ts";
 
-/** Further messages that arrive while the file is read are dropped. */
+/** How many bytes of messages are queued while the voter's file is read. Further messages are dropped. */
 const maxEarlyBytes = 2 ** 20;
 
 /** The name does not begin with the database's, because a restore moves all such files away. */

@@ -1,4 +1,7 @@
-/** Agreement on the main thread: learns the group from the catalog, and writes the mirror while this node leads. */
+/**
+ * The main thread's side of consensus on locks and agreed keys. It passes on clients' commands, learns the group (the set of
+ * voters) from the catalog, and, while this node leads, writes the mirror (the copy of the agreed keys in `catalog_keys`).
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, failure, isForNode, type Result } from "../../../core/agreement/commands.ts";
 import { unlessThrown } from "../../../core/base/unless-thrown.ts";
@@ -39,7 +42,7 @@ export class NodeAgreement extends AgreementCaller {
   catalog: Catalog | null = null;
   /** Set while the node knows that it has missed a reseed (RD16). Its group's locks and keys are then not the cluster's. */
   missedReseed: string | null = null;
-  /** The machine's group, which outlasts a restore of the database. */
+  /** The group as the consensus state machine knows it. Unlike the table's, it survives a restore of the database. */
   #known: Group | null = null;
   readonly #table = {
     group: null as Group | null,
@@ -112,7 +115,7 @@ export class NodeAgreement extends AgreementCaller {
     this.#send({ type: "mirror", at: parseCheckpoint(row) ?? undefined });
   }
 
-  /** Those that the mirror may own. */
+  /** The keys in `catalog_keys` that may belong to the mirror. */
   #storedKeys(): string[] {
     const sql = "SELECT key FROM catalog_keys WHERE key <> ?";
     return (
@@ -130,7 +133,7 @@ export class NodeAgreement extends AgreementCaller {
   take(output: HostOutput): void {
     if (output.type === "answer") this.answered(output);
     else if (output.type === "group") {
-      // A claim may be withdrawn, which only the table shows.
+      // A group with id 0 is the claim of an unfinished `init`. It may be withdrawn, which only the table shows.
       if (output.group.id > 0) this.#known = output.group;
       this.#chooseGroup();
     } else {
@@ -149,7 +152,7 @@ export class NodeAgreement extends AgreementCaller {
       await this.catalog?.completing();
       if (this.group === null) return failure("noGroup", "the cluster has no agreement group");
     }
-    // AG28. A sole voter needs nobody's answer, so nothing else would show that its clients mean another cluster.
+    // AG28. A sole voter needs no other node's answer, so only this check stops it from serving apart from its cluster.
     if (this.group?.voters.length === 1 && !isForNode(command)) {
       const why = await this.#whyApart(apartMs);
       if (why !== null) return failure("unavailable", `not ready: ${why}`);
@@ -158,7 +161,7 @@ export class NodeAgreement extends AgreementCaller {
     return await super.ask(command, options);
   }
 
-  /** Call before a client learns that this version is committed. A lock that the client holds will carry it. */
+  /** Call before a client learns that this version is committed. The next holder of the client's locks will wait for it. */
   wrote(head: Head): void {
     this.#holderWrites.wrote(head);
     if (this.group === null || this.#isWrittenDue) return;

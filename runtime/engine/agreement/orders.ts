@@ -1,4 +1,4 @@
-/** Carries out `patina agreement` at any node. Each order may be repeated after an interruption. */
+/** Carries out the `patina agreement` commands (orders), which manage the voters, on any node. An interrupted one can be rerun. */
 
 import { limits } from "../../../core/agreement/config.ts";
 import { claimsOf } from "../../../core/agreement/mirror.ts";

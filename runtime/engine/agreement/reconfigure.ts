@@ -1,4 +1,4 @@
-/** The orders that change the voters or prefixes of a group that has a leader. */
+/** Carries out the `patina agreement` commands that change the voters or the agreed key prefixes. They need a working leader. */
 import { isDeepStrictEqual } from "node:util";
 import { parseGroup, withClaim } from "../../../core/agreement/mirror.ts";
 import {
@@ -12,7 +12,7 @@ import {
 import type { AgreementOrder } from "../service/agreement-service.ts";
 import { type Fleet, refusal, until } from "./fleet.ts";
 
-/** A member without `[catalog]`, or of an old release, costs seconds to try. */
+/** The time limit for finding new voters. Each try of a member without `[catalog]`, or on an old release, takes seconds. */
 const enlistMs = 15_000;
 
 /** @returns what the operator must know */
@@ -76,7 +76,7 @@ async function setVoters(
   return group;
 }
 
-/** Takes a node's vote, if it has one. Several nodes may retire at once, so it tries again when the group has changed. */
+/** Removes a node from the voters, if it is one. Several nodes may retire at once, so this retries if the group has changed. */
 async function retire(fleet: Fleet, name: string): Promise<string[]> {
   const votes = ({ voters, wanted }: Group) =>
     findVoter(fleet, [...voters, ...wanted], name) !== undefined;
@@ -129,8 +129,8 @@ async function successors(fleet: Fleet, group: Group, old: VoterName): Promise<V
 }
 
 /**
- * First claims the prefix in the reserved key, so that every member refuses plain writes under it, and only then checks
- * that it is empty. The leader overwrites the claim at the group's next change.
+ * First claims the prefix in the reserved key (the row of `catalog_keys` that describes the group), so that every member refuses
+ * plain writes under it, and only then checks that it is empty. The leader overwrites the claim at the group's next change.
  */
 async function addPrefix(
   fleet: Fleet,
@@ -151,7 +151,7 @@ async function addPrefix(
     fleet.requireEmpty([prefix]);
     return await configure(fleet, { ...group, prefixes: [...group.prefixes, prefix] });
   } catch (error) {
-    // A change of nothing withdraws the claim, and fails any other order that relies on it.
+    // A no-op reconfiguration withdraws the claim, and makes any other command that relies on it fail.
     await configure(fleet, group)
       .then((next) => fleet.spread(next))
       .catch(() => {});
@@ -166,7 +166,7 @@ function published(fleet: Fleet, group: Group): Promise<void> {
 
 async function removePrefix(fleet: Fleet, before: Group, prefix: string): Promise<Group> {
   if (!before.prefixes.includes(prefix)) throw refusal(`no such prefix: ${prefix}`);
-  // A change of nothing is published with all earlier keys, so none of them is still on its way to the mirror.
+  // Once a no-op reconfiguration is published, all earlier writes have reached the mirror (the copy in `catalog_keys`).
   const group = await configure(fleet, before);
   await published(fleet, group);
   const next = { ...group, prefixes: group.prefixes.filter((one) => one !== prefix) };

@@ -1,4 +1,7 @@
-/** Runs `core/agreement/recover.ts` on a node, and words its outcome. */
+/**
+ * Carries out `patina agreement recover`, which forms a new group of voters after the loss of a majority. It runs the steps of
+ * `core/agreement/recover.ts` and describes the outcome. The mirror is the copy of the agreed keys in `catalog_keys`.
+ */
 import { randomInt } from "node:crypto";
 import { groupKey } from "../../../core/agreement/checkpoint.ts";
 import { type MirrorTable, parseGroup } from "../../../core/agreement/mirror.ts";
@@ -11,7 +14,7 @@ import { drawGroupId, serving } from "./founding.ts";
 
 type Order = AgreementOrder & { order: "recover" };
 
-/** For replication to bring the last writes of the mirror. */
+/** How long to wait for replication to bring the last writes of the mirror. */
 const catchUpMs = 10_000;
 
 /** @returns what the operator must know @throws ServiceError */
@@ -41,7 +44,7 @@ function* awaiting<T>(promise: Promise<T>): Generator<Promise<unknown>, T> {
   return (yield promise) as T;
 }
 
-/** @param notes gets what is noticed about the clock */
+/** @param notes receives warnings about this node's clock */
 function hostOf(fleet: Fleet, notes: string[]): RecoveryHost<Promise<unknown>> {
   const { reader } = fleet.catalog;
   // The catalog in memory is filled in slices, so it may hold half of a transaction.
@@ -110,7 +113,7 @@ function refusalOf(
   }
 }
 
-/** All voters, and the newest mirror. */
+/** Lines that say how recent each voter's state, and the newest mirror, were. */
 function describe(fleet: Fleet, copies: readonly Copy[]): string[] {
   const newest = copies.find(({ kind }) => kind === "mirror");
   const lines = copies

@@ -1,11 +1,13 @@
 /**
- * A voter's file: a head, a record that names its owner, and a record for each write. Integers are big-endian.
+ * The file in which a voter persists its consensus state: a head, a record that names its owner, and a record for each write.
+ * Integers are big-endian.
  *
- *     head    "PATINAVOTER", version (1 byte)
- *     record  length of the body (4), CRC-32 of the body (4), body
+ * The head is "PATINAVOTER" and the version (1 byte). A record is its body's length (4 bytes), its body's CRC-32 (4), and the
+ * body.
  *
- * After each sync an empty file beside it, the *mark*, is renamed to end in the synced length. So a bad record beyond
- * that length is a torn write, and one before it is damage. A name also survives when an old copy is written over the folder.
+ * After each sync an empty file beside it, the *mark*, is renamed to end in the synced length. So a bad record beyond that length
+ * is a torn write, and one before it is damage. The mark also survives when an old copy of the folder is restored over it, and so
+ * reveals that.
  */
 import { randomInt } from "node:crypto";
 import {
@@ -55,10 +57,13 @@ export class VoterFile {
   /** Random for each rewrite, so that the mark of an earlier file is not taken for this one's. */
   #edition = 0;
   #length = 0;
-  /** What the file has besides the rows; null while there is no file. */
+  /** The hard state and the position that were last written; null while there is no file. */
   #last: Omit<Stored, "changes"> | null = null;
   #maxLength = 0;
-  /** The highest index found on opening. Files that are set aside keep it in their names. A later group must begin above it. */
+  /**
+   * The highest index found on opening. Files that are set aside keep it in their names. A later group of voters must begin above
+   * it.
+   */
   voidIndex = 0;
 
   constructor(path: string, owner: Owner) {
@@ -205,7 +210,7 @@ export class VoterFile {
   }
 }
 
-/** A birth time counts only if the file changed in a later tick of the system's clock, and inode numbers are reused. */
+/** Inode numbers are reused, so the identity needs the birth time, which counts only once the file has changed in a later tick. */
 async function identityOf(path: string): Promise<string> {
   await sleep(11);
   await utimes(path, new Date(), new Date());

@@ -1,6 +1,6 @@
 /**
- * Makes backups at an interval, each in its own process that yields to the node. The first is due when the last one is
- * old enough, whichever process made it, so a restart does not trigger a backup. Failures are retried with backoff.
+ * Makes backups at an interval, each in its own low-priority process. The first is due when the last one is old enough, whichever
+ * process made it, so a restart does not trigger a backup. Failures are retried with backoff.
  */
 import { backoffMs } from "../../../core/base/backoff.ts";
 import { assert } from "../../../core/base/assert.ts";
@@ -28,8 +28,8 @@ const pollMs = 5000;
 const slackMs = 2000;
 
 /**
- * A process that makes no progress for this long is stuck on a hung disk or mount. It would block
- * all later backups, and its open read transaction would keep the write-ahead log growing.
+ * A process that makes no progress for this long is stuck on a hung disk or mount. It would block all later backups, and its open
+ * read transaction would keep the write-ahead log growing.
  */
 const stalledMs = 600_000;
 const minWorkMs = 5;
@@ -42,7 +42,6 @@ export class ContinuousBackup {
   #beganMs = 0;
   /** The number of consecutive failed backups. */
   #failed = 0;
-  /** Counters for the metrics. */
   readonly #counts = {
     backup_timestamp_seconds: 0,
     backup_duration_seconds: 0,

@@ -120,7 +120,6 @@ export async function download(
   }
 }
 
-/** Aborts the request if `work` takes too long. */
 async function within<T>(work: Promise<T>, stop: AbortController): Promise<T> {
   const timer = setTimeout(() => stop.abort(new Error("timed out")), waitMs);
   try {

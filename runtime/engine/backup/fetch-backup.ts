@@ -1,6 +1,6 @@
 /**
- * Restores a database file from a backup. Each block is verified by its digest, and blocks already in the file are not
- * fetched again, so an interrupted restore resumes where it stopped.
+ * Restores a database file from an incremental backup, which stores the file's blocks in packs. Each block is verified by its
+ * digest, and blocks already in the file are not fetched again, so an interrupted restore resumes where it stopped.
  */
 import { type FileHandle, open, statfs } from "node:fs/promises";
 import { dirname } from "node:path";

@@ -1,4 +1,4 @@
-/** Lists the backups in a target, and picks the one requested. */
+/** Lists the backups in a target (a folder or an S3 bucket), and picks the one to restore. */
 import { isInFuture } from "../../../core/clock/stored-time.ts";
 import { regionText } from "../store/copies/backup-origin.ts";
 import { beginsAnew, hasFewerVersions, isBehind } from "./lineage.ts";
@@ -46,10 +46,7 @@ export interface BackupSelector {
   readonly region?: string | null;
   /** Ignores the backups that the cluster has made since this reseed. */
   readonly beforeReseed?: number | undefined;
-  /**
-   * The region of the node to restore, which matters if there are regional tables. Null: unknown.
-   * Absent: any.
-   */
+  /** The region of the node to restore, which matters if there are regional tables. Null: unknown. Absent: any. */
   readonly forRegion?: string | null | undefined;
   /** Like `forRegion`, but falls back to another region if this one has no backup. */
   readonly preferRegion?: string | null | undefined;
@@ -60,10 +57,7 @@ export interface ChosenBackup extends Stored {
   readonly remark: string | null;
   /** Why an earlier backup may be the better choice; null if there is no such doubt. */
   readonly doubt: string | null;
-  /**
-   * Like `doubt`, but applies only if the backup turns out to have no rows. Heads written by
-   * earlier releases do not record that.
-   */
+  /** Like `doubt`, but applies only if the backup turns out to have no rows, which earlier releases' heads do not record. */
   readonly doubtIfEmpty: string | null;
   /** Earlier backups that could take its place, newest first. */
   readonly earlier: readonly ReadableBackup[];
@@ -175,7 +169,6 @@ function canReplace(other: Head | null, head: Head | null): boolean {
 
 const nameOne = "name one with --name, as patina backup list shows them";
 
-/** Advice for a backup of another region. */
 export function asNodeOf(region: string): string {
   return `to restore a node of ${regionText(region)} instead, add --set gossip.region=${region}`;
 }

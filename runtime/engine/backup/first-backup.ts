@@ -1,4 +1,4 @@
-/** Checks a node's first backup against those that its cluster has made before. */
+/** Before a node's first backup, detects whether the node has lost its data, by comparing it with the cluster's earlier backups. */
 import { closing } from "../../base/closing.ts";
 import { openReader } from "../store/local/reader.ts";
 import { clusterText, listBackups } from "./find-backup.ts";
@@ -6,9 +6,7 @@ import { beginsAnew, type Lineage, sampleActors } from "./lineage.ts";
 import { BackupError, type Target } from "./target.ts";
 
 /**
- *
- * @returns the cluster's newest backup that shares no writes with the database; null if there is
- * none
+ * @returns the cluster's newest backup that shares no writes with the database; null if there is none
  * @throws BackupError if the database is also empty: its backups would only hide the good ones
  */
 export async function unrelatedBackup(
@@ -16,8 +14,7 @@ export async function unrelatedBackup(
   path: string,
   about: Lineage,
 ): Promise<string | null> {
-  // This node may be unable to read other nodes' backups. That must not stop it from making its
-  // own.
+  // This node may be unable to read other nodes' backups. That must not stop it from making its own.
   const found = await listBackups(target).catch((error: unknown) => {
     if (error instanceof BackupError) return [];
     throw error;

@@ -1,4 +1,4 @@
-/** Backups in a folder, which may be mounted from another machine. */
+/** A backup target that stores manifests and packs of blocks in a folder, which may be mounted from another machine. */
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";

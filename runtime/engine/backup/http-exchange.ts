@@ -1,7 +1,4 @@
-/**
- * One HTTP request that is aborted if it stalls. Does not use `fetch`, which does not report upload
- * progress.
- */
+/** Sends one HTTP request to an S3 store, and aborts it if it stalls. It avoids `fetch`, which reports no upload progress. */
 import { type ClientRequest, request as http, type IncomingHttpHeaders } from "node:http";
 import { request as https } from "node:https";
 

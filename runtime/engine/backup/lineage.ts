@@ -1,8 +1,8 @@
 /**
- * Determines whether a backup continues an earlier one. A node that loses its disk starts again empty, and its backups
- * are then the newest without having any of the rows. Each head has a sample of the actors whose versions the database
- * holds: those with the smallest hashes, so that the samples of related databases overlap. A node that is cut off
- * also goes on making backups, and a clock may be wrong, so each head counts its versions too.
+ * Determines whether a backup continues an earlier one. A node that loses its disk starts again empty, and its backups are then
+ * the newest without having any of the rows. Each backup's head (its metadata) has a sample of the actors whose versions the
+ * database holds: those with the smallest hashes, so that the samples of related databases overlap. A node that is cut off also
+ * goes on making backups, and a clock may be wrong, so each head counts its versions too.
  */
 import { hash } from "node:crypto";
 import type { ActorId } from "../../../core/base/ids.ts";
@@ -12,7 +12,7 @@ import { decodeRanges } from "../store/log/actor-table.ts";
 import type { Head } from "./manifest.ts";
 
 const sampleSize = 16;
-/** Healthy nodes differ for less than this, through replication and their clocks. */
+/** Replication lag and clock skew keep healthy nodes apart by less than this. */
 const usualLagMs = 30_000;
 
 export type Lineage = Pick<Head, "node" | "cluster" | "authors" | "versions" | "regionalVersions">;

@@ -1,10 +1,9 @@
 /**
- * Makes one backup of a live database. The file is cut into blocks. Those that the previous backup has are referenced,
- * and only the others are stored, many to a pack.
+ * Makes one backup of a live database. The file is cut into blocks. Those that the previous backup has are referenced, and only
+ * the others are stored, many to a pack (a file of compressed blocks).
  *
- * Several nodes may share one target, and any of them may remove expired backups, without locks: every name is used
- * once, and nothing written ever changes. A run builds on one earlier backup, which nobody removes before the run is
- * over (`retention.ts`).
+ * Several nodes may share one target, and any of them may remove expired backups, without locks: every name is used once, and
+ * nothing written ever changes. A run builds on one earlier backup, which nobody removes before the run is over (`retention.ts`).
  */
 import { mkdirSync, readFileSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -75,7 +74,7 @@ export interface Made {
 
 /** A pack with less than this share still in use is not reused, so that it can eventually be removed. */
 const minUsedShare = 0.5;
-/** Nor is an older one that has any unused block, since that may have values which a purge has erased since. */
+/** A pack older than this is not reused if it has any unused block, which may hold values that a purge has since erased. */
 const maxPartlyUsedMs = 7 * 86_400_000;
 /** How many recent backups are tried as a base. */
 const maxBases = 3;
@@ -175,7 +174,7 @@ async function confirm(target: Target, shelf: Shelf, name: string, bytes: number
   throw new BackupError("failed", `${what}, so no backup was made; check the store`);
 }
 
-/** Withdraws a backup whose packs were removed while it was made. Only time keeps a collector away from them. */
+/** Withdraws a backup whose packs were removed while it was made. A wrong clock can make another node remove them. */
 async function confirmPacks(target: Target, backup: string, packs: readonly Pack[]): Promise<void> {
   const stored = new Set((await target.list("packs")).map(({ name }) => name));
   const lost = packs.find(({ name }) => !stored.has(name));
@@ -185,7 +184,6 @@ async function confirmPacks(target: Target, backup: string, packs: readonly Pack
   throw new BackupError("failed", `${what}; check the clocks of the hosts that back up there`);
 }
 
-/** The name, made safe for file names. */
 function plainName(name: string): string {
   return name.replace(/[^\w.-]+/g, "-").slice(0, 63) || "node";
 }
@@ -217,9 +215,7 @@ async function ownBackups(target: Target, node: string): Promise<readonly Stored
   return (await target.list("backups")).filter(isOwn).toSorted(byTime);
 }
 
-/**
- * Returns null if the file being read is missing or damaged. A backup made without it is larger, but still complete.
- */
+/** Returns null if the file being read is missing or damaged. A backup made without it is larger, but still complete. */
 async function unlessDamaged<T>(reading: Promise<T>): Promise<T | null> {
   try {
     return await reading;

@@ -20,7 +20,7 @@ const whole = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const headForm = v.object({
   /** When the backup was made: ISO 8601, in UTC. */
   made: v.pipe(v.string(), v.isoTimestamp()),
-  /** The Patina version. */
+  /** The release of Patina that made the backup. */
   version: v.string(),
   node: v.object({ name: v.string(), id: v.string(), region: v.string() }),
   cluster: v.object({ id: whole, name: v.nullable(v.string()), reseedId: v.optional(whole) }),
@@ -31,12 +31,12 @@ const headForm = v.object({
   authors: v.optional(v.array(v.string())),
   /** How many versions of shared tables the database holds. Absent in backups of earlier releases. */
   versions: v.optional(whole),
-  /** The same for regional tables. Absent in backups of earlier releases. */
+  /** How many versions of regional tables it holds. Absent in backups of earlier releases. */
   regionalVersions: v.optional(whole),
   pageBytes: v.pipe(whole, v.minValue(512), v.maxValue(65_536)),
   blockBytes: v.pipe(whole, v.minValue(512), v.maxValue(2 ** 24)),
   bytes: v.pipe(whole, v.minValue(1)),
-  /** The `PageSnapshot` mark, used to find the pages changed since. */
+  /** Identifies the state of the file that was backed up (`PageSnapshot.mark`). It is used to find the pages changed since. */
   mark: v.string(),
   /** `verifiedMs`: when a backup last read the pack back; absent: never. */
   packs: v.array(v.object({ name: v.string(), bytes: whole, verifiedMs: v.optional(whole) })),

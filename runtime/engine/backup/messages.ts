@@ -22,10 +22,7 @@ export type BackupAnswer =
       readonly type: "made";
       /** Why old backups could not be removed; null if they were, or there was nothing to do. */
       readonly notCollected: string | null;
-      /**
-       * An earlier backup of the cluster that shares no writes with this one; null if there is
-       * none.
-       */
+      /** An earlier backup of the cluster that shares no writes with this one; null if there is none. */
       readonly unrelated: string | null;
     })
   /** A recent enough backup already exists. */

@@ -1,12 +1,12 @@
 /**
- * Decides which backups are kept: all from the last two days, then the last of each day and node, up to the `keepDays`
- * of the node that made them. Days are counted twice: by the clock, and as later days on which backups were made. So a clock
- * that jumps ahead adds one day, however far it jumps. A backup expires only if a later one can take its place, so the last of
- * each history stays. Clusters are taken one by one; with regional tables, so are regions.
+ * Decides which backups are kept: all from the last two days, then the last of each day and node, up to the `keepDays` of the node
+ * that made them. Days are counted twice: by the clock, and as later days on which backups were made. So a clock that jumps ahead
+ * adds one day, however far it jumps. A backup expires only if a later one can take its place, so the last of each history stays.
+ * Clusters are taken one by one; with regional tables, so are regions.
  *
- * Runs and collectors do not coordinate. A run builds on a backup no older than `maxBaseAgeMs`, and takes no longer
- * than `longestRunMs`. A collector removes a backup only `graceMs` after it expired. By then the run has written its
- * own manifest, which names the packs it needs, or has been abandoned.
+ * Runs (which make backups) and collectors (which remove expired ones) do not coordinate. A run builds on a backup no older than
+ * `maxBaseAgeMs`, and takes no longer than `longestRunMs`. A collector removes a backup only `graceMs` after it expired. By then
+ * the run has written its own manifest, which names the packs it needs, or has been abandoned.
  */
 import { assert } from "../../../core/base/assert.ts";
 import { beginsAnew, hasFewerVersions, type Lineage } from "./lineage.ts";
@@ -85,9 +85,7 @@ export interface Collected {
   readonly unreadable: string | null;
 }
 
-/**
- * Removes the files left by interrupted backups, but never a complete backup. @throws BackupError
- */
+/** Removes the files left by interrupted backups, but never a complete backup. @throws BackupError */
 export async function collectUnfinished(target: Target, nowMs: number): Promise<void> {
   await target.removeUnfinished?.(nowMs - graceMs);
   const stemOf = ({ name }: { readonly name: string }): string => name.slice(0, stemLength);

@@ -13,7 +13,6 @@ export interface S3Place {
   readonly place: string;
   /** The base URL of all objects; ends with a slash. */
   readonly url: URL;
-  /** The URL of the bucket itself. */
   readonly bucketUrl: URL;
   /** The key prefix in the bucket: empty, or ending with a slash. */
   readonly prefix: string;

@@ -28,10 +28,7 @@ const usualLimits: S3Limits = {
 };
 /** How many timeouts a request may have. Lower than `attempts`, because each timeout takes long. */
 const maxTimeouts = 3;
-/**
- * Regardless of progress, a request is limited to this many times `waitMs`, plus the time to
- * transfer its bytes.
- */
+/** Regardless of progress, a request is limited to this many times `waitMs`, plus the time to transfer its bytes. */
 const totalWaits = 6;
 /** An upload that seems stalled may still be sending this many bytes from the socket's buffer. */
 const bufferedBytes = 2 ** 20;

@@ -25,10 +25,7 @@ export interface Target {
   adopt?(shelf: Shelf, name: string, file: string): Promise<void>;
   /** Succeeds even if the entry is already gone. */
   remove(shelf: Shelf, name: string): Promise<void>;
-  /**
-   * Removes the files left by interrupted writes whose names date from before that time. Absent if
-   * the target leaves none.
-   */
+  /** Removes the files left by interrupted writes whose names date from before that time. Absent if the target leaves none. */
   removeUnfinished?(beforeMs: number): Promise<void>;
 }
 

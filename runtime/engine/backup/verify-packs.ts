@@ -1,6 +1,6 @@
 /**
- * Reads back some of the packs that a new backup would reuse, so that damage is not inherited for ever. The packs that
- * have gone unverified longest come first. Once one is damaged, all the others are read too.
+ * Reads back some of the packs (files of compressed blocks) that a new backup would reuse, so that damage is not inherited for
+ * ever. The packs that have gone unverified longest come first. Once one is damaged, all the others are read too.
  */
 import { isInFuture } from "../../../core/clock/stored-time.ts";
 import { contentOf } from "./fetch-backup.ts";
@@ -16,7 +16,7 @@ const minShare = 0.01;
 export interface VerifiedPacks {
   /** The packs that may be reused, by name. */
   readonly usable: ReadonlyMap<string, Pack>;
-  /** Names of those that are damaged or unreadable. */
+  /** The names of the packs that are damaged or unreadable. */
   readonly damaged: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** The catalog's part of the main API: `POST /v1/services/…`, and its status. */
+/** Handles `POST /v1/services/…` (registration, maintenance mode, heartbeats), and reports the service catalog's status. */
 import { getDotPath, safeParse } from "valibot";
 import { ConfigError } from "../config/config-error.ts";
 import type { Principal } from "../rights/authenticator.ts";
@@ -55,7 +55,7 @@ export class CatalogApi {
     return this.#instances.update();
   }
 
-  /** With the instances as they were last counted. */
+  /** The catalog's status. Its counts of instances date from the last call of `count`. */
   status(): CatalogStatus {
     const instances = { passing: 0, warning: 0, critical: 0 };
     for (const { passing, warning, critical } of this.#instances.tallies.values()) {
@@ -73,7 +73,7 @@ export class CatalogApi {
     return serviceView(this.#catalog, service, node);
   }
 
-  /** How far a change of maintenance has got on this node. */
+  /** Whether this node, and the templates that it feeds, show a change of maintenance mode yet. */
   progressOf(question: Parameters<typeof progressOf>[2]): ReturnType<typeof progressOf> {
     return progressOf(this.#catalog, this.#consumers, question);
   }

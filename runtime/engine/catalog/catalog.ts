@@ -1,4 +1,7 @@
-/** A node's service catalog: its view of the tables, its own registrations, and the members that it sees. */
+/**
+ * Assembles a node's service catalog: its in-memory view of the catalog's tables, its own registrations and health checks, and the
+ * member list. The keeper, started once the node is ready, restores this node's rows and reaps those of dead nodes.
+ */
 import { stalledAfterMs } from "../../../core/stall/stall.ts";
 import { endsWithin } from "../../base/process/ends-within.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -54,7 +57,10 @@ export interface CatalogOptions {
     | "unreadable"
     | "awaitReadable"
   >;
-  /** Without these two, answers show only what the file has. */
+  /**
+   * Notes carry rows that a stalled node has not stored yet, and the overlay shows them to SQL. Without both, only stored rows
+   * show.
+   */
   readonly notes?: Notes;
   readonly overlay?: CurrentOverlay;
   /** The database. */
@@ -65,10 +71,10 @@ export interface CatalogOptions {
   readonly limits?: StateLimits | undefined;
 }
 
-/** A restarted node continues above its last run. Indexes stay below 10^14, since Lua writes numbers with 14 digits. */
+/** Consul's change indexes start from the clock, so they rise across restarts. They stay below 10^14, as Lua prints 14 digits. */
 const indexesPerMs = 20;
 const readyPollMs = 100;
-/** By then a change that is not stored shows in this node's answers, through its note. */
+/** After this time, a change that is not stored yet shows in this node's answers anyway, through its note. */
 const notedMs = 750;
 const carryMs = 10_000;
 
@@ -98,7 +104,7 @@ export class Catalog {
   #keeper: KeeperHost | null = null;
   #hasReread = false;
   #isComplete = false;
-  /** Null while the keeper is not waited for. */
+  /** Polls for the node to become ready, so that the keeper can start; null before and after that wait. */
   #readyPoll: NodeJS.Timeout | null = null;
 
   private constructor(options: CatalogOptions) {
@@ -251,7 +257,8 @@ export class Catalog {
   }
 
   /**
-   * Takes a reader through the node's gate. The result is null if `state` may be read now, and else resolves when it may.
+   * Makes a read wait until the node has a complete copy of the data. Returns null if `state` may be read now, and else a promise
+   * that resolves when it may.
    * @param timeoutMs shortens the wait for a complete copy @throws ServiceError
    */
   whenReadable(timeoutMs: number | null = null): Promise<void> | null {
@@ -282,7 +289,7 @@ export class Catalog {
 
   /**
    * Makes a client's change of the registry, whole or not at all. Resolves when it is on disk and shows in `state`: in the
-   * database or, if the writer takes too long, in the carried file.
+   * database or, if the writer takes too long, in the carried file (a fallback file beside the database).
    * @throws ServiceError
    */
   async change<T>(change: () => T): Promise<T> {

@@ -1,6 +1,6 @@
 /**
- * The programs that pass this node's catalog on to a proxy, such as `patina template`. Each asks regularly which changes
- * of maintenance it should confirm, so that a drain can wait until no proxy sends requests any more.
+ * Tracks the programs that pass this node's catalog on to a proxy, such as `patina template`. Each asks regularly which changes of
+ * maintenance mode it should confirm, so that a drain can wait until no proxy sends requests any more.
  */
 import { ServiceError } from "../service/node-service.ts";
 

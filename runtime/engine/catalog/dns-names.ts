@@ -1,4 +1,4 @@
-/** Which of the catalog's names and addresses DNS can carry. Like Consul, Consul's API registers the others too. */
+/** Decides which of the service catalog's names and addresses DNS can carry. As in Consul, Consul's API accepts the others too. */
 import { isIP } from "node:net";
 import type { InstanceDefinition } from "./records.ts";
 

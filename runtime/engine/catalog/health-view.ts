@@ -1,4 +1,8 @@
-/** The view `catalog_health`. `state/listing.ts` decides the same for DNS and Consul's API. */
+/**
+ * Builds the SQL of the view `catalog_health`, which gives the health of each service instance. `state/listing.ts` decides the
+ * same for DNS and Consul's API. A silent host has stopped answering but is not yet declared down. Its instances count as critical
+ * only if their service has a substitute, that is, a healthy instance elsewhere.
+ */
 
 /** How the view finds an instance's worst check, `c`, and the member of a node. */
 interface Lookups {
@@ -102,7 +106,7 @@ export const healthView: string = viewWith(
   LEFT JOIN catalog_members AS dropped ON dropped.addr = n.member AND CASE WHEN m.state = 'silent' THEN ${hasSubstitute(byJoin)} END`,
 );
 
-/** The same view, for connections on which an overlay shadows its tables (`readers/shadows.ts`). */
+/** The same view, for connections on which an overlay of rows not yet stored shadows its tables (`readers/shadows.ts`). */
 export const overlaidHealthView: string = viewWith(
   bySubquery,
   silentCase(bySubquery, `CASE WHEN ${hasSubstitute(bySubquery)} THEN 'node is silent' END`),
@@ -116,7 +120,7 @@ const formerSearch = `(
           SELECT 1 FROM catalog_checks WHERE node = oi.node AND instance IN (oi.id, '') AND status = 'critical')
         LIMIT 1)`;
 
-/** As releases up to 0.4.0, and up to 0.6.0, have stored it. A file gets today's view only if its text is exactly one of these. */
+/** The view as releases up to 0.4.0, and up to 0.6.0, stored it. A stored view is upgraded only if its text is one of these. */
 export const formerHealthViews: readonly string[] = [
   viewWith(byJoin),
   viewWith(byJoin, silentCase(byJoin, formerSearch)),

@@ -1,4 +1,4 @@
-/** What a token may do with keys, locks and sessions. A right to `catalog_keys` covers them all, and only it opens SQL. */
+/** Checks an API token's rights to keys, locks and sessions. A right to `catalog_keys` covers all, and alone allows SQL access. */
 import type { Session } from "../../../core/agreement/state.ts";
 import type { Principal } from "../rights/authenticator.ts";
 import { covers, type KeyPrefixes, lockPath } from "../rights/key-prefixes.ts";
@@ -52,7 +52,7 @@ export function isLimited(principal: Principal): boolean {
   return principal.keys !== undefined;
 }
 
-/** A session's `details`. They are opaque to the voters, so those of any release keep the owner. */
+/** Records the owning token in a session's `details`. Voters treat these as opaque, so voters of any release preserve it. */
 export function ownedBy({ name }: Principal, details: object): string {
   return JSON.stringify({ ...details, Owner: name ?? undefined });
 }

@@ -1,6 +1,7 @@
 /**
- * Maintenance of any node's instances, and the wait until the members show it (CA14). A node registers its own
- * maintenance as a check. Another node writes the same check without a registration, which nobody reaps or retracts.
+ * Puts any node's instances into maintenance mode, and waits until all members show it (CA14). A node registers its own
+ * maintenance as a critical check. For another node, it writes the check's row without a registration, so that nobody cleans it
+ * up.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -33,7 +34,10 @@ export interface Maintenance {
 const askMs = 1000;
 const pauseMs = { least: 50, most: 400 };
 
-/** At this node. Its end also ends what another node has begun. @throws ServiceError */
+/**
+ * Begins or ends maintenance at this node. Ending it also ends maintenance that another node has set for this one. @throws
+ * ServiceError
+ */
 export async function setOwnMaintenance(
   catalog: Catalog,
   wish: Omit<Maintenance, "node">,
@@ -49,7 +53,7 @@ export async function setOwnMaintenance(
     await setRemoteMaintenance(catalog, { ...wish, node: registry.self.name });
 }
 
-/** Writes or ends the maintenance that needs no help from its node. @throws ServiceError */
+/** Begins or ends a node's maintenance by writing its row directly, which works even if that node is down. @throws ServiceError */
 export async function setRemoteMaintenance(
   catalog: Catalog,
   { node, instance, isEnabled, reason }: Maintenance,
@@ -65,7 +69,7 @@ export async function setRemoteMaintenance(
   await catalog.write(statements);
 }
 
-/** How far a change has got on this node. */
+/** Whether this node shows a change of maintenance, and which of its consumers, such as templates, have not confirmed it. */
 export async function progressOf(
   catalog: Catalog,
   consumers: Consumers,

@@ -1,7 +1,7 @@
 /**
- * Makes the instances that `patina consul sync` mirrors critical when its heartbeats stop (CA13). An ordinary TTL check
- * of the node would also fail the instances that are registered here, so each mirrored instance gets a check instead.
- * The command's next round deletes these checks, like any that the agent does not have.
+ * Marks the instances that `patina consul sync` copies from a Consul agent as critical when that command's heartbeats stop (CA13).
+ * An ordinary TTL check of the node would also fail the instances that are registered here, so each mirrored instance gets a check
+ * instead. The command's next round deletes these checks, like any that the agent does not have.
  */
 import type { Logger } from "../observe/logger.ts";
 import type { Statement } from "../service/node-service.ts";
@@ -17,7 +17,7 @@ const failMirrored = `INSERT INTO catalog_checks (node, id, instance, name, type
     'patina consul sync has not read the Consul agent for ${mirrorTtlSeconds} s'
   FROM catalog_instances WHERE node = ? AND registration = '' ON CONFLICT DO NOTHING`;
 
-/** For instances that have been registered at this node since. */
+/** Deletes those checks for instances that have since been registered directly at this node. */
 const spareRegistered = `DELETE FROM catalog_checks AS c WHERE node = ? AND id = '${mirrorCheckId}:' || instance AND registration = ''
   AND EXISTS (SELECT 1 FROM catalog_instances i WHERE i.node = c.node AND i.id = c.instance AND i.registration <> '')`;
 

@@ -7,7 +7,7 @@ import { hostIn, whyNotInDns } from "./dns-names.ts";
 import { type Listed, livenessOf, type Members, type Placed } from "./state/listing.ts";
 import { spellingsOf } from "./state/spellings.ts";
 
-/** Every member that differs sends its whole list. */
+/** Limits the size of an answer, because every member whose list differs sends all of it. */
 const maxInstances = 5000;
 const maxOutputLength = 200;
 
@@ -52,7 +52,7 @@ function omissionOf({ state }: Catalog, placed: Placed, hasAddresses: boolean): 
   if (listed === null)
     return { cause: "node_missing", reason: "its node has no row in catalog_nodes" };
   const critical = listed.checks.filter(({ status }) => status === "critical");
-  // It would outlast the node's absence, so it comes first.
+  // Maintenance is reported first, because it would remain after an absent node returns.
   const maintenance = critical.find(({ type }) => type === "maintenance");
   if (maintenance !== undefined) {
     const what = maintenance.instance === "" ? "its node is" : "it is";
@@ -88,7 +88,7 @@ function absenceOf({ host }: Placed, members: Members): Omission {
     : { cause: "member_down", reason: "its node is down" };
 }
 
-/** Only SQL can have written them. */
+/** The service's instances whose port or weight is out of range. Only direct SQL can have written such rows. */
 function invalidRows({ reader }: Catalog, name: string): ServiceView["instances"] {
   const sql = `SELECT node, id FROM catalog_instances WHERE service = ?
     AND (min(port, weight_passing, weight_warning) < 0 OR max(port, weight_passing, weight_warning) > 65535)`;

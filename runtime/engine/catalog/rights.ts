@@ -1,4 +1,4 @@
-/** What a token needs for the catalog's front ends: the rights to the tables, as for SQL. */
+/** Checks an API token's rights for requests to the service catalog. It needs the same rights to the tables as for SQL. */
 import { holds, type Principal } from "../rights/authenticator.ts";
 import { ServiceError } from "../service/node-service.ts";
 import type { Definitions } from "./own/definitions.ts";

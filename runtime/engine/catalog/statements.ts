@@ -33,7 +33,6 @@ export function whole(put: Statement): Statement {
   return { ...put, sql: `${put.sql} /* patina: whole rows */` };
 }
 
-/** The values of the table's columns. */
 export function rowOf(record: AnyRecord): Readonly<Record<string, Value>> {
   if ("status" in record) {
     const { node, id, instance, name, type, status, output, notes, registration } = record;
@@ -153,7 +152,7 @@ function drop(rows: Rows): Statement[] {
   return [unregister(rows), sql(`DELETE FROM ${rows.table} WHERE ${rows.where}`, ...rows.values)];
 }
 
-/** Deletes rows, and tells their owner to discard them. One of an older release goes by the triggers' rows. */
+/** Deletes rows, and tells their node through `catalog_removals` to deregister them. Older releases use the triggers' entries. */
 function remove({ table, where, values }: Rows): Statement[] {
   return [
     sql(
@@ -182,7 +181,7 @@ export function removeNode(node: string): Statement[] {
   return [...rowsOfNode(node).flatMap(remove), deleteNodeRow(node)];
 }
 
-/** A trigger deletes its checks. */
+/** Deletes an instance without recording a removal. A trigger deletes its checks. */
 export function dropInstance(node: string, id: string): Statement[] {
   return [unregister(checkRowsOf(node, id)), ...drop(instanceRow(node, id))];
 }
@@ -201,7 +200,7 @@ export function dropNode(node: string): Statement[] {
 export function reapNode(node: string): Statement[] {
   const ofInstances = `WHERE node = ? AND instance <> '' AND ${isRemoteMaintenance}`;
   return [
-    // Out of reach of the trigger that deletes an instance's checks, since the instance may return.
+    // Hide remotely set maintenance from the trigger that deletes an instance's checks, since the instance may return.
     sql(`UPDATE catalog_checks SET instance = char(10) || instance ${ofInstances}`, node),
     ...["catalog_checks", "catalog_instances"].flatMap((table) => [
       sql(

@@ -1,6 +1,7 @@
 /**
- * Writes changed entries to the database, all that are waiting in one transaction. A write that fails is retried. If a
- * constraint or trigger of the user's schema refuses it, the entries at fault are singled out, and the others are written.
+ * Writes changed entries of the service catalog to the database in the background, all that are waiting in one transaction. A
+ * write that fails is retried. If a constraint or trigger of the user's schema refuses it, the entries at fault are singled out,
+ * and the others are written.
  */
 import { announceAfterMs } from "../../../core/stall/own-notes.ts";
 import { machineMs } from "../../base/process/clock.ts";
@@ -57,7 +58,7 @@ export class WriteBehind {
   readonly #entries: Entries;
   readonly #log: Logger;
   #changed = new Set<string>();
-  /** With the reasons. */
+  /** The keys that the schema has refused, with the reasons. */
   readonly #refused = new Map<string, string>();
   #retryRefused: NodeJS.Timeout | undefined;
   /** The last write that was begun, and the one after it that takes what has changed since. */
@@ -140,8 +141,9 @@ export class WriteBehind {
   }
 
   /**
-   * A write that has waited for the writer would put back values that notes have replaced on every node. So it is made
-   * anew, but only once, since a writer under steady load makes every write wait.
+   * A write that has waited long for the writer would put back values that notes (announced changes, see `core/stall`) have since
+   * replaced on every node. So it is rebuilt from the current values, but only once, since a writer under steady load makes every
+   * write wait.
    * @param keys gains those that have changed meanwhile
    */
   async #writeCurrent(keys: Set<string>): Promise<void> {

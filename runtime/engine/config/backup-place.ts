@@ -1,12 +1,10 @@
-/** Addresses of S3 buckets: `s3://BUCKET/PREFIX?endpoint=URL&region=REGION&style=path`. */
+/** Validates the S3 address of a backup target: `s3://BUCKET/PREFIX?endpoint=URL&region=REGION&style=path`. */
 
 const options = ["endpoint", "region", "style"];
 /** Google's buckets may have underscores, and Amazon's oldest ones also capitals and up to 255 characters. */
 const bucketForm = /^[\w.-]{3,255}$/;
 
-/**
- * Whether it is a URL of any kind. A URL may contain a password, so it is never treated as a path.
- */
+/** Whether the backup target is a URL of any kind. A URL may contain a password, so it is never treated as a path. */
 export function isAddress(place: string): boolean {
   return isS3(place) || /^\s*[a-z][a-z0-9+.-]+:\/\//i.test(place);
 }

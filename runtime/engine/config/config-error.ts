@@ -40,7 +40,6 @@ export class ConfigErrors {
     return [...this.#unknownKeys].some((one) => key === one || key.startsWith(`${one}.`));
   }
 
-  /** All errors, in the order they were reported. */
   get all(): readonly string[] {
     return this.#messages;
   }

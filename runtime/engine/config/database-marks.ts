@@ -11,7 +11,10 @@ export const databaseHeader = "x-patina-database";
 export const otherDatabaseHint =
   "start your node on a free port, or use --api-addr if you mean the one that answers";
 
-/** The path, which outlasts the folder; and the folder's inode, which is the same behind a link or in a container. */
+/**
+ * Two ids: the path, which survives recreating the folder; and the folder's inode, which is the same behind a link or in a
+ * container.
+ */
 export function databaseMarks(path: string): string[] {
   const marks = [resolve(path)];
   try {

@@ -1,4 +1,4 @@
-/** A node's decrees (`core/decree`) in their file beside the database, and the API tokens among them. */
+/** Reads and writes the node's file of decrees (statements signed by the CA, `core/decree`), and finds the API tokens in them. */
 import { existsSync, readFileSync } from "node:fs";
 import * as v from "valibot";
 import {

@@ -1,7 +1,6 @@
 /**
- * How much memory this process can have. Node.js looks only at the process's own cgroup, but the
- * limit of every ancestor applies too: a systemd slice, or a Kubernetes pod
- * (docs.kernel.org/admin-guide/cgroup-v2.html).
+ * How much memory this process can have. Node.js looks only at the process's own cgroup, but the limit of every ancestor applies
+ * too: a systemd slice, or a Kubernetes pod (docs.kernel.org/admin-guide/cgroup-v2.html).
  */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
@@ -16,10 +15,7 @@ function textOrEmpty(path: string): string {
   return unlessThrown(() => readFileSync(path, "utf8"), "");
 }
 
-/**
- * The lowest limit in bytes; Infinity if there is none. @param read returns "" for a file that does
- * not exist
- */
+/** The lowest cgroup limit in bytes; Infinity if there is none. @param read returns "" for a file that does not exist */
 export function cgroupLimit(read: (path: string) => string): number {
   const groups = read("/proc/self/cgroup");
   const limits: (string | undefined)[] = [];

@@ -1,4 +1,4 @@
-/** The files that joining and the API tokens keep beside the database. */
+/** Names the files beside the database in which a node keeps its state for joining the cluster and for API tokens. */
 import { basename, dirname, join } from "node:path";
 
 const endings = {

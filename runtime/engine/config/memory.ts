@@ -125,9 +125,7 @@ export function fitReaders(memoryBytes: number, most: number): ReaderRoom {
 /** The memory that live queries may keep, in bytes as `client/wire/row-bytes.ts` estimates them. */
 export interface LiveRoom {
   readonly allBytes: number;
-  /**
-   * The limit for one result. It is lower because a full run holds the old rows, the new rows and their differences.
-   */
+  /** The limit for one result. It is lower because a full run holds the old rows, the new rows and their differences. */
   readonly oneBytes: number;
 }
 
@@ -147,8 +145,5 @@ export function fitCores(memoryBytes: number, cores: number): number {
   return Math.min(cores, 1 + Math.floor((memoryBytes - idleBytes) / 2 / workerBytes));
 }
 
-/**
- * What a node near its memory limit refuses: first bursts of new live streams, then also requests
- * with a body.
- */
+/** What a node near its memory limit refuses: first bursts of new live streams, then also requests with a body. */
 export type Shortage = "none" | "streams" | "requests";

@@ -44,8 +44,8 @@ export function loadMergeModules(paths: readonly string[] = []): CustomPolicies 
 }
 
 /**
- * For a process or thread that a running node starts. A file may have broken since the node checked it. The node then
- * goes on like one that lacks the module.
+ * Loads and installs the policies in a process or thread that a running node starts. A file may have broken since the node checked
+ * it. The node then goes on like one that lacks the module.
  */
 export function installMergeModules(paths?: readonly string[]): void {
   try {

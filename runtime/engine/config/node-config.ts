@@ -14,7 +14,10 @@ export interface NodeConfig {
     /** How long the history of the node's writes is kept, and how large it may be. If absent, none is recorded. */
     readonly historyHours?: number | undefined;
     readonly historyMb?: number | undefined;
-    /** A node that is away for longer no longer stops the others from purging tombstones. 0 keeps them forever. */
+    /**
+     * The time within which a purge erases deleted values. It waits `forgetAfterMinutes` for an absent node; 0 there means no
+     * purges.
+     */
     readonly purgeWithinMinutes: number;
     readonly forgetAfterMinutes: number;
     /** Default: `forgetAfterMinutes`. */
@@ -27,7 +30,7 @@ export interface NodeConfig {
     readonly bootstrap: readonly string[];
     /** Whether a bootstrap node may found the cluster although others do not answer. */
     readonly newCluster?: boolean | undefined;
-    /** BootstrapNodes in another cluster, whose rows are to be merged with this one's. */
+    /** Bootstrap nodes in another cluster, whose rows are to be merged with this one's. */
     readonly mergeWith?: readonly string[] | undefined;
     /** The id that signatures cover. It never changes. */
     readonly clusterId: number;

@@ -1,4 +1,4 @@
-/** `api.pg`, which is one table or a list of tables, as in Corrosion. */
+/** Reads `api.pg`, the listeners for PostgreSQL clients. As in Corrosion's configuration, it is one TOML table or a list of them. */
 import { resolve } from "node:path";
 import { isObject } from "../../../core/base/is-object.ts";
 import type { PgConfig } from "./node-config.ts";

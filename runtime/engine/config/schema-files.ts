@@ -1,4 +1,4 @@
-/** The schema files of a configuration. */
+/** Reads the `.sql` files that define a node's schema, such as those in `db.schema_paths`. */
 import { readdirSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { SchemaSource } from "../../../core/schema/schema-source.ts";

@@ -10,7 +10,6 @@ import { type ConfigErrors, ConfigError } from "./config-error.ts";
 import { NotTextError, readText } from "./read-text.ts";
 import { sections, type Setting, settings } from "./settings.ts";
 
-/** A setting as a source gives it. */
 export interface Given {
   readonly key: string;
   readonly value: unknown;

@@ -1,4 +1,4 @@
-/** The certificates that a configuration names. */
+/** Reads and checks the certificates and keys that a node's configuration names. */
 import { readFileSync } from "node:fs";
 import { Credentials } from "../transport/credentials.ts";
 import { type Authority, openAuthority } from "../security/authority.ts";

@@ -1,4 +1,7 @@
-/** The host's side: finds an issuer through any members, and sends it a request. */
+/**
+ * The client side of joining and certificate renewal: finds an issuer (a node with the CA's key) by asking any members, and sends
+ * it a request. Each exchange is a visit, a short TLS connection for one request and its answer.
+ */
 import type { X509Certificate } from "node:crypto";
 import type { GenericSchema } from "valibot";
 import { latestEditions } from "../security/authority.ts";
@@ -15,10 +18,10 @@ export interface Search {
   readonly addresses: readonly string[];
   /** The authorities to trust, by `pinOf`. */
   readonly pins: readonly string[];
-  /** Their certificates, if the host has them. A member may send only later editions. */
+  /** The certificates of those authorities, if the host has them. From a member, only later reissues of them are accepted. */
   readonly known?: readonly X509Certificate[];
   readonly isRevoked?: ((name: string) => boolean) | undefined;
-  /** The one to ask. Default: any. */
+  /** The name of the issuer to ask. Default: any. */
   readonly issuer?: string | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Where the issuers and a few other members were last seen, in a file beside the database. A node with an expired
+ * Remembers the addresses of the issuers and of a few other members, in a file beside the database. A node with an expired
  * certificate cannot learn that from the membership. The file holds only hints, and may be missing.
  */
 import { readFileSync } from "node:fs";
@@ -13,7 +13,7 @@ const fileSchema = v.object({
   others: v.array(v.string()),
 });
 
-/** The most recently met are kept. */
+/** Only the most recently seen issuers are kept. */
 const maxIssuers = 16;
 const maxOthers = 4;
 
@@ -30,7 +30,7 @@ export class Contacts {
       const { issuers, others } = v.parse(fileSchema, JSON.parse(readFileSync(this.#path, "utf8")));
       [this.#issuers, this.#others] = [new Map(issuers), others];
     } catch {
-      // The bootstrap nodes remain.
+      // Without the file, the node can still contact its bootstrap nodes.
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * An issuer's record of its tokens and of the names that it has certified. It is a SQLite file beside the
- * database, which `patina join-token` opens too. It is not replicated, so members cannot write it, and uses are counted exactly.
+ * An issuer's record of its join tokens and of the names that it has certified. It is a SQLite file beside the database, which
+ * `patina join-token` opens too. It is not replicated, so members cannot write it, and uses are counted exactly.
  */
 import { hash, randomBytes } from "node:crypto";
 import { chownSync, existsSync, statSync, writeFileSync } from "node:fs";
@@ -35,7 +35,7 @@ export interface Holder {
   readonly cert: string;
   /** The id of the token that it was issued for, if any. */
   readonly token: string | null;
-  /** Until then it could be renewed, so the name stays taken. */
+  /** Until this time the certificate could be renewed, so the name stays taken. */
   readonly keptUntilMs: number;
 }
 
@@ -97,7 +97,7 @@ export class IssuerRecords {
       .get(hash("sha256", secret));
   }
 
-  /** Those that have not expired or been withdrawn. */
+  /** The tokens that have not expired or been withdrawn. */
   tokens(nowMs: number): TokenRecord[] {
     return this.#db
       .prepare<[number], TokenRecord>("SELECT * FROM token WHERE expiresMs > ? AND NOT withdrawn")

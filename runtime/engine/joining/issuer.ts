@@ -1,4 +1,7 @@
-/** Decides who gets a certificate, and under which name. The visitor has proved its key in TLS. */
+/**
+ * An issuer's handling of requests to join and to renew: decides who gets a certificate, and under which name. The visitor (the
+ * host that asks) has already proved in the TLS handshake that it holds its key.
+ */
 import { isInFuture } from "../../../core/clock/stored-time.ts";
 import { createPublicKey, type X509Certificate } from "node:crypto";
 import { type Authority, checkNodeName, maxNameLength, pathToRoot } from "../security/authority.ts";
@@ -30,7 +33,7 @@ export interface IssuerOptions {
   readonly authority: () => Authority;
   /** The certificates of an authority whose members are moving to this one; usually none. */
   readonly former: () => readonly X509Certificate[];
-  /** The decree about the key of a name. */
+  /** The decree (a statement signed by the CA for all members) that says which keys belong to a node's name. */
   readonly keyRuling: (name: string) => Ruling | undefined;
   /** Whether the holder of the certificate has left the cluster. */
   readonly hasVoidKey: (certificate: X509Certificate) => boolean;
@@ -39,7 +42,7 @@ export interface IssuerOptions {
   readonly standing: (name: string) => Promise<Standing>;
   /** How many actors the cluster has had. */
   readonly actors: () => Promise<number>;
-  /** Since 1970. */
+  /** The time in ms since 1970. */
   readonly nowMs: () => number;
 }
 
@@ -57,7 +60,7 @@ type Visitor = Omit<Visit, "request">;
 /** Requests of one source address. Hosts behind one NAT get through by repeating theirs. */
 const attemptBurst = 30;
 const attemptsPerSecond = 5;
-/** More could not be answered before their visits time out. */
+/** The longest queue of requests. Further ones could not be answered before their connections time out. */
 const maxWaiting = 128;
 
 const remedy = "make a new one with patina join-token create";
@@ -73,7 +76,7 @@ export class Issuer {
     this.#options = options;
   }
 
-  /** Requests take turns, so that no two get one name or a token's last use. @throws JoinError, CertificateError */
+  /** Requests run one at a time, so that no two get one name or a token's last use. @throws JoinError, CertificateError */
   async answer(
     visitor: Visitor,
     request: Exclude<Request, { type: "directions" }>,
@@ -203,7 +206,7 @@ export class Issuer {
     return next;
   }
 
-  /** Ends all other keys of the name, on every member. */
+  /** Assigns the name to these keys by a decree, which invalidates all its other keys on every member. */
   async #give(name: string, keys: readonly Keyed[]): Promise<void> {
     const { keyRuling, decree, nowMs } = this.#options;
     const known = keyRuling(name);
@@ -231,7 +234,7 @@ export class Issuer {
     const token = this.#options.records.token(secret);
     if (token === undefined) throw refused(`wrong token: its issuer does not know it; ${remedy}`);
     if (token.withdrawn === 1) throw refused(`the token was withdrawn; ${remedy}`);
-    // It would last for as much longer as the clock was ahead.
+    // A token made while the clock was ahead would otherwise stay valid for that much longer.
     if (isInFuture(token.madeMs ?? 0, this.#options.nowMs()))
       throw refused(
         `the token is dated in the future: its issuer's clock was or is wrong; ${remedy}`,

@@ -1,10 +1,10 @@
-/** What hosts and issuers say in a visit, as JSON. Unknown fields are ignored, so later releases may add some. */
+/** The JSON messages with which a host joins or renews its certificate. Unknown fields are ignored, so releases may add some. */
 import * as v from "valibot";
 
 export const requestSchema = v.variant("type", [
   /** Any member answers this, with `Directions`. */
   v.object({ type: v.literal("directions") }),
-  /** `isChosen`: by an operator. Otherwise the issuer may replace the name. */
+  /** `isChosen`: whether an operator chose the name. Otherwise the issuer may replace the name. */
   v.object({
     type: v.literal("join"),
     secret: v.string(),

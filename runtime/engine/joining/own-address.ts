@@ -1,4 +1,4 @@
-/** Finds the address to advertise for a node that listens on all, so that a host can move without being reconfigured. */
+/** Finds the address to advertise for a node that listens on all interfaces, so that a host can move without reconfiguration. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
@@ -48,7 +48,7 @@ async function sourceFor(peer: string, isV6: boolean): Promise<string | null> {
   }
 }
 
-/** That of the interface with the default route, or else of the first one. */
+/** The address of the interface with the default route, or else of the first one. */
 function mainAddress(isV6: boolean): string {
   const routes = existsSync(routesFile) ? readFileSync(routesFile, "utf8") : "";
   const main = /^(\S+)\t00000000\t/m.exec(routes)?.[1] ?? "";

@@ -1,4 +1,4 @@
-/** Which authority a node issues under. When one is replaced, each issuer sets its key aside as the former one. */
+/** Finds the CA under which a node issues certificates. When the CA is replaced, each issuer renames its key to `*.former`. */
 import { existsSync } from "node:fs";
 import type { NodeConfig } from "../config/node-config.ts";
 import { readAuthority } from "../config/tls-files.ts";

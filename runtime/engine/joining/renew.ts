@@ -1,6 +1,7 @@
 /**
- * One renewal: it brings a node's certificate and its authorities up to date. The key stays, so that peers need no new
- * credential. Only under a new authority does it change, since peers keep one credential for each key.
+ * Renews a node's certificate, and updates its trusted authorities. A succession is the replacement of one authority by another.
+ * The key stays, so that peers need no new credential. Only under a new authority does it change, since peers keep one credential
+ * for each key.
  */
 import {
   createPrivateKey,
@@ -80,7 +81,7 @@ export function retireAuthorities(config: NodeConfig, successions: readonly Succ
   return true;
 }
 
-/** Replaces the files. An issuer needs nobody for that. @throws JoinError, or an error about the files */
+/** Gets a new certificate and replaces the files. An issuer signs its own. @throws JoinError, or an error about the files */
 export async function renew(config: NodeConfig, circumstances: Circumstances): Promise<void> {
   const { contacts, successions, token, isRevoked } = circumstances;
   const files = config.gossip.tls as TlsFiles;
@@ -201,7 +202,7 @@ function installAuthorities(files: TlsFiles, ca: string): void {
     replaceFile(realpathSync(files.caFile), ca, certificateMode);
 }
 
-/** Two files cannot be replaced at once, so call this at every start too. */
+/** Moves the new key into place once its certificate is. A crash can come between the two, so call this at every start too. */
 export function finishKeyChange(files: TlsFiles): void {
   if (isForNextKey(files, readTls(files).cert))
     renameSync(nextKeyFileOf(files), realpathSync(files.keyFile));

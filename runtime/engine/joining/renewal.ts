@@ -13,7 +13,7 @@ export interface RenewalOptions {
 }
 
 const minPauseMs = 1000;
-/** Also between looks at the clock, which may jump, as when a machine wakes. */
+/** Also limits the time between checks of the clock, which may jump, as when a machine wakes. */
 const maxPauseMs = 60_000;
 const warnEveryMs = 600_000;
 

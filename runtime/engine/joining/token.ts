@@ -1,4 +1,4 @@
-/** A join token's text: `patina_join_ISSUER_PIN_SECRET`. */
+/** Formats and parses join tokens: `patina_join_ISSUER_PIN_SECRET`. The pin is a hash by which the host recognizes the CA. */
 import { createHash, type X509Certificate } from "node:crypto";
 import { JoinError } from "./messages.ts";
 

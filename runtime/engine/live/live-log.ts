@@ -368,7 +368,7 @@ function openLog(path: string | null, database?: string): Db {
       db.prepare("UPDATE life SET boot = ?, clean = 0").run(boot);
       return setUp(db);
     } catch {
-      // On a full disk, live queries go on without their past.
+      // On a full disk, live queries go on with an empty log.
       db.close();
     }
   }
@@ -381,7 +381,6 @@ function openLog(path: string | null, database?: string): Db {
   }
 }
 
-/** Deletes the log file with its WAL and shared-memory files. */
 export function removeLog(path: string): void {
   for (const end of ["", "-wal", "-shm"]) rmSync(path + end, { force: true });
 }

@@ -1,6 +1,6 @@
 /**
- * Messages between the main thread and the live query process. Both sides rely on their order: a listener that has
- * `joined` misses no later broadcast.
+ * Messages between the main thread and the live query process. Both sides rely on their order: a listener (a subscribed client)
+ * that has caught up (`joined`) misses no later broadcast of changes.
  */
 import type { LiveRoom } from "../config/memory.ts";
 import type { LiveEvent, LiveInfo, LiveRequest, LiveStart } from "../service/live.ts";

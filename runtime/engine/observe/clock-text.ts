@@ -1,6 +1,6 @@
-/** What the log, the list of problems and refused clients are told of a wrong clock. */
+/** The wording that reports a wrong host clock in the log, in the list of problems and in errors for clients. */
 
-/** @param seconds ahead of most peers; negative if behind */
+/** @param seconds how far the clock is ahead of most peers' clocks; negative if it is behind */
 export function clockOffText(seconds: number): string {
   const side = seconds > 0 ? "ahead of" : "behind";
   return `this machine's clock is ${Math.abs(seconds)} s ${side} those of its peers`;

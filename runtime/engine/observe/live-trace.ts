@@ -1,10 +1,10 @@
 /**
- * A node's live trace: its events as lines of the trace format, for any listener. The host reports events by address.
- * Here nodes get numbers (this node is 0), times become microseconds since the listener attached, and messages get
- * numbers.
+ * Streams a running node's events to listeners, in the trace format that the visualizer reads. The replica's host (the code that
+ * runs it) names nodes by address. Here nodes get numbers (this node is 0), times become microseconds since the listener attached,
+ * and messages get numbers.
  *
- * A node sees only one end of each message. For a received message, a `send` by the peer is written right before the
- * `recv`, because readers rely on every `recv` having one.
+ * A node sees only one end of each message. For a received message, a `send` by the peer is written right before the `recv`,
+ * because readers rely on every `recv` having one.
  */
 import type { Address } from "../../../core/base/ids.ts";
 import type { MemberState, Plane, Silence } from "../../../core/node/event.ts";
@@ -95,7 +95,7 @@ export class LiveTrace {
 
   /**
    * @param line is called with whole lines, the header first; it must not throw.
-   * @param planes only messages of these planes are shown; null for all.
+   * @param planes only messages of these planes (classes, such as `gossip` or `sync`) are shown; null for all.
    * @returns a function that unsubscribes.
    */
   subscribe(line: (line: string) => void, planes: ReadonlySet<string> | null): () => void {

@@ -323,7 +323,7 @@ export class NodeMetrics {
 
   #takeProcess(isScraped: boolean): void {
     const loop = this.#loop;
-    // From the first reading on: a node that nobody monitors need not wake up for samples.
+    // Sampling starts with the first scrape, so that a node that nobody monitors need not wake up for it.
     loop.enable();
     this.#set(
       "patina_event_loop_delay_p99_seconds",

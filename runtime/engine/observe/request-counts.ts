@@ -1,6 +1,6 @@
 /**
- * Request counts and durations. prom-client looks up each value by a string built from its labels, which costs a
- * twentieth of a small query. So they are counted here, and converted to its format at scrape time.
+ * Counts HTTP requests and their durations for the node's metrics. prom-client looks up each value by a string built from its
+ * labels, which costs a twentieth of a small query. So they are counted here, and converted to its format at scrape time.
  */
 import type { Metric, MetricValue, Registry } from "prom-client";
 

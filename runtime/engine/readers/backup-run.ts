@@ -1,6 +1,6 @@
 /**
- * A running backup. It gets its own process because its duration grows with the file: it must not delay queries, and
- * must never be moved or restarted as a query may be.
+ * Runs one backup of the database file. It gets its own process because its duration grows with the file: it must not delay
+ * queries, and must never be moved or restarted as a query may be.
  */
 import { ServiceError } from "../service/node-service.ts";
 import { Child } from "../../base/process/child.ts";

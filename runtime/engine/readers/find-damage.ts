@@ -9,7 +9,7 @@ export type DamageVerdict =
   | { readonly type: "intact" }
   | { readonly type: "damaged" | "unknown"; readonly why: string };
 
-/** What statements can cause in an intact file: unfit values, and virtual tables that are out of sync. */
+/** Findings of `integrity_check` that SQL can cause in an intact file: invalid values, and virtual tables out of sync. */
 const harmless = /^(?:ok$|CHECK constraint|\S+ value in |In RTree|fts5|.* inverted index for FTS)/;
 
 export function findDamage(path: string): DamageVerdict {

@@ -26,12 +26,12 @@ export type ReaderCommand =
       readonly maxRowBytes?: number | undefined;
       /** See `QueryRequest`. */
       readonly lines?: LineForm | undefined;
-      /** If set, this runs instead of `sql`. */
+      /** If set, these read-only statements of an open transaction run instead of `sql`. */
       readonly rehearsal?: Rehearsal | undefined;
     }
-  /** For all queries that begin from now on. */
+  /** Sets the overlay (rows shown in place of stored ones, `overlay.ts`) for all queries that begin from now on. */
   | { readonly type: "overlay"; readonly overlay: Overlay | null }
-  /** Requests the next batch. At most one waits for its consumer. */
+  /** Requests the next batch. At most one batch is read ahead of its consumer. */
   | { readonly type: "more"; readonly id: number }
   /** Drops the rest of a query. Its queued commands are skipped. */
   | { readonly type: "cancel"; readonly id: number }

@@ -1,9 +1,9 @@
 /**
- * The SQL for a table's rows under an overlay, from the TEMP tables of `overlay-tables.ts`.
+ * Builds the SQL that reads a table with an overlay (unwritten rows that replace stored ones) applied, from `overlay-tables.ts`.
  *
- * SQLite merges a query of one table into any query around it, whose plan then stays as it is without an overlay. A
- * UNION ALL is instead copied whole on the right of a LEFT JOIN or under an aggregate (sqlite.org/optoverview.html#flattening).
- * So that form is used only if the overlay has a row to which the stored indexes do not lead.
+ * SQLite merges a query of one table into any query around it, whose plan then stays as it is without an overlay. A UNION ALL is
+ * instead copied whole on the right of a LEFT JOIN or under an aggregate (sqlite.org/optoverview.html#flattening). So that form is
+ * used only if the overlay has a row to which the stored indexes do not lead.
  */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";

@@ -1,4 +1,7 @@
-/** Holds an overlay's rows in TEMP tables of one connection, and chooses how `overlaid-rows.ts` reads each table. */
+/**
+ * Holds an overlay (rows that queries must see although the file lacks them) in TEMP tables of one connection. It also chooses how
+ * `overlaid-rows.ts` reads each table: "in place", by substituting values in stored rows, or else as a UNION ALL.
+ */
 import { quoteName } from "../../../core/sql/quoting.ts";
 import type { Db, Statement } from "../../base/sqlite/db.ts";
 import { toSqlExact } from "../../base/sqlite/sql-value.ts";
@@ -20,7 +23,7 @@ interface Held {
 export class OverlayTables {
   /** The overlay that was last filled in. */
   given: Overlay | null = null;
-  /** The same, with `inPlace` for the tables that allow it. */
+  /** A copy of `given`, with `inPlace` for the tables that allow it. */
   shown: Overlay | null = null;
   readonly #db: Db;
   readonly #tables: string[] = [];
@@ -109,7 +112,7 @@ export class OverlayTables {
   }
 }
 
-/** The stored indexes must lead to each of the overlay's rows. And a column that is read in place would lose its collation. */
+/** Reading in place requires that the stored indexes lead to each overlay row, and that the table has no collation to lose. */
 function inPlaceTest(table: string, columns: readonly InPlaceColumn[]): string {
   const isSame = columns
     .filter(({ isIndexed }) => isIndexed)

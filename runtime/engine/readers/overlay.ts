@@ -1,4 +1,4 @@
-/** Rows that queries must see, although the file does not have them yet: those of a catalog that waits for its writer. */
+/** Defines the overlay: rows of the service catalog that queries must see although the writer process has not stored them yet. */
 import type { Value } from "../../../core/crdt/value.ts";
 
 export interface OverlaidTable {

@@ -27,7 +27,7 @@ interface Run {
 
 /** A reader may spend this much CPU time on a cancelled query. */
 const uselessWorkMs = 100;
-/** The same limit in wall time, for a reader that waits for the disk or whose CPU time is unknown. */
+/** The wall time that it may spend on a cancelled query, for a reader that waits for the disk or whose CPU time is unknown. */
 const uselessWaitMs = 2000;
 
 export class PooledReader {
@@ -45,7 +45,7 @@ export class PooledReader {
   #seen: { readonly run: Run; readonly atMs: number; readonly workedMs: number | null } | null =
     null;
   #failure: string | null = null;
-  /** The one that the process has been sent. */
+  /** The overlay (rows shown in place of stored ones) that was last sent to the process. */
   #overlay: Overlay | null = null;
   /** Whether its priority was lowered for a long query. That cannot be undone. */
   isLowered = false;

@@ -22,11 +22,11 @@ interface Open {
   readonly prepared: Map<string, Statement>;
   schemaVersion: number;
   hasSnapshot: boolean;
-  /** Absent until there has been an overlay. */
+  /** The TEMP views that apply an overlay (rows shown in place of stored ones). Absent until there has been an overlay. */
   shadows?: Shadows;
 }
 
-/** Each fold records the next log id. Rows after that are not packed yet. */
+/** Each flush of the log records the next log id in `patina_state`. Later entries are still rows of `patina_log`. */
 const lastCommit = `SELECT max(
   ifnull((SELECT max(id) FROM patina_log), 0),
   (SELECT next_id - 1 FROM patina_state)

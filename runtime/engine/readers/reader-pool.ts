@@ -1,7 +1,7 @@
 /**
- * A pool of reader processes, started on demand and stopped when idle. Short queries are pipelined to a reader; if one
- * turns out slow, those behind it move to another reader. A query that times out is cancelled if it is waiting for its
- * rows to be consumed. If it is busy inside SQLite, its process is killed, and queries that had not started there run
+ * Runs queries in a pool of reader processes, which are started on demand and stopped when idle. Short queries are pipelined to a
+ * reader; if one turns out slow, those behind it move to another reader. A query that times out is cancelled if it is waiting for
+ * its rows to be consumed. If it is busy inside SQLite, its process is killed, and queries that had not started there run
  * elsewhere.
  */
 import { resolve } from "node:path";
@@ -32,7 +32,7 @@ export interface ReaderPoolOptions {
   readonly maxOpen?: number;
   /** A reader that is idle for this long is stopped. */
   readonly idleMs: number;
-  /** The same for the last reader. It stays longer, because more queries are likely and a start is slow. */
+  /** The idle time after which the last reader is stopped. It stays longer, because more queries are likely and a start is slow. */
   readonly lastIdleMs: number;
   /**
    * A query fails with `StepTooLongError`, and its reader is killed, once one batch has taken this long by the clock and
@@ -59,7 +59,7 @@ const usualMaxOpen = 32;
 const maxQueued = 4096;
 /** How often to check a reader that is working on a cancelled query. */
 const checkMs = 25;
-/** A limit on CPU time is also one on the time by the clock, at this many times its length: a reader may hang. */
+/** Each limit on CPU time implies a wall-clock limit that is this many times as long, because a reader may hang. */
 const starvedTimes = 10;
 /** After this many failed starts in a row, the queued queries fail. */
 const maxFailures = 3;
@@ -158,7 +158,10 @@ export class ReaderPool implements QueryOwner {
     this.#queue = this.#queue.filter((waiting) => waiting !== query);
   }
 
-  /** Runs a rehearsal in which nothing writes. It is queued, timed and cancelled as a query is. */
+  /**
+   * Runs a rehearsal (an open transaction's uncommitted statements) that only reads. It is queued, timed and cancelled as a query
+   * is.
+   */
   async rehearse(request: TransactRequest, replay: Replay): Promise<TransactResult> {
     const { statements, timeoutMs, schemaVersion, withdrawal } = request;
     const withdrawn = new AbortController();

@@ -1,7 +1,7 @@
 /**
- * Runs queries on read-only connections. A query with unread rows keeps its own connection, so that the next query sees
- * the newest state. The process reads its messages between steps, so a query that is cancelled while queued never
- * starts.
+ * The body of a reader process: runs queries on read-only connections. A query with unread rows keeps its own connection, so that
+ * the next query sees the newest state. The process reads its messages between steps, so a query that is cancelled while queued
+ * never starts.
  */
 import { closing } from "../../base/closing.ts";
 import { beginWork } from "../../base/process/clock.ts";
@@ -204,7 +204,9 @@ export class ReaderServer {
     }
   }
 
-  /** A new connection has the writer's statistics, and so returns rows in the order in which the writer will. */
+  /**
+   * Runs an open transaction's reads on a new connection, which has the writer's statistics and so returns rows in the same order.
+   */
   #rehearse(id: number, rehearsal: Rehearsal, schemaVersion: number | undefined): void {
     using db = closing(openReader(this.#path, { cacheKiB }));
     const version = db.exec("BEGIN").pragma("schema_version", { simple: true });

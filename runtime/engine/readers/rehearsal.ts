@@ -1,4 +1,7 @@
-/** A round trip of a transaction that has only read (`service/open-transaction.ts`). It needs a snapshot, not the writer. */
+/**
+ * A rehearsal runs the statements of a client's open transaction without committing them (`service/open-transaction.ts`). This
+ * file does so in a reader process, for a transaction that has only read so far and therefore does not need the writer.
+ */
 import { machineMs } from "../../base/process/clock.ts";
 import type { Replay, Statement, StatementResult } from "../service/node-service.ts";
 import { bound, refuseWrites } from "../service/query-rules.ts";

@@ -1,6 +1,6 @@
 /**
- * The rows that a reader sends, and a digest of those sent so far. A reader that takes over from a dead one runs the
- * query again, and may continue only if it gets the same rows.
+ * Encodes the batches of rows that a reader process sends, and keeps a digest of those sent so far. A reader that takes over from
+ * a dead one runs the query again, and may continue only if it gets the same rows.
  */
 import { hash } from "node:crypto";
 import { serialize } from "node:v8";
@@ -23,7 +23,7 @@ export function nothingSent(columns: readonly string[]): SentRows {
   return { batches: 0, digest: JSON.stringify(columns) };
 }
 
-/** Rows of one width, with their values as peers write them. */
+/** Rows of one width, with their values in the binary encoding that is used between nodes. */
 interface WrittenRows {
   readonly width: number;
   readonly values: Uint8Array;
@@ -32,7 +32,7 @@ interface WrittenRows {
 /** A batch as it travels. JSON is the fastest, but lacks blobs, infinities and the largest integers. */
 export type PackedRows = string | WrittenRows | RowLines | readonly Row[];
 
-/** A long row gains nothing, and as text it could take six times its memory. */
+/** A batch with a longer row is not encoded: that would gain nothing, and as text the row could take six times its memory. */
 const longBytes = 65_536;
 /** A client that stops reading holds two batches, which must fit into the memory that is counted for its answer. */
 const maxLinesBytes = 384 * 1024;

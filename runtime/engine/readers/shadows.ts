@@ -1,6 +1,7 @@
 /**
- * Puts an overlay into effect on one connection. SQLite looks for a name among TEMP objects first, so a TEMP view can
- * stand for a table. A stored view sees only stored tables, so each view over such a table gets a TEMP copy too.
+ * Puts an overlay (rows that queries must see although the file lacks them) into effect on one connection. SQLite looks for a name
+ * among TEMP objects first, so a TEMP view can stand for a table. A stored view sees only stored tables, so each view over such a
+ * table gets a TEMP copy too.
  */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
@@ -73,7 +74,9 @@ export class Shadows {
   }
 }
 
-/** Both are in lower case. A quote within a name may be doubled in the text, so the parts around it are looked for. */
+/**
+ * Whether SQL text may mention a name; both are in lower case. Quotes may be doubled in SQL, so only the parts between them count.
+ */
 export function mayName(text: string, name: string): boolean {
   return name.split(/["'`]/).every((part) => text.includes(part));
 }

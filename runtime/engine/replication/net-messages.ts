@@ -38,7 +38,7 @@ export interface NetOptions {
     readonly bootstrapsByContacts?: boolean;
   };
   readonly tls: TransportTls | null;
-  /** Those that the node has stored. */
+  /** The decrees (facts signed by the certificate authority, such as API tokens) that the node has stored. */
   readonly decrees?: readonly Decree[];
   /** Without TLS: false if the node must stay alone (`config/plaintext-peers.ts`). */
   readonly admitsPeers?: boolean;
@@ -57,7 +57,7 @@ export interface NetStatus
   /** The members that have been down since before the running nodes started, and so are in no member list. */
   readonly unlisted?: readonly { addr: string; name: string; state: "down" | "left" }[];
   readonly purgeDelay?: PurgeDelay | null;
-  /** How old `store` is at most. */
+  /** The maximum age of the information in `store`. */
   readonly storeAgeMs?: number;
   /** The names of the running members whose release cannot use a snapshot of this node's database. */
   readonly olderMembers?: readonly string[];
@@ -88,7 +88,7 @@ export type NetCommand =
     }
   /** The received snapshot is not installed. If it is unconfirmed, its file is now at `path`. */
   | { readonly type: "snapshotUnused"; readonly verdict: Unused; readonly path: string }
-  /** What to announce without the disk (`core/stall`). */
+  /** What to announce to the members without using the disk (`core/stall`): this node's stall, and its unstored row values. */
   | { readonly type: "stall"; readonly stall: NonNullable<MemberInfo["stall"]> | null }
   | {
       readonly type: "notes";
@@ -134,15 +134,15 @@ export interface MainCalls {
   metMember(name: string): void;
   excluded(why: Exclusion | null): void;
   revoked(name: string): void;
-  /** The list has changed. @returns why it could not be stored, or null */
+  /** The list of decrees has changed. @returns why it could not be stored, or null */
   decreed(decrees: readonly Decree[]): string | null;
 }
 
 /** All that the network thread asks of the main thread. */
 export interface CallsOfNet extends MainCalls, MigrationLockCalls, LockCalls {
-  /** Of the log of live queries. */
+  /** Erases purged values from the log of live queries. */
   erase(): Promise<void>;
-  /** @param region that of the member that asks */
+  /** @param region the region of the member that asks */
   answerMember(question: Uint8Array, region: string): Promise<Uint8Array>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Finds differences in UNIQUE indexes, which make nodes put different rows aside. The schema hash cannot cover indexes,
- * because existing releases compare it, so indexes are compared by their statements.
+ * Finds differences between two nodes' UNIQUE indexes, which would make them exclude different conflicting rows from their tables.
+ * The schema hash cannot cover indexes, because existing releases compare it, so indexes are compared by their statements.
  */
 import { memoize } from "../../../core/base/memoize.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";

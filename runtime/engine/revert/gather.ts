@@ -1,4 +1,4 @@
-/** Collects from the members the transactions to revert, and the other writes to their rows. */
+/** The first step of a revert: collects from the members' histories the transactions to undo, and the other writes to their rows. */
 import { VersionSet } from "../../../core/sync/version-set.ts";
 import { TimeSlice } from "../../base/process/time-slice.ts";
 import { plural } from "../../base/plural.ts";
@@ -24,16 +24,16 @@ import {
 import { KeyFilter, rowText } from "./key-filter.ts";
 import { idIn, parseRange } from "./transaction-ranges.ts";
 
-/** A member may have to read its whole history. */
+/** The timeout of a search. It is long because a member may have to read its whole history. */
 const searchMs = 60_000;
 /** Writes this long before a reverted one are examined too, since it may have overwritten them without having seen them. */
 const concurrentMs = 60_000;
 
-/** What one member has told. */
+/** One member's answer to a search of its history. */
 export interface Told {
   readonly member: AskedMember;
   readonly pages: readonly HistoryPage[];
-  /** What its answer lacks, after its name; null if nothing. */
+  /** Why the answer is incomplete, as a phrase to follow the member's name ("keeps no history"); null if it is complete. */
   readonly lacks: string | null;
   readonly hasAnswered: boolean;
   readonly fromMs: number | null;
@@ -45,7 +45,7 @@ export interface Told {
 export interface Selection {
   /** The transactions that the operator means. */
   readonly named: readonly Told[];
-  /** The same, but with those that a revert stands for in its place. */
+  /** `named`, plus the original transactions behind those of them that are themselves reverts. */
   readonly told: readonly Told[];
   readonly asked: RevertedRanges;
   readonly notes: readonly string[];
@@ -66,7 +66,7 @@ export async function select(ask: AskMembers, request: RevertRequest): Promise<S
     const { actor, version, reverts } = one;
     if (reverts === null) move({ actor, from: version, to: version }, redone, undone);
     const note = reverts === null ? null : (JSON.parse(reverts) as RevertNote);
-    // The oldest has the last word, so that all is as it was before it.
+    // The oldest transaction is handled last and so wins, which restores the state from before it.
     for (const range of note?.undone ?? []) move(range, undone, redone, standsFor);
     for (const range of note?.redone ?? []) move(range, redone, undone, standsFor);
   }
@@ -95,7 +95,7 @@ export async function select(ask: AskMembers, request: RevertRequest): Promise<S
   return { named, told: [...named, ...originals], asked, notes: [...lacking, ...left] };
 }
 
-/** Null if it does not matter who else has written in the period. */
+/** The actors whose writes in the period are accounted for. Null if it does not matter whether others have written in it. */
 export async function accountedFor(
   ask: AskMembers,
   { target, allowsIncomplete }: RevertRequest,
@@ -111,7 +111,7 @@ export async function accountedFor(
   return { sinceMs, actors: [...present, ...named.flatMap(({ actors }) => actors)] };
 }
 
-/** The time from which on all of them lack nothing; null if there is none. */
+/** The time from which all these members' histories are complete; null if there is none. */
 export function completeFromMs(told: readonly Told[]): number | null {
   const ms = Math.max(0, ...told.map((one) => one.completeFromMs ?? Infinity));
   return Number.isFinite(ms) ? ms : null;

@@ -1,4 +1,4 @@
-/** A Bloom filter with one hash, so that members can be asked about many rows with a small question. */
+/** A Bloom filter with one hash, with which a revert asks the members about many rows in a small message. */
 import { hashText } from "../../../core/base/hash.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import type { Value } from "../../../core/crdt/value.ts";

@@ -1,11 +1,11 @@
-/** Packs recorded transactions into pages, each small enough for one answer. */
+/** Packs the transactions that a revert finds in this node's history into pages, each small enough for one answer to a peer. */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { Writer } from "../../../core/wire/writer.ts";
 import type { RecordedRow, RecordedTable, RecordedTransaction } from "../store/history/records.ts";
 import { writeRecorded } from "../store/history/row-codec.ts";
 import type { FoundTransaction, HistoryPage } from "../store/revert/jobs.ts";
 
-/** A page becomes JSON on the main thread, without a pause. */
+/** Pages are kept small because the main thread converts each one to JSON without yielding. */
 const pageBytes = 1024 * 1024;
 /** About what a transaction takes without its rows. */
 const transactionBytes = 256;
@@ -20,7 +20,7 @@ export class PageWriter {
   #open: { of: RecordedTransaction; rows: [number, Uint8Array][]; table: RecordedTable } | null =
     null;
   readonly #idOf: (transaction: RecordedTransaction) => string;
-  /** Of all pages. */
+  /** The size of all pages together. */
   totalBytes = 0;
 
   constructor(idOf: (transaction: RecordedTransaction) => string) {

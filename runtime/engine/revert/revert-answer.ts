@@ -1,4 +1,4 @@
-/** Puts the reports of the members that took part in a revert together. */
+/** Combines the reports of the members that took part in a revert into the answer for the operator. */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { encodeKeyText } from "../../../core/crdt/key.ts";
 import { integerValue, isInt64 } from "../../../core/crdt/value.ts";
@@ -42,7 +42,7 @@ function selectionOf(told: Told): RevertSelection[] {
   return [{ node: told.member.name, transactions: times.length, from: time(from), to: time(to) }];
 }
 
-/** One for each counter. */
+/** Sums the additions to each counter, and leaves out those whose sum is zero. */
 function summed(added: readonly Addition[]): Addition[] {
   const counters = Map.groupBy(added, ({ table, column, key }) =>
     JSON.stringify([table, column, encodeKeyText(Object.values(key))]),

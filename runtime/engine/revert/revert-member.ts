@@ -1,4 +1,4 @@
-/** Answers the questions of a revert (`service/revert/questions.ts`) on one member. */
+/** One member's side of a revert: answers the requests (`service/revert/questions.ts`) of the node that runs the revert. */
 import type { VersionName } from "../../../core/wire/changes.ts";
 import type { RevertAnswer } from "../../client/wire/revert.ts";
 import type { AskMembers } from "../service/member-questions.ts";
@@ -38,7 +38,7 @@ export class RevertMember {
     return new Revert(this.#host, request, (job) => this.#run(job)).run();
   }
 
-  /** @param region that of the member that asks */
+  /** @param region the region of the member that asks */
   async search(
     search: RevertQuestions["revertSearch"]["request"],
     region: string,
@@ -69,7 +69,7 @@ export class RevertMember {
     return { page, more };
   }
 
-  /** The increments may be of a row that another node has just brought back, so this node must have that first. */
+  /** Undoes this node's counter increments. Another node may just have restored their row, so this first waits for those versions. */
   async takeBack({ after, job }: RevertQuestions["revertIncrements"]["request"]) {
     if (job.applies && (await awaitVersions(this.#host, after)).length > 0)
       throw new ServiceError("timeout", "it has not received the reverted rows yet");

@@ -1,6 +1,6 @@
 /**
- * Carries out one revert: gathers the history, has this node's store plan and write the rows, and then has each actor take
- * back its own increments. Every step can be repeated, so a revert that was interrupted is finished by running it again.
+ * Carries out one revert: gathers the history, has this node's store plan and write the rows, and then has each actor undo its own
+ * increments of counters. Every step can be repeated, so a revert that was interrupted is finished by running it again.
  */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { VersionName } from "../../../core/wire/changes.ts";
@@ -81,7 +81,9 @@ export class Revert {
     return { applies, token, command };
   }
 
-  /** Another member of this region that has written all the transactions. It can revert them in one, with their increments. */
+  /**
+   * The other member of this region that wrote all the transactions, if any. It can revert rows and increments in one transaction.
+   */
   #soleActor(told: readonly Told[]): AskedMember | null {
     const actors = told.filter(({ pages }) => pages.length > 0).map(({ member }) => member);
     const [actor] = actors;
@@ -150,7 +152,7 @@ export class Revert {
   }
 }
 
-/** @returns those that have not arrived */
+/** @returns the versions that have not arrived */
 export async function awaitVersions(
   host: RevertHost,
   versions: readonly VersionName[],

@@ -28,11 +28,11 @@ const lastFew = 4;
 export interface Searcher {
   readonly reader: HistoryReader;
   readonly idOf: (transaction: RecordedTransaction) => string;
-  /** That of the member that asks. */
+  /** The region of the member that asks. */
   readonly region: string;
 }
 
-/** What a search takes. */
+/** Chooses the transactions and rows that a search returns. */
 interface Selector {
   takes(transaction: RecordedTransaction): boolean;
   /** @param table its id */
@@ -107,7 +107,7 @@ function whatIsMissing(
 function selectorOf(search: HistorySearch, idOf: Searcher["idOf"]): Selector {
   switch (search.type) {
     case "period":
-      // Otherwise a second run of the same command would revert the first.
+      // Reverts are skipped. Otherwise a second run of the same command would revert the first.
       return {
         takes: ({ token, reverts }) => reverts === null && (search.token ?? token) === token,
       };

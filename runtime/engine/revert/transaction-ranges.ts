@@ -1,4 +1,4 @@
-/** `NODE:FIRST-LAST` names consecutive transactions of a node, as a revert writes them. It may end with an id's `@MARK`. */
+/** Parses and prints `NODE:FIRST-LAST`, by which a revert names consecutive transactions. Like one id, it may end in `@MARK`. */
 import { ServiceError } from "../service/node-service.ts";
 import type { TransactionRange } from "../service/revert/questions.ts";
 

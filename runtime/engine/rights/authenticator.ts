@@ -1,4 +1,4 @@
-/** Identifies a caller by its token. */
+/** Identifies a client by its API token, and gives the token's rights as a `Principal`. */
 import { timingSafeEqual } from "node:crypto";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { expiryMsOf } from "../config/lifetime.ts";

@@ -1,7 +1,7 @@
 /**
- * Inspects statements (`sql-inspector.ts`) without blocking others: cheap ones on this thread, the rest in a process
- * that is killed if one takes too long. The process handles one at a time and lets the tokens take turns, so that one
- * caller's costly statements cannot delay other callers.
+ * Finds which tables statements use, for the check of rights (`sql-inspector.ts`), without blocking others: cheap ones on this
+ * thread, the rest in a process that is killed if one takes too long. The process handles one at a time and lets the API tokens
+ * take turns, so that one caller's costly statements cannot delay other callers.
  */
 import { type CalledChild, callChild } from "../../base/process/child.ts";
 import { machineMs } from "../../base/process/clock.ts";
@@ -16,7 +16,7 @@ import { SqlInspector } from "./sql-inspector.ts";
 /** The CPU time allowed for preparing a statement, plus some per character: long row lists are slow to parse. */
 const maxWorkMs = 2_000;
 const maxWorkMsOfCharacter = 0.25e-3;
-/** A draft builds a copy of the schema first, and SQLite rereads all of it for each ALTER. */
+/** A draft (a trial run of a schema change) gets this many times as long: it copies the schema, which each ALTER rereads. */
 const draftFactor = 5;
 /** The limit in wall time, if the system does not report CPU time. */
 const maxWaitMs = 20_000;

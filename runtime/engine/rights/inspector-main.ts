@@ -1,4 +1,4 @@
-/** The process that inspects statements which may be slow to prepare. */
+/** The child process that finds which tables a statement uses, if it may be slow to prepare. `inspections.ts` starts it. */
 import { childHeapGrowsPercent, tuneOnceStarted } from "../../base/process/v8-options.ts";
 import { serveParent } from "../../base/process/parent-pipe.ts";
 import { draftOf } from "../../base/sqlite/schema-draft.ts";
@@ -8,7 +8,7 @@ import { type Inspection, SqlInspector } from "./sql-inspector.ts";
 
 /** A statement that is prepared within this much CPU time counts as `prompt`. */
 const promptMs = 3;
-/** The same for `moderate`. A join with the view `catalog_health` takes about `promptMs`. */
+/** The limit for counting as `moderate`. A join with the view `catalog_health` takes about `promptMs`. */
 const moderateMs = 30;
 
 let statements: readonly string[] = [];

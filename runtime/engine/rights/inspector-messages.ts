@@ -1,4 +1,4 @@
-/** The calls that the inspector process answers. */
+/** The calls to the inspector process (`inspector-main.ts`), which finds the tables that a statement reads and writes. */
 import type { Draft } from "../../base/sqlite/schema-draft.ts";
 import type { Inspection, ResultColumn } from "./sql-inspector.ts";
 

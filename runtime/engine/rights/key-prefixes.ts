@@ -1,4 +1,4 @@
-/** A token's `read_keys`, `write_keys` and `locks`, all as prefixes of keys. */
+/** An API token's rights in the key-value store (`read_keys`, `write_keys` and `locks`), all expressed as prefixes of keys. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { TokenConfig } from "../config/node-config.ts";
 

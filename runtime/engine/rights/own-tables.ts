@@ -8,10 +8,10 @@ import { corrosionViews } from "../store/schema/corrosion-views.ts";
 import { leftOutTable } from "../../base/sqlite/text/left-out-columns.ts";
 
 const conflicts = "patina_conflicts";
-/** The stand-in table behind the views for Corrosion's clients. The name exists only here. */
+/** A dummy table, known only to the inspector, behind the compatibility views for clients of Corrosion (a similar database). */
 const holdings = "patina_holdings";
 
-/** It has the definitions of health checks, with their headers and passwords, so SQL needs `admin` for it. */
+/** This table has the definitions of health checks, with their headers and passwords, so SQL needs `admin` for it. */
 export const registrationsTable = "catalog_registrations";
 
 export const namesRegistrations = (sql: string): boolean =>

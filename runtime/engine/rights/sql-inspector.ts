@@ -104,7 +104,9 @@ export class SqlInspector {
   #copyWithForeignKeys: DatabaseSync | null = null;
   #otherBuild: BetterSqlite.Database | null = null;
   #opened: OpenedTables | null = null;
-  /** The copy without foreign keys has stand-ins for the `patina_aside_` tables. */
+  /**
+   * Whether the copy without foreign keys has dummy `patina_aside_` tables (which hold rows that a merge kept out of their table).
+   */
   #hasAsides = false;
   #views: ReadonlySet<string> = new Set();
   /** The names of the schema's tables and views. They take precedence over SQLite's table-valued functions. */
@@ -193,7 +195,7 @@ export class SqlInspector {
     }
   }
 
-  /** The node reads this table only when it starts, so a change would do its harm long after it was made (CA03). */
+  /** Refuses writes to `catalog_registrations`. The node reads it only at startup, so a change would do harm much later (CA03). */
   #guardRegistrations(sql: string, found: Inspection): Inspection {
     // Without the catalog, a table of this name is the user's own.
     if (!("readonly" in found) || found.readonly || !this.#declared.has("catalog_removals"))
@@ -337,7 +339,7 @@ export class SqlInspector {
 
   /** For a statement whose tables are unknown: it may name such a table, or reach it through a view or trigger. */
   #mayNeedAdmin(sql: string): boolean {
-    // One statement of the schema is the table's own.
+    // One mention in the schema is the table's own CREATE statement. Any other may be a view or trigger that uses it.
     const isReachable = this.#schema().filter(namesRegistrations).length > 1;
     return namesOwn(sql) || namesRegistrations(sql) || isReachable;
   }

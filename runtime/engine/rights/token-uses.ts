@@ -1,4 +1,4 @@
-/** When tokens were last used. */
+/** Merges several records of when each API token was last used. */
 
 /** Wall-clock ms, by the token's hash. */
 export type TokenUses = Readonly<Record<string, number>>;

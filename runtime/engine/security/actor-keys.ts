@@ -1,6 +1,7 @@
 /**
- * The known actors' keys: credentials verified against the cluster's authority, and those that an asked peer vouched
- * for. A stored credential is parsed and verified when a version needs its key, and not before.
+ * Holds the public keys with which actors sign their versions. Each key comes from a credential (a node's certificate, tied to an
+ * actor) that is either verified against the cluster's certificate authority, or vouched for by a peer that was asked. A stored
+ * credential is parsed and verified when a version needs its key, and not before.
  */
 import type { KeyObject, X509Certificate } from "node:crypto";
 import { getOrAdd } from "../../../core/base/get-or-add.ts";

@@ -1,4 +1,4 @@
-/** An authority that can sign: its key, with the certificates that lead from it to a root. */
+/** Loads a certificate authority for signing (its key, and the certificates from it to a root), and follows chains to their roots. */
 import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import {
   CertificateError,

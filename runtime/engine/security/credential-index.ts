@@ -1,6 +1,7 @@
 /**
- * The credentials and name records of all actors that a node has ever met, as bytes. Most belong to hosts that are gone,
- * so nothing is parsed here, and each index is built when it is first needed.
+ * Looks up the credentials (certificates tied to actors) of all actors that a node has ever met, or the name records that have
+ * replaced them (`credential-owner.ts`). Most belong to hosts that are gone, so nothing is parsed here, and each index is built
+ * when it is first needed.
  */
 import type { ActorId } from "../../../core/base/ids.ts";
 import { nodePrefixOf } from "../../../core/node/region.ts";
@@ -16,7 +17,7 @@ export class CredentialIndex {
   readonly #byKey = new Map<string, number | Uint8Array>();
   /** The ids of each name's keys. The names are in lower case, and a name record adds no key. */
   #keysOfNames: Map<string, string[]> | null = null;
-  /** By the digits that both actors of a node share. */
+  /** Node names, by the prefix that a node's ordinary and regional actor ids share. */
   #owners: Map<string, string> | null = null;
 
   /** @param packed the database's rows, from `packedCredentials` */

@@ -1,7 +1,7 @@
 /**
- * Messages about keys, on the `host` channel outside the protocol. A node that meets an unknown key asks the peer that
- * sent the version, which must have learned that key earlier. As in every message of this channel, byte 0 is the
- * channel's version and byte 1 the kind.
+ * Encodes the messages that fetch credentials (the certificates behind signing keys), on the `host` channel outside the replica. A
+ * node that meets an unknown key asks the peer that sent the version, which must have learned that key earlier. As in every
+ * message of this channel, byte 0 is the channel's version and byte 1 the kind.
  */
 import { Reader } from "../../../core/wire/reader.ts";
 import { WireError } from "../../../core/wire/wire-error.ts";

@@ -1,9 +1,9 @@
 /**
- * Says whose a stored credential is, without the cost of parsing its certificate. That proves no key: it only needs
- * the name and the salt, whose hash is the actor.
+ * Finds the node and actor that a stored credential (a certificate and a salt) belongs to, without the cost of parsing the
+ * certificate. This verifies no key: it needs only the node's name and the salt, whose hash is the actor id.
  *
- * A *name record* has just these two. It takes the place of a credential that no stored version needs, so that the name
- * stays taken and a revocation still finds the actor. Its bytes: format (1), salt (16), name (UTF-8).
+ * A *name record* has just these two. It takes the place of a credential that no stored version needs, so that the name stays
+ * taken and a revocation still finds the actor. Its bytes: format (1), salt (16), name (UTF-8).
  */
 import type { X509Certificate } from "node:crypto";
 import type { ActorId } from "../../../core/base/ids.ts";

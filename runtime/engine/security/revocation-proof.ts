@@ -1,6 +1,7 @@
 /**
- * Who may revoke a member: whoever has the key of an authority, or of a certificate issued for that purpose. A node's own
- * key proves nothing, so a stolen host can revoke nobody. A proof is a signature and the signer's chain of certificates.
+ * Signs and verifies revocations of members. Revoking takes the key of a certificate authority, or of a certificate issued for
+ * that purpose. A node's own key proves nothing, so a stolen host can revoke nobody. A proof is a signature and the signer's chain
+ * of certificates.
  */
 import { type KeyObject, sign, verify, type X509Certificate } from "node:crypto";
 import { Reader } from "../../../core/wire/reader.ts";
@@ -14,12 +15,12 @@ export function revokedReason(name: string): string {
   return `member ${name} is revoked`;
 }
 
-/** How a signature names the cluster. @param cert a node's */
+/** How a signature names the cluster. @param cert a node's certificate */
 export function signedCluster(clusterId: number, cert: string): string {
   return `${clusterId} ${readCertificate(cert).cluster}`;
 }
 
-/** What is signed. One authority may serve several clusters. */
+/** The bytes that are signed. They include the cluster, because one authority may serve several clusters. */
 export function signedText(cluster: string, statement: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(`patina revocation\0${cluster}\0`), statement]);
 }

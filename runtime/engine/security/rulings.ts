@@ -1,4 +1,7 @@
-/** What decrees say (`core/decree`), and how they are signed. */
+/**
+ * Builds and signs decrees (`core/decree`): facts that the certificate authority signs for all members, such as API tokens. A
+ * ruling is a decree without its signature. For each subject, the ruling with the highest generation is in force.
+ */
 import type { X509Certificate } from "node:crypto";
 import { type Decree, encodeRuling, type Ruling } from "../../../core/wire/decree-messages.ts";
 import type { SignedDecree } from "../../client/wire/decrees.ts";
@@ -6,7 +9,7 @@ import type { Authority } from "./authority.ts";
 import { backdatedMs, describeCertificate, keyHashOf } from "./certificate-info.ts";
 import { prove, whyUnproven } from "./revocation-proof.ts";
 
-/** Tokens and replacements of the authority have two generations, so their end is final. */
+/** Decrees on tokens and on replacing the authority have only these two generations, so nothing can supersede `ended`. */
 const [begun, ended] = [1, 2];
 
 export function textOfRuling(cluster: string, ruling: Ruling): Buffer {
@@ -93,7 +96,7 @@ export function nameGiven(
   return { subject: subjectOfName(name), generation, body: keys.join(" ") };
 }
 
-/** @param ruling the one about the certificate's name */
+/** Whether the certificate's name has been given to another key. @param ruling the ruling about that name */
 export function isReplaced(certificate: X509Certificate, ruling: Ruling | undefined): boolean {
   if (ruling === undefined || ruling.body.split(" ").includes(keyHashOf(certificate))) return false;
   // An operator who makes a certificate by hand afterwards has the authority's key, and means it.

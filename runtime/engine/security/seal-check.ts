@@ -1,8 +1,8 @@
 /**
- * Checks the seals of many chunks at once. A valid signature proves its own chunk and, through its link, the content
- * and seal of the actor's previous chunk. So in a run of one actor's chunks only the last signature is checked.
- * Checks run in this thread while they take little of its time. Beyond that they run on libuv's threads, so that they do
- * not delay datagrams.
+ * Checks the seals (signatures, see `signing.ts`) of many chunks of versions at once. A valid signature proves its own chunk and,
+ * through its link, the content and seal of the actor's previous chunk. So in a run of one actor's chunks only the last signature
+ * is checked. Checks run in this thread while they take little of its time. Beyond that they run on libuv's threads, so that they
+ * do not delay datagrams.
  */
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Chunk } from "../../../core/node/store.ts";
@@ -29,7 +29,7 @@ interface Signed {
 interface Entry extends Omit<Signed, "bytes"> {
   readonly digest: Buffer;
   readonly mark: string;
-  /** The mark of the previous chunk. */
+  /** The mark of the previous chunk. A mark is the hash of a chunk and its seal (`chunkMark`). */
   readonly before: string;
   proven: boolean;
   why: string | null;
@@ -39,10 +39,9 @@ interface Entry extends Omit<Signed, "bytes"> {
 export const unconfirmed =
   "it is signed under a former authority, and neither the node that wrote it nor a second member has offered it";
 
-/** The verdict on a chunk that cannot be checked until its actor's credential arrives. */
+/** The result for a chunk that cannot be checked until its actor's credential arrives. */
 export const unknownKey = "it is signed with an unknown key";
 
-/** Looks up keys, and remembers what was proven lately. */
 export interface SealCheckOptions {
   readonly clusterId: number;
   readonly find: (keyId: string) => ActorKey | undefined;

@@ -1,7 +1,7 @@
 /**
- * Ed25519 and ECDSA signatures. Nodes of all releases must agree on which are valid, so `node:crypto` defines that.
- * libsodium makes the same Ed25519 signatures with far less work, and accepts none that `node:crypto` refuses. But it
- * also refuses points of small order and keys that are not canonical, so its refusal is not final.
+ * Makes and checks the Ed25519 and ECDSA signatures of versions. Nodes of all releases must agree on which are valid, so
+ * `node:crypto` defines that. libsodium makes the same Ed25519 signatures with far less work, and accepts none that `node:crypto`
+ * refuses. But it also refuses points of small order and keys that are not canonical, so its refusal is not final.
  */
 import { type KeyObject, sign, verify } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -56,7 +56,7 @@ function rawKeyOf(key: KeyObject): Uint8Array {
   return raw;
 }
 
-/** Undefined for a key that cannot seal. */
+/** The length of this key's signatures; undefined for a type of key that cannot sign versions. */
 export function signatureBytesOf(key: KeyObject): number | undefined {
   if (key.asymmetricKeyType === "ed25519") return signatureBytes;
   const curve = key.asymmetricKeyDetails?.namedCurve;

@@ -1,8 +1,8 @@
 /**
- * A seal is an actor's Ed25519 or ECDSA signature of one chunk. It covers the cluster, actor, version, position,
- * timestamp and payload. A seal also links to the actor's previous chunk, by a hash of that chunk's content and seal. So
- * when many chunks of one actor arrive together, checking the last signature proves them all (`seal-check.ts`). Each
- * can still be checked on its own.
+ * Signs versions, so that no member can forge another's writes. A seal is an actor's Ed25519 or ECDSA signature of one chunk. It
+ * covers the cluster, actor, version, position, timestamp and payload. A seal also links to the actor's previous chunk, by a hash
+ * of that chunk's content and seal. So when many chunks of one actor arrive together, checking the last signature proves them all
+ * (`seal-check.ts`). Each can still be checked on its own.
  *
  * Bytes of a seal: format (1), id of the key (8), link to the previous chunk or zeros (24), signature (64; P-384: 96).
  */

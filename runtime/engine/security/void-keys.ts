@@ -1,7 +1,7 @@
 /**
- * A member that leaves for good declares its key void. It signs that decree with the key itself, so it needs no issuer,
- * and can shut out nobody else. The decree's generation is the time until which it is kept: then the certificate can
- * neither be used nor renewed. Its body is how long after the certificate's expiry that is, in ms.
+ * A member that leaves for good declares its key void in a decree (a signed fact that all members keep). It signs that with the
+ * key itself, so it needs no issuer, and can shut out nobody else. The decree's generation is the time until which it is kept:
+ * then the certificate can neither be used nor renewed. Its body is how long after the certificate's expiry that is, in ms.
  */
 import { createPrivateKey, type X509Certificate } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";

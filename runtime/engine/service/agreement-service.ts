@@ -1,4 +1,4 @@
-/** What front ends know of agreement. It checks no rights. */
+/** The interface through which front ends reach the voters, who decide locks and agreed keys by consensus. It checks no rights. */
 import type { Command, Result } from "../../../core/agreement/commands.ts";
 import type { Head } from "../../../core/wire/migration-messages.ts";
 import type { AgreementEffect, AgreementEvent } from "../../../core/agreement/messages.ts";
@@ -11,12 +11,12 @@ export interface AskOptions {
   readonly signal?: AbortSignal | undefined;
   /** The node of a `NodeCommand`; by default this one. */
   readonly to?: Address | undefined;
-  /** Of a lock's holder or contender: what it has written at other nodes, and how long a grant may wait for writes. */
+  /** For a client that holds or wants a lock: what it has written at other nodes, and how long a grant may wait for writes. */
   readonly holder?: { readonly wrote: readonly Head[]; readonly waitMs?: number } | undefined;
 }
 
 export interface AgreementApi {
-  /** The newest group that this node knows. In an API worker it may be a second old. */
+  /** The newest group of voters that this node knows. In an API worker it may be a second old. */
   readonly group: Group | null;
   /** Indexes and times must be safe whole numbers, not negative. */
   ask(command: Command, options?: AskOptions): Promise<Result>;
@@ -26,7 +26,7 @@ export type Question = Extract<AgreementEvent, { type: "request" | "cancel" }> &
   Pick<AskOptions, "holder">;
 export type Answer = Extract<AgreementEffect, { type: "answer" }>;
 
-/** Asks in another thread or process. */
+/** Implements `AgreementApi` by sending each request to another thread or process. */
 export class AgreementCaller implements AgreementApi {
   group: Group | null = null;
   readonly #send: (question: Question) => void;

@@ -1,4 +1,4 @@
-/** Validates canary commands, and chooses the nodes that apply writes first. */
+/** Validates operators' commands for canary tables, whose changes a few nodes apply before the rest, and chooses those nodes. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import {
   type CanaryOrder,

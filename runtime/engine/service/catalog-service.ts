@@ -1,4 +1,7 @@
-/** What the HTTP API knows of the service catalog. The catalog runs in the main process, so all of this is serializable. */
+/**
+ * The types through which the HTTP API uses the service catalog. They are serializable, since the catalog runs in the main
+ * process.
+ */
 
 export type CatalogAction = "register" | "deregister" | "maintenance" | "heartbeat" | "confirm";
 
@@ -14,7 +17,7 @@ export interface CatalogCommand {
 export type StateCounts = Readonly<Record<"passing" | "warning" | "critical", number>>;
 
 export interface CatalogStatus {
-  /** Of the whole cluster, as this node sees them. */
+  /** The service instances of the whole cluster, as this node sees them. */
   readonly instances: StateCounts;
   /** The checks that this node runs. */
   readonly checks: StateCounts;

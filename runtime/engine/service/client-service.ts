@@ -1,6 +1,6 @@
 /**
- * Client requests, independent of the front end: binds parameters, checks permissions, and applies limits and waits. A
- * front end parses a request, calls this service and writes the answer.
+ * Carries out client requests, whatever the front end (HTTP, PostgreSQL and so on): binds parameters, checks permissions, and
+ * applies limits and waits. A front end parses a request, calls this service and writes the answer.
  */
 import { withSqliteNumbers } from "../../../core/sql/sql-text.ts";
 import {
@@ -101,7 +101,7 @@ export interface ClientServiceOptions {
   readonly denied: () => void;
   /** Only the node's main process has one, and only there can a transaction change the schema. */
   readonly migrationLock?: NodeMigrationLock;
-  /** Likewise. Without them, locks hold among the sessions of this service. */
+  /** Only the main process has cluster-wide locks. Without them, locks hold only among the sessions of this service. */
   readonly locks?: ClusterLocks;
   /** Overrides the limits of transactions over several round trips. */
   readonly limits?: Partial<TransactionLimits>;
@@ -239,7 +239,7 @@ export class ClientService {
     void this.#held.review();
   }
 
-  /** When this process last accepted each token. One with an open session, stream or request is in use now. */
+  /** When this process last accepted each token. A token with an open session, stream or request is in use now. */
   async tokenUses(): Promise<TokenUses> {
     await this.#held.review();
     return this.tokens.uses;
@@ -333,7 +333,7 @@ export class ClientService {
         const isInvalid = error instanceof ServiceError && error.code === "sql";
         if (!isInvalid || this.node.unready === null) throw error;
         refused = null;
-        // An empty transaction is held and refused like any other.
+        // Waits for readiness by way of an empty transaction, which is delayed or refused like any other.
         await this.node.transact({ statements: [], timeoutMs, idempotencyKey: null, withdrawal });
         await permitAll();
       });
@@ -392,7 +392,7 @@ export class ClientService {
       });
       if (fence === undefined || result.type === "committed" || result.fence === undefined)
         continue;
-      // It has waited in vain. Only the first error names the table.
+      // The wait for the migration has timed out. The first error's message is kept, since only it names the table.
       const { code, hint } = result.error;
       return { ...result, error: new ServiceError(code, error.message, { hint }) };
     }
@@ -431,7 +431,7 @@ export class ClientService {
     slot: Slot,
   ): Promise<PeersReached> {
     const hasRoom = slot.tryMoveTo(typeof peers === "number" ? "peers" : "members");
-    // The write is committed, so it cannot be refused any more. It is answered as at its timeout.
+    // The write is committed, so it cannot be refused any more. Without a free slot, it is answered as if its wait had timed out.
     return await this.node.waitPeers(
       version ?? 0,
       peers,
@@ -504,7 +504,7 @@ export class ClientService {
         return { type: "open", columns, batches, right, close } as const;
       });
     } catch (error) {
-      // An interrupted statement stays in the inspector's queue, so it counts until its turn.
+      // An interrupted statement stays in the inspector's queue, so it keeps its slot until it has been inspected.
       if (inspecting === null) close();
       else void inspecting.then(close, close);
       throw error;

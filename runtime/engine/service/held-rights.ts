@@ -24,7 +24,7 @@ export interface WatchedRight {
 }
 
 export class HeldRights {
-  /** Not a Set: the tables that one outgrows keep ended requests alive until a full garbage collection. */
+  /** Not a Set: the internal hash tables that a Set outgrows keep ended requests alive until a full garbage collection. */
   readonly #entries: WatchedRight[] = [];
 
   /** Holds a permission until it is released. @param check is first called at the next change of tokens or schema. */

@@ -1,6 +1,6 @@
 /**
- * Clients' requests for live queries and updates of tables. Thousands may come at once, so they count as streams and not
- * as running requests. A sink is also ended if its caller loses permission.
+ * Checks and starts clients' requests for live queries and updates of tables. Thousands may come at once, so they count as streams
+ * and not as running requests. A stream is also ended if its caller loses permission.
  */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { everything } from "../rights/authenticator.ts";

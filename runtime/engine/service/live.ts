@@ -1,6 +1,6 @@
 /**
- * Live queries: the rows of a query, then every change to them. Clients with the same query and parameters share one
- * subscription, including its id, row numbers and change numbers.
+ * The interface to live queries, which send the rows of a query and then every change to them. Clients with the same query and
+ * parameters share one subscription, including its id, row numbers and change numbers.
  */
 import type { LiveChange, LiveRow } from "../../client/wire/live-row.ts";
 import type { ServiceError, SchemaInfo, Statement } from "./node-service.ts";

@@ -1,6 +1,7 @@
 /**
- * The rest of an open transaction, once it is known to be a migration. Like any other it keeps a log, whose results must
- * repeat. It takes no row locks: the writer keeps it open, and all members fence its tables. See `writer/DESIGN.md`.
+ * Runs the rest of an open transaction once it is known to be a migration. As in `open-transaction.ts`, its statements are logged,
+ * and must give the same results when they run again. It takes no row locks: the writer process keeps it open, and all members
+ * fence its tables (make their clients wait for them). See `writer/DESIGN.md`.
  */
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
@@ -41,7 +42,7 @@ const lockLost = new ServiceError("refused", "the migration has lost its lock");
 
 const newClient: MigratingClient = { read: [], shown: [], owesRecord: false };
 
-/** What the transaction was before. */
+/** The state of the transaction when it became a migration. */
 interface Start {
   readonly id: number;
   readonly timeMs: number;
@@ -63,7 +64,7 @@ export class Migration {
   /** The cluster's migrations and the claim's losses when this one began, and the losses when it last held the migration lock. */
   readonly #atStart: { readonly history: NodeMigrationLock["history"]; readonly losses: number };
   #lossesWhenHeld = 0;
-  /** Whether the writer may be keeping it. */
+  /** Whether the writer process may still have the transaction open. */
   #mayBeOpen = false;
 
   constructor(host: TransactionHost, caller: Caller, start: Start) {
@@ -126,7 +127,7 @@ export class Migration {
     return this.#start.claim.losses !== this.#atStart.losses;
   }
 
-  /** Running it again would fail again, unless the client learns why others could write. */
+  /** Adds to a conflict that the lock was lost, and why. A client that is not told would retry, and fail in the same way. */
   #explained(error: ServiceError): ServiceError {
     const isConflict = error instanceof TransactionError && error.reason === "conflict";
     if (!isConflict || !this.#hasLostLock) return error;
@@ -135,8 +136,8 @@ export class Migration {
   }
 
   /**
-   * The writer tells which tables the statements use, and the members then fence those. If that brings writes, the
-   * writer rolls back to merge them, and everything runs again. So results count only if it has stayed open.
+   * The writer tells which tables the statements use, and the members then fence those. If that brings writes, the writer rolls
+   * back to merge them, and everything runs again. So results count only if the transaction has stayed open.
    */
   async #runUntilSettled(
     statements: readonly Statement[],

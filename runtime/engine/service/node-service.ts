@@ -152,8 +152,8 @@ export interface TransactRequest {
   /** A `machineMs` time. If the writer comes to the transaction only after it, the transaction fails as timed out. */
   readonly startByMs?: number | undefined;
   /**
-   * By default a write waits for a migration of its tables. With `fail` it returns that migration's `fence` instead.
-   * Given that number, it begins by waiting.
+   * By default a write waits for a migration of its tables. With `fail` it fails instead, and the result's `fence` identifies what
+   * blocked it. Given that number here, it first waits until that has changed.
    */
   readonly atFence?: "fail" | number;
   readonly limit?: WriteLimit | undefined;
@@ -181,7 +181,7 @@ export interface StatementRecord {
   readonly kept?:
     | {
         readonly changes: readonly (readonly [table: string, kind: string, ...values: Value[]])[];
-        /** The rows that it locked, as it left them. Null if its changes cannot take its place. */
+        /** The rows that the statement locked, as it left them. Null if applying `changes` cannot replace running it again. */
         readonly rows: {
           readonly keys: readonly (readonly [table: string, key: readonly unknown[]])[];
           readonly digest: string;
@@ -208,7 +208,10 @@ export type LoggedStatement = Statement &
 /** The earlier round trips of a transaction (`open-transaction.ts`). They run before the request's statements. */
 export interface Replay {
   readonly log: readonly LoggedStatement[];
-  /** False for a rehearsal, which is rolled back. Its result is therefore `failed`, with a report. */
+  /**
+   * False for a rehearsal: a run that only produces results for the client, and is rolled back. Its result is therefore `failed`,
+   * with a report.
+   */
   readonly commits: boolean;
   /** Set for a rehearsal in which nothing writes. A reader runs it. */
   readonly onlyReads?: boolean;
@@ -278,7 +281,7 @@ export interface ReplayReport {
   readonly uses?: {
     /** The ids of the earlier tables that it has used. */
     readonly tables: readonly string[];
-    /** The names of those that it converts or copies. */
+    /** The names of the tables that it converts or copies. */
     readonly converted: readonly string[];
     /** The replicated tables and views that the client's own statements write. Each statement counts at least one row. */
     readonly written: readonly (readonly [name: string, rows: number])[];
@@ -635,8 +638,8 @@ export interface NodeService {
   /**
    * Waits until this many peers have applied this node's version (`all`: every member alive or suspect).
    * @param actor the actor in `TransactResult`. If it is regional, only members of the region count.
-   * @param tables those that a client's transaction may write. The peers must then hold all that the transaction could
-   *   read, and `version` is 0 if it changed nothing
+   * @param tables the tables that a client's transaction may write. The peers must then hold all that the transaction could read,
+   *   and `version` is 0 if it changed nothing
    */
   waitPeers(
     version: number,
@@ -674,10 +677,13 @@ export interface NodeService {
   terminateSession(id: number): Promise<string>;
   /** Takes one step of revoking a member. @throws ServiceError */
   revokeMember(request: RevokeRequest): Promise<RevokeAnswer>;
-  /** Publishes these decrees, waits briefly for the members to confirm them, and lists all. @throws ServiceError */
+  /**
+   * Publishes these decrees (facts signed by the certificate authority), waits briefly for the members to confirm them, and lists
+   * all. @throws ServiceError
+   */
   decrees(signed: readonly SignedDecree[]): Promise<DecreesAnswer>;
   /**
-   * Gives up the node's vote, hands its versions over, and then stops it and has it forgotten.
+   * Leaves for good: gives up the node's vote, hands its versions to other members, and then stops it and has it forgotten.
    * @param force whether to leave even if a step fails @returns one line per step @throws ServiceError
    */
   leave(force: boolean): Promise<readonly string[]>;

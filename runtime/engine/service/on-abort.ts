@@ -1,4 +1,4 @@
-/** The result of `work`. Calls `aborted` if the signal is aborted before that, or has been already. */
+/** Awaits `work` and returns its result. Calls `aborted` if the signal is aborted before that, or has been already. */
 export async function onAbortDuring<T>(
   work: Promise<T>,
   signal: AbortSignal | undefined,

@@ -1,8 +1,9 @@
 /**
- * A transaction over several round trips. It keeps a log of its statements, with the locks and a digest of the result of
- * each. The writer runs new statements after the log, without committing: a rehearsal. To commit, it runs the log once
- * more. Locks keep other sessions from changing the results. If another write has, the transaction fails with a
- * conflict. Until its first write or lock, a reader rehearses it. See `writer/DESIGN.md`.
+ * Runs a client's transaction that spans several round trips, without occupying the writer process between them. It keeps a log of
+ * its statements, with the locks and a digest of the result of each. The writer runs new statements after the log without
+ * committing, which is called a rehearsal. To commit, it runs the log once more. Locks keep other sessions from changing the
+ * results. If some write has changed them anyway, the transaction fails with a conflict. Until its first write or lock, a reader
+ * process rehearses it. See `writer/DESIGN.md`.
  */
 import { randomUUID } from "node:crypto";
 import { assert } from "../../../core/base/assert.ts";
@@ -132,7 +133,7 @@ interface Retry {
   readonly request: number;
   /** Set if it waits for sequence numbers instead. */
   readonly numbers?: Promise<void>;
-  /** Set if it waits for a migration instead: the generation of the fence that has stopped it. */
+  /** Set if it waits for a migration instead: the `Fences.generation` at which the migration blocked it. */
   readonly fence?: number | undefined;
 }
 
@@ -187,7 +188,7 @@ export class OpenTransaction {
     }
   }
 
-  /** Continues as a migration. This one keeps its locks until `rollback`. */
+  /** Continues as a migration. This object keeps its locks until `rollback`. */
   migrate(claim: Claim, client?: MigratingClient): Migration {
     const { entries } = this.#log;
     // Other nodes have written since these ran, and the migration must cover those rows too (TU13).
@@ -331,7 +332,7 @@ export class OpenTransaction {
         // The writer has asked for the request again.
         if (retry?.by.length === 0 && !retry.numbers && retry.fence === undefined) return null;
         const isHeld = standIn !== null && retry?.by.includes(standIn.id) === true;
-        // What other nodes hold is soon outdated, so it does not outlast a wait.
+        // The list of other nodes' locks is soon outdated, so it is dropped before any wait.
         if (standIn !== null) holders.released(standIn);
         if (hasUndone) holders.released(this.#holder);
         [standIn, hasUndone] = [null, false];
@@ -351,7 +352,7 @@ export class OpenTransaction {
     return { run, undo, locks: () => this.#locksFrom(position) };
   }
 
-  /** The folded names of those that are replicated tables. */
+  /** Keeps only the names of replicated tables, in lower case. */
   #replicated(names: Iterable<string>): string[] {
     const folded = Array.from(names, foldCase);
     if (folded.length === 0) return [];
@@ -495,7 +496,7 @@ export class OpenTransaction {
   #replay(permitted: Batch["permitted"], commits: boolean, onlyReads: boolean): Replay {
     const { holders, room } = this.#host;
     const { entries, copied, ms } = this.#log;
-    // What commits never depends on the writer's copy.
+    // A commit sends the whole log, so that it never depends on the writer's copy.
     const from = commits || onlyReads ? 0 : copied;
     const log = entries.slice(from).map(({ logged }) => logged);
     const replay = { log, commits, onlyReads, timeMs: this.#timeMs, seed: randomUUID() };

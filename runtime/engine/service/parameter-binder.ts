@@ -20,7 +20,7 @@ const mayHaveNames = /\?\d|[:@$][A-Za-z0-9_\u0080-\uffff]/;
 const manyNames = 1_000;
 /** What those copies may add to a statement. Beyond it, the variables keep their names. */
 const maxCopiedBytes = 1024 * 1024;
-/** Each use takes time on the thread that serves everyone. */
+/** The limit on occurrences of variables in a statement, since each takes time on the thread that serves everyone. */
 const maxUses = 1_000_000;
 const maxCached = 1_024;
 const maxCachedLength = 16_384;

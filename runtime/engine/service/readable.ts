@@ -1,6 +1,6 @@
 /**
- * How clients' reads pass the node's gate (RD15). They do so before their permissions are checked: a node without a
- * complete copy may lack their tables too, and "no such table" would be as wrong as "no rows".
+ * Holds clients' reads back until the node has a complete copy of the data (RD15). This comes before the check of permissions: a
+ * node without a complete copy may lack their tables too, and "no such table" would be as wrong as "no rows".
  */
 import type { RequestSlots } from "./limits/request-slots.ts";
 import type { NodeService } from "./node-service.ts";

@@ -1,6 +1,6 @@
 /**
- * One run of a transaction that spans several round trips (`service/open-transaction.ts`): its log, whose results must
- * repeat, and then its new statements.
+ * Runs one request of a transaction that spans several round trips (`service/open-transaction.ts`): first the log of its earlier
+ * statements, which must give the same results as before, and then its new statements.
  */
 import { createHash, hash } from "node:crypto";
 import { OpError } from "../../../core/crdt/op-values.ts";
@@ -19,7 +19,7 @@ import { type GeneratedKeys, KeyTape, type KeyRuns } from "../store/tables/key-r
 import { plainValue } from "./request-fingerprint.ts";
 import { sqlFailure } from "./sql-failure.ts";
 
-/** Thrown to end a rehearsal, so that the store undoes it like any failed transaction. */
+/** Thrown to end a rehearsal (a run that must not commit), so that the store undoes it like any failed transaction. */
 export const rehearsed = new OpError("REHEARSED", "the rehearsal was rolled back");
 const differs = new OpError("DIFFERS", "a logged statement gave another result");
 

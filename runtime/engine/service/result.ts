@@ -19,7 +19,7 @@ export type PlainResult =
   | Extract<TransactResult, { type: "committed" }>
   | (Omit<Extract<TransactResult, { type: "failed" }>, "error"> & { readonly error: PlainError });
 
-/** Every rehearsal ends so. No client sees it, and a new one would cost a stack trace. */
+/** Ends every rehearsal (an uncommitted run of an open transaction). No client sees it, so it is shared to save a stack trace. */
 const rolledBack = new ServiceError("sql", "the rehearsal was rolled back");
 
 export function resultOf(plain: PlainResult): TransactResult {

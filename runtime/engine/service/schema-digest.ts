@@ -1,7 +1,4 @@
-/**
- * Lets processes check whether they know the same tables and views. SQLite's schema version changes with statistics
- * too.
- */
+/** Hashes the schema, so that processes can check that theirs agree. SQLite's schema version would change with statistics too. */
 import { hash } from "node:crypto";
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 

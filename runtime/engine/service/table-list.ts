@@ -1,4 +1,4 @@
-/** The tables and views that a token may read, with their columns. It shows nothing of the others. */
+/** Lists the tables and views that an API token may read, with their columns. It shows nothing of the others. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { TableList } from "../../client/wire/node-status.ts";
@@ -127,7 +127,7 @@ async function rowsOf(
   sql: string,
   parameters: readonly Value[] = [],
 ): Promise<(readonly Value[])[]> {
-  // The request as a whole has passed the gate, or is an operator's.
+  // The request as a whole has already waited for the node to have all data, or is an operator's.
   const { batches } = await node.query({
     sql,
     parameters,

@@ -1,4 +1,4 @@
-/** Notices when a token expires. New requests need no timer, but those that are open must be ended. */
+/** Notices when an API token expires. New requests need no timer, but those that are open must be ended. */
 
 /** Timers do not follow the wall clock, which may be set forward, so it is read at least this often. */
 const longestPauseMs = 1000;

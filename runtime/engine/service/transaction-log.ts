@@ -1,4 +1,4 @@
-/** The statements that an open transaction has run, and the limits on what they may cost. */
+/** Logs the statements of a transaction over several round trips, so that they can be run again, and limits what that may cost. */
 import { maySetSequence } from "../../base/sqlite/text/sequence-calls.ts";
 import type { LoggedStatement, Statement } from "./node-service.ts";
 import { sizeOfStatements } from "./query-rules.ts";
@@ -7,15 +7,15 @@ import { tooLarge } from "./transaction-error.ts";
 export const transactionLimits = {
   /** The size of one transaction's statements and parameters. */
   logBytes: 32 * 1024 * 1024,
-  /** The same for all open transactions of a node. */
+  /** The total size for all open transactions of a node. */
   allLogsBytes: 128 * 1024 * 1024,
   /** How long the logged statements may take to run once. Other writes and merges wait that long. */
   replayMs: 2_000,
-  /** The same for all round trips together. */
+  /** How long all re-runs of one transaction's log may take together. */
   allReplaysMs: 60_000,
   /** The timeout of a round trip that only reads, if it occupies the writer. */
   readMs: 10_000,
-  /** From this many statements on, the writer keeps a rehearsal open. A shorter log is cheap to run again. */
+  /** From this many statements on, the writer keeps a rehearsal (an uncommitted run) open. A shorter log is cheap to run again. */
   keptFrom: 16,
 };
 
@@ -122,7 +122,7 @@ export class TransactionLog {
 
   /** Adds statements that run within a savepoint, which is then rolled back. They hold no locks. */
   addUndone(entries: readonly LogEntry[]): void {
-    // No rollback takes back the position of a sequence.
+    // Statements that set a sequence are left out, since a rollback does not undo that.
     const all = entries.filter(({ logged }) => !maySetSequence(logged.sql));
     all.forEach((entry, i) => {
       const { locks, undone = { opens: 0, closes: 0, locks }, kept: _, ...rest } = entry.logged;

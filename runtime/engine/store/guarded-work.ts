@@ -1,6 +1,6 @@
 /**
- * Wraps every operation on the store's file. Corruption is reported in one line and makes all later operations fail. If
- * a merge needs an aside table that does not exist yet, the table is created and the merge retried.
+ * Wraps every operation on the store's file. Corruption is reported in one line and makes all later operations fail. If a merge
+ * needs an aside table (for rows that break a constraint) that does not exist yet, the table is created and the merge retried.
  */
 import type { Engine } from "./database/engine.ts";
 import { StoreError, storeError } from "../../base/sqlite/store-error.ts";

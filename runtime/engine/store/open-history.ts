@@ -1,4 +1,4 @@
-/** Connects a store to the files of its history. */
+/** Connects a store to the files of its history, which records the old and new values of local transactions. */
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { Engine } from "./database/engine.ts";
 import { historyFolderOf } from "./history/format.ts";

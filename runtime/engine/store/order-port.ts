@@ -1,4 +1,4 @@
-/** Connects the gate that keeps versions in order (`core/order`) to a SQLite file. */
+/** Provides SQLite storage for the gate (`core/order`), which holds received versions back until earlier ones are applied. */
 import type { ActorId } from "../../../core/base/ids.ts";
 import type { IntervalSet } from "../../../core/base/interval-set.ts";
 import { knownTo } from "../../../core/sync/receipts.ts";
@@ -28,7 +28,7 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
   readonly #engine: Engine;
   readonly #work: GuardedWork;
   readonly #schemaChanges: SchemaChanges;
-  /** The versions that are listed as given up; null until they are read. */
+  /** The staged versions that were given up and are listed as left out; null until they are read from the file. */
   #abandoned: VersionSet | null = null;
 
   constructor(engine: Engine, work: GuardedWork, schemaChanges: SchemaChanges) {
@@ -122,7 +122,7 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
     });
   }
 
-  /** Takes versions off that list which have been applied after all, because their actor has returned. */
+  /** Removes from the left-out list the versions that have been applied after all, because their actor has returned. */
   unlistApplied(store: Store): void {
     const { statements } = this.#engine;
     const listed = (this.#abandoned ??= abandonedVersions(statements));
@@ -135,7 +135,7 @@ export class SqliteOrderPort extends EngineTables implements OrderPort {
     });
   }
 
-  /** The node does not claim staged versions, so they need not survive a loss of power. */
+  /** The node does not tell peers that it holds staged versions, so they need not survive a loss of power. */
   #unsynced(work: () => void): void {
     const { db } = this.#engine;
     const isFull = db.pragma("synchronous", { simple: true }) === 2;

@@ -29,7 +29,7 @@ export class RepeatableFunctions {
   readonly #version: Statement;
   /** An empty database, which computes the original functions. */
   readonly #originals: Db = new Database(":memory:").defaultSafeIntegers();
-  /** Its statements, by function and number of arguments. */
+  /** The prepared statements of `#originals`, by function and number of arguments. */
   readonly #calls = new Map<string, Statement[]>();
   /** Random bytes, fetched in bulk. The first `#pooled` are unused. */
   readonly #pool = Buffer.alloc(poolBytes);
@@ -97,7 +97,7 @@ export class RepeatableFunctions {
     return this.#schema;
   }
 
-  /** Each has the original's number of arguments: only then does SQLite prepare its statements again. */
+  /** Each replacement has the original's number of arguments: only then does SQLite prepare its statements again. */
   #replace(name: string): void {
     this.#replaced.add(name);
     const define = (options: Database.RegistrationOptions, call: (...args: never[]) => unknown) =>
@@ -172,7 +172,7 @@ export class RepeatableFunctions {
   }
 }
 
-/** May name too many, such as a word in a string. */
+/** The time and random functions that a statement may call. There may be false positives, such as a word in a string. */
 function varyingIn(sql: string, parameters: object): string[] {
   const calls = sql.match(timeCall) ?? [];
   const isNow = (value: unknown): boolean => typeof value === "string" && /^now$/i.test(value);

@@ -1,4 +1,4 @@
-/** The Store port over one SQLite file, which holds the user's ordinary tables and Patina's metadata. */
+/** Implements the replica's `Store` interface on one SQLite file, which holds the user's tables and Patina's metadata. */
 import { assert } from "../../../core/base/assert.ts";
 import type { ActorId, NodeId } from "../../../core/base/ids.ts";
 import { OpError } from "../../../core/crdt/op-values.ts";
@@ -400,7 +400,7 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => this.#writer.group(wallMs, members));
   }
 
-  /** See `LocalWriter.rehearse`. Nothing else may use the store before `endRehearsal`. */
+  /** Runs a transaction without committing it (`LocalWriter.rehearse`). Nothing else may use the store before `endRehearsal`. */
   rehearse(body: (open: () => OpenTransaction) => void): MemberOutcome | null {
     return this.#work.guard(() => this.#writer.rehearse(() => body(() => this.#session.open())));
   }
@@ -485,7 +485,7 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => rowOrigins(this.#engine, table, key));
   }
 
-  /** What the store shows of a row, and which writes of it wait. @param versions others that are known to write it */
+  /** A row's visible state, and its writes that are not applied yet. @param versions further versions known to write it */
   rowState(table: string, key: readonly Value[], versions: readonly VersionName[]): StoredRowState {
     return this.#work.guard(() =>
       rowState(this.#engine, table, key, versions, this.#gate.waiting()),
@@ -506,7 +506,7 @@ export class SqliteStore implements Store {
     this.#work.guard(() => this.#engine.checkpoint(upTo));
   }
 
-  /** Takes writes off the list of those left out, if they have been applied after all. */
+  /** Removes from the list of left-out writes (`patina left-out`) those that have been applied after all. */
   unlistApplied(): void {
     this.#work.guard(() => this.#order.unlistApplied(this));
   }
@@ -582,12 +582,12 @@ export class SqliteStore implements Store {
     });
   }
 
-  /** The last era with `erases` whose tombstones and contents `forgetDead` has dropped since the store was opened. */
+  /** The last purge round (era) with `erases` whose tombstones and contents `forgetDead` has dropped since the store opened. */
   get purgedEra(): number {
     return this.#dead.purgedEra;
   }
 
-  /** Why `forgetDead` has stopped short of that for the current era; null if it has not. */
+  /** Why `forgetDead` could not finish the current era's purge; null if nothing has stopped it. */
   get whyUnpurged(): string | null {
     return this.#dead.whyUnfinished;
   }

@@ -28,8 +28,8 @@ export interface SqliteStoreOptions {
    */
   readonly lacking?: (what: readonly string[]) => void;
   /**
-   * Called when an existing row prevents creating an index; the index is skipped. If absent, the row is put aside
-   * instead.
+   * Called when an existing row prevents creating an index; the index is skipped. If absent, the row is put aside (moved out of
+   * its table, and listed in `patina_conflicts`) instead.
    */
   readonly unfit?: (why: Error) => void;
   /**
@@ -75,7 +75,7 @@ export interface SqliteStoreOptions {
   readonly region?: string;
   /** If given, a version whose merge throws or ends the process is quarantined. Otherwise the error is thrown. */
   readonly journal?: MergeJournal;
-  /** Tries such versions again, except those that ended a process of this release. */
+  /** Retries the versions quarantined by a failed merge, except those that ended a process of this release. */
   readonly retriesFailed?: boolean;
   /** Called with the connection before the store uses it. */
   readonly prepare?: (db: Db) => void;

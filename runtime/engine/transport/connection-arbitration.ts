@@ -3,16 +3,16 @@
  *
  * 1. A session must be authenticated: its certificate covers the address that it advertises.
  * 2. If there is no other connection between the two nodes, the new one is welcomed.
- * 3. If both dial at once, the connection dialled by the smaller address wins. That node holds the other's hello until
- *    its own dial succeeds or fails, so that the two connect even if only one of them can dial the other.
- * 4. If a connection exists, the new one is a duplicate. The exceptions: the peer says that it knows of none
- *    (`replace`), or it has a new instance id, which means it restarted and the old connection is dead.
- * 5. If the new connection is meant to take over (`move`), it is welcomed, the old one closes gracefully, and only then
- *    is the new one written to. If both sides move, the smaller address wins.
+ * 3. If both dial at once, the connection dialled by the smaller address wins. That node holds the other's hello (first message)
+ *    until its own dial succeeds or fails, so that the two connect even if only one of them can dial the other.
+ * 4. If a connection exists, the new one is a duplicate. The exceptions: the peer says that it knows of none (`replace`), or it
+ *    has a new instance id, which means it restarted and the old connection is dead.
+ * 5. If the new connection is meant to take over (`move`), it is welcomed, the old one closes gracefully, and only then is the new
+ *    one written to. If both sides move, the smaller address wins.
  *
- * Only hellos travel on a connection before it is welcomed, so refusing one loses no message. Two connections can still
- * both be welcomed, if both sides dial aliases by which they do not recognize each other. Again the smaller address
- * wins, and the other connection closes gracefully before the winner is written to.
+ * Only hellos travel on a connection before it is welcomed, so refusing one loses no message. Two connections can still both be
+ * welcomed, if both sides dial aliases by which they do not recognize each other. Again the smaller address wins, and the other
+ * connection closes gracefully before the winner is written to.
  */
 import { type Address, compareIds } from "../../../core/base/ids.ts";
 import type { Control, Intent, Introduction } from "./control.ts";

@@ -1,12 +1,12 @@
 /**
- * Migrates to a better connection while the current one is in use. A second connection is dialled over QUIC. Once it is
- * welcomed, the first closes gracefully and the second carries all later messages (`connection-arbitration.ts`, rule
+ * Moves the traffic to a peer onto a better connection while the current one is in use. A second connection is dialled over QUIC.
+ * Once it is welcomed, the first closes gracefully and the second carries all later messages (`connection-arbitration.ts`, rule
  * 5), so none is lost or reordered. Two kinds of connection migrate:
  *
- * - A TCP connection made because QUIC did not answer in time, perhaps only due to load at startup. The side that
- *   dialled retries QUIC with growing delays, since retries are futile if UDP is blocked.
- * - A QUIC connection whose round-trip estimate is far too high, so that it retransmits far too late. Whichever side
- *   notices starts the move.
+ * - A TCP connection made because QUIC did not answer in time, perhaps only due to load at startup. The side that dialled retries
+ *   QUIC with growing delays, since retries are futile if UDP is blocked.
+ * - A QUIC connection whose round-trip estimate is far too high, so that it retransmits far too late. Whichever side notices
+ *   starts the move.
  */
 import { backoffMs } from "../../../core/base/backoff.ts";
 import type { Carrier } from "./pipe.ts";

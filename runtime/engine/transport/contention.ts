@@ -113,7 +113,7 @@ export class Contention {
   }
 }
 
-/** Files of /proc stay open as long as the thread runs: to open one takes several times as long as to read it. */
+/** Files in /proc stay open as long as the thread runs, because opening one takes several times as long as reading it. */
 const openFiles = new Map<string, number>();
 const line = Buffer.alloc(128);
 

@@ -1,6 +1,6 @@
 /**
- * The messages that sessions exchange on the control lane. Each is one frame: a kind, then fields in the encoding of
- * `core/wire`. Newer releases may append fields, which older ones ignore.
+ * The messages with which two nodes open, check and close a session. They travel on the control lane (stream). Each is one frame:
+ * a kind, then fields in the encoding of `core/wire`. Newer releases may append fields, which older ones ignore.
  */
 import { Buffer } from "node:buffer";
 import type { Address } from "../../../core/base/ids.ts";
@@ -25,7 +25,7 @@ export interface Introduction {
   readonly instance: string;
   /** The stateless reset token (see `stateless-reset.ts`); empty if the carrier needs none. */
   readonly resetToken: Uint8Array;
-  /** Absent if the node runs a release before 0.4.0, or its transport carries no replica. */
+  /** Shows which cluster the node belongs to (`core/lineage`). Absent before release 0.4.0, or if there is no replica. */
   readonly greeting?: Greeting | undefined;
 }
 
@@ -76,7 +76,7 @@ export function clusterIdsIn(text: string): readonly [refused: number, refusing:
 /** Also part of the wire format. */
 export const strangerReason = "it belongs to a cluster with another history";
 export const isStrangerReason = (text: string): boolean => text.includes(strangerReason);
-/** Both carriers word a TLS alert `unknown_ca` so, whichever side has sent it. */
+/** Recognizes the TLS alert `unknown_ca`. The QUIC and TCP carriers both use these words, whichever side has sent it. */
 export const isOtherAuthorityReason = (text: string): boolean =>
   text.includes("the certificate was not issued by");
 

@@ -1,4 +1,4 @@
-/** Opens a node's transport: chooses the carriers, binds the port and loads the certificates. */
+/** Opens a node's transport: chooses the carriers (QUIC, TCP or both), binds the port and loads the certificates. */
 import { isIP } from "node:net";
 import { address } from "../../../core/base/ids.ts";
 import { CertificateError } from "../security/certificate-info.ts";

@@ -1,7 +1,7 @@
 /**
- * One attempt to reach a peer. It resolves the name and tries the addresses in turn on the available carriers. The
- * first connection to be welcomed wins. With both carriers, UDP gets a head start, unless only TCP has worked for this
- * peer recently (compare RFC 8305).
+ * One attempt to reach a peer. It resolves the name and tries the addresses in turn on the available carriers (QUIC and TCP). The
+ * first connection that the peer welcomes (accepts) wins. With both carriers, UDP gets a head start, unless only TCP has worked
+ * for this peer recently (compare RFC 8305).
  */
 import { performance } from "node:perf_hooks";
 import type { Address } from "../../../core/base/ids.ts";
@@ -15,7 +15,7 @@ import type { Cause } from "./transport.ts";
 
 export interface DialOwner extends SessionOwner {
   readonly resolver: Resolver;
-  /** See `TransportEvents.pace`. */
+  /** The factor by which timeouts are stretched while nodes are slow; see `TransportEvents.pace`. */
   readonly pace?: number;
   /** Why an address must not be dialled, or null. */
   forbidden(ip: string): string | null;
@@ -171,7 +171,7 @@ export class Dial {
     this.#owner.dialFailed(this, ...(this.#refusal ?? [why, this.#cause]));
   }
 
-  /** The delay counts once for each step of the pace, which may change meanwhile. */
+  /** Calls `then` after `pace` times the delay. The pace is read again after each delay, since it may change meanwhile. */
   #after(delayMs: number, then: () => void, times = 1): void {
     const timer = setTimeout(() => {
       this.#timers.delete(timer);

@@ -1,6 +1,6 @@
 /**
- * Framing on a lane: a four-byte big-endian length, then that many bytes. An empty frame carries no message. The side
- * that opens a lane sends one so that the other side can write on it.
+ * Frames the messages on a lane (one of a connection's byte streams): a four-byte big-endian length, then that many bytes. An
+ * empty frame carries no message. The side that opens a lane sends one so that the other side can write on it.
  */
 import { Buffer } from "node:buffer";
 
@@ -81,7 +81,7 @@ export class FrameQueue {
   #head = 0;
   /** Bytes of the first message's frame written so far, including the header. */
   #offset = 0;
-  /** How many of the last messages are bulk, including some that may have left. */
+  /** How many messages at the end of the queue are bulk (low priority). The count may include some that were already sent. */
   #bulk = 0;
   /** Queued bytes, including headers. */
   bytes = 0;
@@ -103,7 +103,7 @@ export class FrameQueue {
     return (this.#messages[this.#head] as Uint8Array).length + frameHeaderBytes - this.#offset;
   }
 
-  /** A message that is not bulk goes ahead of the bulk that has not begun to leave. */
+  /** Queues a message. Unless it is bulk, it overtakes the bulk messages of which no byte has been sent yet. */
   push(message: Uint8Array, isBulk = false): void {
     const { length } = this.#messages;
     this.#bulk = Math.min(this.#bulk, length - this.#head - Number(this.begun)) + Number(isBulk);

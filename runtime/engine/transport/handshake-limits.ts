@@ -8,7 +8,7 @@ import {
 } from "./limits.ts";
 import type { Session } from "./session.ts";
 
-/** The most sources tracked. Beyond it all are discarded, which costs an attacker more addresses than it gains. */
+/** The most sources tracked. Beyond it all buckets are reset, but forcing that costs an attacker more than it gains. */
 const maxSources = 4096;
 
 export class HandshakeLimits {

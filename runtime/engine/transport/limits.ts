@@ -32,7 +32,7 @@ export const firstMoveMs = 3000;
 /** The delay doubles after each failed move, up to this. */
 export const lastMoveMs = 300_000;
 
-/** A carrier's round-trip estimate counts as wrong only if it exceeds this. */
+/** The round-trip estimate of a carrier (QUIC or TCP) counts as wrong only if it exceeds this. */
 export const lateRttMs = 1000;
 /** The estimate must also be this many times a ping's round trip. */
 export const lateRttFactor = 20;
@@ -63,7 +63,7 @@ export const tickMs = 1000;
 
 /** How often a connection in use reports its round-trip time. */
 export const rttEveryMs = 5000;
-/** The least time between two such measurements of a node. In a fleet they would outnumber all other packets. */
+/** The least time between a node's round-trip measurements. Without it, they would outnumber all other packets in a fleet. */
 export const rttGapMs = 4000;
 
 /** The first backoff after a failed dial. */

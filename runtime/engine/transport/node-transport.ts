@@ -1,6 +1,6 @@
 /**
- * Implements the Transport port on top of carriers, and manages peers and their sessions. See `transport.ts` for its
- * guarantees, and `connection-arbitration.ts` for how a connection is established.
+ * Implements the `Transport` interface on top of carriers (QUIC, TCP), and manages peers and their sessions. See `transport.ts`
+ * for its guarantees, and `connection-arbitration.ts` for how a connection is established.
  */
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
@@ -120,7 +120,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     this.#alarm.setRoughly(tickMs);
   }
 
-  // The port
+  // The `Transport` interface
 
   send(to: Address, channel: Channel, reliable: boolean, bytes: Uint8Array, bulk = false): void {
     assert(bytes.length > 0 && bytes.length <= maxFrameBytes, "a message fits a frame");
@@ -333,7 +333,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
 
   opened(session: Session): void {
     this.#counters.handshakes++;
-    // A peer that dials is refused by name only after its hello, since the answer to that tells it why.
+    // For an incoming connection, the owner's check (`refuses`) waits for the hello, because the reply can give the reason.
     if (this.#closeIfRefused(session, session.dialled)) return;
     if (session.dialled) session.sayHello(this.#dials.get(session)?.intent ?? "meet");
   }
@@ -528,7 +528,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
     if (now - session.lastUsedMs > idleMs || Date.now() > session.validUntilMs) session.end();
   }
 
-  /** Measures the connection in use that has waited longest for it, or one whose estimate looks wrong. */
+  /** Pings the active connection whose round-trip time was measured longest ago, or one whose estimate looks wrong. */
   #measureOldestRtt(now: number): void {
     if (now < this.#nextRttMs) return;
     let oldest: Session | null = null;

@@ -102,7 +102,7 @@ export interface Traffic {
 export interface CarrierOwner {
   /** An incoming connection has completed the handshake. Returns the handler for its events, or null if there are too many. */
   accepted(pipe: Pipe): PipeEvents | null;
-  /** See `TransportEvents.visited`. */
+  /** Answers a host that has no valid certificate and asks for one; see `TransportEvents.visited`. */
   visited?(visit: Visit): Promise<string> | undefined;
   /** Reports input that is not a connection, or that failed to become one. */
   rejected(from: string, why: string): void;
@@ -120,6 +120,6 @@ export interface CarrierOwner {
   handshakeRefused(from: string, why: string): void;
   /** Whether the owner is still processing earlier messages. If so, reading more messages can wait. */
   readonly behind: boolean;
-  /** See `TransportEvents.pace`. */
+  /** The factor by which timeouts are stretched while nodes are slow; see `TransportEvents.pace`. */
   readonly pace?: number;
 }

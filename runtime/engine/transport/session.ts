@@ -1,6 +1,6 @@
 /**
- * A session is the protocol that two nodes run on a pipe: identification, framed messages, and a graceful close that
- * loses no message. The side that dialled sends one hello, and the other answers with a welcome or a refusal.
+ * A session is the protocol that two nodes run on a pipe (one QUIC or TCP connection): identification, framed messages, and a
+ * graceful close that loses no message. The side that dialled sends one hello, and the other answers with a welcome or a refusal.
  */
 import { Buffer } from "node:buffer";
 import { performance } from "node:perf_hooks";
@@ -61,7 +61,7 @@ export class Session implements PipeEvents {
   /** Null until the other side has proven who it is. */
   peer: Peer | null = null;
   instance = "";
-  /** Whether the peer was in no cluster when it greeted this node. */
+  /** Whether the peer belonged to no cluster yet when it introduced itself. */
   isProvisional = false;
   /** The address that this side dialled; null for an accepted session. */
   readonly dialledAs: Address | null;
@@ -187,7 +187,7 @@ export class Session implements PipeEvents {
     this.lastUsedMs = this.#lastProgressMs;
     if (bytes.length <= this.pipe.maxDatagramBytes || bytes.length > promisedDatagramBytes)
       return this.pipe.datagram(bytes);
-    // The protocol's largest datagrams do not fit the packets of a narrow path, so they take their lane.
+    // The protocol's largest datagrams do not fit the packets of a narrow path, so they go on their channel's stream.
     this.pipe.wake();
     return (
       this.#outbox?.push(channels[(bytes[0] as number) - 1] as Channel, bytes.subarray(1)) ?? false

@@ -1,9 +1,9 @@
 /**
- * The Transport port: how messages get from node to node. One contract suite (`test/contract/transport-contract.ts`)
- * runs on each implementation: QUIC, TLS over TCP, plaintext on loopback, and the simulated network.
+ * The `Transport` interface: how messages get from node to node. One contract suite (`test/contract/transport-contract.ts`) runs
+ * on each implementation: QUIC, TLS over TCP, plaintext on loopback, and the simulated network.
  *
- * A peer is identified by the address that it advertises (`external_addr`), not by a packet's source port. It sends
- * that address when a connection starts, and its certificate must cover it.
+ * A peer is identified by the address that it advertises (`external_addr`), not by a packet's source port. It sends that address
+ * when a connection starts, and its certificate must cover it.
  */
 import type { Address } from "../../../core/base/ids.ts";
 import type { Plane } from "../../../core/node/event.ts";
@@ -11,7 +11,7 @@ import type { Greeting } from "../../../core/lineage/greeting.ts";
 import type { Introduction } from "./control.ts";
 import type { X509Certificate } from "node:crypto";
 
-/** What a message is for: one of the protocol's three planes, or host-to-host traffic outside the protocol. */
+/** What a message is for: a plane (class of messages) of the protocol, `swim`, `gossip` or `sync`, or other traffic. */
 export type Channel = Plane | "host";
 
 /** Who is at the other end, as far as its certificate proves it. */
@@ -29,7 +29,7 @@ export interface Peer {
 export type Cause = "closed" | "refusedByPeer" | "refusedHere" | "other";
 
 export interface TransportEvents {
-  /** What to tell a peer of this node's past (`core/lineage`). */
+  /** This node's cluster history, from which a peer decides in the handshake whether they share a cluster (`core/lineage`). */
   greeting?(to: Address): Greeting | undefined;
   /** Why an authenticated peer's release is refused; null if it is not. Default: null. */
   refusesRelease?(who: Introduction): string | null;
@@ -132,7 +132,7 @@ export interface Transport {
   closeRefused?(): void;
   /** Closes the connections to this peer at once. @param reasonFor gets the `Introduction.instance` of each */
   turnAway?(peer: Address, reasonFor: (instance: string) => string): void;
-  /** Gracefully closes the connections to peers that were in no cluster or are not heard, so that the next message needs a handshake. */
+  /** Forces a new handshake with peers that were in no cluster, or for which `hears` is false, by a graceful close. */
   greetAgain?(): void;
   stats(): TransportStats;
   /** Notifies peers, sends queued messages for at most `graceMs`, and frees the port. */

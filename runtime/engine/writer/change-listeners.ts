@@ -29,7 +29,7 @@ export type ReportChanges = (
 interface Listener {
   readonly changed: ReportChanges;
   readonly wish: ChangeFilter;
-  /** The number of the order that covers this listener. Changes may be missed until the store has answered it. */
+  /** The number of the `ListenOrder` that covers this listener. Changes may be missed until the store has confirmed it. */
   readonly order: number;
 }
 

@@ -91,7 +91,7 @@ export interface StoredSchema {
   readonly regionalDrops?: readonly number[];
 }
 
-/** A transaction in a group. */
+/** A client transaction. It is a *member* of a group, whose transactions share one commit. */
 export interface GroupTransaction {
   readonly statements: readonly PlainStatement[];
   /** The transaction must not start at or after this `machineMs` time; null for no deadline. */
@@ -165,9 +165,9 @@ export type StoreCommand =
       readonly dirty: boolean;
       readonly isCutOff?: boolean | undefined;
       readonly isClockOff?: boolean | undefined;
-      /** The last era that the other processes have erased from their files. */
+      /** The last era (numbered purge round) that the other processes have erased from their files. */
       readonly othersErasedEra?: number;
-      /** Whether to look anew which copies of old rows are left. */
+      /** Whether to check again which copies of purged rows are left. */
       readonly review?: boolean;
       readonly erasesHistory?: boolean;
     }
@@ -192,7 +192,7 @@ export type TransactCommand =
   | GroupCommand
   /** Cancels a member that has not started yet. Gets no answer. */
   | { readonly type: "withdraw"; readonly group: number; readonly member: number }
-  /** Sets the tables that only a migration may write. */
+  /** Sets the *fence*: the tables that only a migration may write. */
   | { readonly type: "fence"; readonly id: number; readonly tables: readonly string[] }
   /** Rolls back the open migration, if any, so that merges need not wait. Gets no answer. */
   | { readonly type: "interruptMigration" }
@@ -201,7 +201,7 @@ export type TransactCommand =
 
 export interface Fenced {
   readonly heads: OwnHeads;
-  /** `TableWrites.mergedMs`, by the folded names of the replicated tables. */
+  /** `TableWrites.mergedMs`, by the case-folded names of the replicated tables. */
   readonly mergedMs: readonly (readonly [table: string, atMs: number])[];
 }
 
@@ -234,7 +234,7 @@ export interface CommittedVersion {
 export interface SequenceReserve {
   readonly sequences: Required<NodeStatus>["sequences"];
   readonly isLow: boolean;
-  /** The members of the roster that are not up. */
+  /** The members that take part in allocating sequence numbers and are not up. */
   readonly away: readonly RosterEntry[];
 }
 
@@ -260,7 +260,7 @@ export interface StoreInfo {
   readonly quarantinedFor: readonly string[];
   /** Why the merge modules would refuse writes that the node has already applied. */
   readonly unacceptedWrites?: readonly string[];
-  /** How many of them failed to merge, and the first few. */
+  /** How many quarantined versions failed to merge, and the first few. */
   readonly failed: number;
   readonly failedVersions: readonly FailedVersion[];
   /** How the node's schema files differ from the cluster's schema, and which parts this node cannot apply. */
@@ -373,12 +373,12 @@ export type StoreAnswer =
   | (AllocatorOutput & { readonly type: "ranges"; readonly mandate: Mandate | null })
   /** Unsolicited: asks for the command `ranges`. */
   | { readonly type: "wantsRanges" }
-  /** Sent unasked when it has changed. */
+  /** Unsolicited: sent when the kind of data that the database holds has changed (`history-watch.ts`). */
   | { readonly type: "history"; readonly history: History }
   | { readonly type: "claims"; readonly claims: readonly Claim[] }
   | { readonly type: "protocol"; readonly response: StoreResponse }
   | (SchemaNews & { readonly type: "migrated"; readonly changed: boolean })
-  /** Unsolicited: the cluster's schema has changed and this node has followed. `left`: the parts it cannot apply. */
+  /** Unsolicited: the cluster's schema has changed and this node has applied it. `left`: the parts it cannot apply. */
   | (SchemaNews & { readonly type: "followed"; readonly left: readonly string[] })
   | { readonly type: "origins"; readonly origins: readonly CellOrigin[] | null }
   | { readonly type: "rowState"; readonly row: StoredRowState }
@@ -444,12 +444,12 @@ export type FailedAnswer = Extract<StoreAnswer, { type: "failed" }>;
 
 /** The tables that an operator's command changes. */
 export interface CommandTables {
-  /** The ids of those whose writes must wait for it. */
+  /** The ids of the tables whose writes must wait for the command. */
   readonly fenced: readonly string[];
-  /** The names of those whose rows it converts or copies. */
+  /** The names of the tables whose rows it converts or copies. */
   readonly converted: readonly string[];
   /** The names of the tables whose rows are inserted anew, by a new primary key or an undo. */
   readonly copied: readonly string[];
-  /** The names of the regional ones whose rows it may set aside in other regions, where no plan counts them. */
+  /** The names of the regional tables whose rows it may set aside in other regions, where no plan counts them. */
   readonly uncounted: readonly string[];
 }

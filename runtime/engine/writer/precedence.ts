@@ -1,11 +1,12 @@
 /**
- * How long other work waits for a rehearsal that is kept open. Running that work undoes the rehearsal, whose log must
- * then run again. Waiting at least as long as that takes keeps these runs to a fixed share of the transaction's time.
+ * Decides how long other work waits for a *rehearsal*: the uncommitted run of a client's transaction, which the writer keeps open
+ * between requests. Other work rolls it back, and its *log* (its statements so far) must then run again. Waiting at least as long
+ * as that takes keeps these reruns to a fixed share of the transaction's time.
  */
 
 /** The longest wait for the client's next statement. */
 const maxPauseMs = 25;
-/** A cheap log is given several times its cost, up to this. */
+/** Work waits `waitPerCost` times as long as the log takes to run, up to this limit, but never less than once as long. */
 const shortWaitMs = 250;
 const waitPerCost = 8;
 /** A migration has no locks, so a write that goes first may make it fail. */
@@ -19,7 +20,7 @@ export interface KeptRehearsal {
   readonly isMigration?: boolean;
 }
 
-/** When work goes first that could have run since `sinceMs`. */
+/** The time at which the rehearsal must give way to work that has been waiting since `sinceMs`. */
 export function yieldsAtMs(
   { costMs, answeredMs, isMigration }: KeptRehearsal,
   sinceMs: number,

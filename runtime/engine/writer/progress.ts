@@ -20,7 +20,7 @@ import { workingFileMode } from "../store/file/private-files.ts";
 
 export interface Progress {
   readonly group: number;
-  /** The index of the group's most recently started transaction. */
+  /** The index of the most recently started transaction in that group (transactions that share a commit). */
   readonly member: number;
   /** Whether that group is finished and the store is running one of the node's own commands. */
   readonly job: boolean;

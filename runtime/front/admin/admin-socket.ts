@@ -1,6 +1,6 @@
 /**
- * The admin socket: a Unix socket through which tools written for Corrosion list members, and operators trigger a
- * reload. Anyone who can open it has full rights, so only the node's own user can.
+ * The admin socket: a Unix socket through which tools written for Corrosion (another replicated SQLite) list members, and
+ * operators trigger a reload. Anyone who can open it has full rights, so only the node's own user can.
  */
 import { once } from "node:events";
 import { chmodSync, lstatSync, rmSync } from "node:fs";

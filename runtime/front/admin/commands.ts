@@ -1,7 +1,7 @@
 /**
- * The commands of Corrosion's admin socket that apply to Patina. Each is encoded as Rust's serde encodes an enum:
- * `"Ping"`, `{"Cluster":"Members"}`, `{"Actor":{"Version":{"actor_id":…,"version":1}}}`. Command names are capitalized;
- * argument names are not.
+ * Answers those admin socket commands of Corrosion (another replicated SQLite) that apply to Patina. Each is encoded as Rust's
+ * serde encodes an enum: `"Ping"`, `{"Cluster":"Members"}`, `{"Actor":{"Version":{"actor_id":…,"version":1}}}`. Command names are
+ * capitalized; argument names are not.
  */
 import * as v from "valibot";
 import { ownValue } from "../../../core/base/own-value.ts";

@@ -1,6 +1,6 @@
 /**
- * One message may cost the thread that serves all clients only a bounded amount. A front end spends an allowance before
- * each step whose cost the client chooses. Work that exceeds it goes to another process, or is refused.
+ * Bounds the CPU time that one message may take on the thread that serves all clients. A front end spends from an *allowance*
+ * (budget) before each step whose cost the client controls. Work that exceeds it goes to another process, or is refused.
  */
 
 /** The slowest parsers read this much in some tens of milliseconds. */

@@ -5,7 +5,7 @@ import { noteBuffers } from "../../base/process/dead-buffers.ts";
 import { expectGrowth } from "../../base/process/memory-use.ts";
 import { TaskQueue } from "../../base/process/time-slice.ts";
 
-/** Input beyond the limit is refused. */
+/** Limits the memory of requests that are being received. Input beyond the limit is refused. */
 export class InputBudget {
   readonly #maxBytes: number;
   readonly #freeBytes: number;
@@ -37,7 +37,7 @@ export class InputBudget {
   }
 }
 
-/** An answer cannot be refused once it is made, so beyond the limit the clients that have lagged longest are dropped. */
+/** Limits the memory of unread answers. These cannot be refused, so the clients that have lagged longest are dropped. */
 export class Backlogs {
   readonly #maxBytes: number;
   /** The oldest is first. */

@@ -1,4 +1,4 @@
-/** What a protocol must provide so that a node can serve clients with it. `node/front-end-list.ts` lists the node's. */
+/** The interface of a *front end*: a server for one client protocol, such as HTTP. `node/front-end-list.ts` lists them all. */
 import type { Catalog } from "../../engine/catalog/catalog.ts";
 import type { Shortage } from "../../engine/config/memory.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";

@@ -1,6 +1,7 @@
 /**
- * Node.js hands over all pipelined requests of an HTTP/1.1 connection at once, and keeps their answers until the client
- * reads them. Here a request waits until the answer before it is sent, so a connection holds one answer at most.
+ * Bounds the memory of pipelined HTTP/1.1 requests. Node.js hands over all of a connection's requests at once, and keeps their
+ * answers until the client reads them. Here a request waits until the answer before it is sent, so a connection holds one answer
+ * at most.
  */
 import type { RequestListener, Server } from "node:http";
 import type { Socket } from "node:net";
@@ -11,7 +12,7 @@ import { Backlogs } from "./client-memory.ts";
 const requestBytes = 2048;
 /** A connection is not read further while this much waits. One read may still bring thousands of requests. */
 const aheadBytes = 64 * 1024;
-/** For the waiting requests of all connections. */
+/** The memory limit for the waiting requests of all connections together. */
 const maxBytes = 24 * 1024 * 1024;
 
 /** After this many pipelined requests in one turn of the event loop, the other connections are read in later turns. */

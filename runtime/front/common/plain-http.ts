@@ -1,4 +1,4 @@
-/** HTTP/1.1 on a listener, with the shared limits and timeouts. */
+/** An HTTP/1.1 server for front ends, with the connection limits and client timeouts that they all share. */
 import type { RequestListener, Server, ServerOptions } from "node:http";
 import type { Socket } from "node:net";
 import { createServer } from "../../base/process/node-http.ts";

@@ -1,8 +1,8 @@
 /**
- * Limits apply to the whole node, however many processes serve its clients, so each process reports its usage to the
- * others. Near a limit it reports in the same turn of the event loop; otherwise a little later, so that small queries
- * pay nothing extra. A burst that hits several processes in one turn can exceed a limit, because each admits requests
- * that the others do not know of yet.
+ * Makes the limits on requests apply to the whole node, however many processes serve its clients. Each process reports its usage
+ * to the others. Near a limit it reports in the same turn of the event loop; otherwise a little later, so that small queries pay
+ * nothing extra. A burst that hits several processes in one turn can exceed a limit, because each admits requests that the others
+ * do not know of yet.
  */
 import type { Shortage } from "../../engine/config/memory.ts";
 import type { ConcurrencyLimit } from "../../engine/service/limits/concurrency-limit.ts";
@@ -10,7 +10,7 @@ import { places, type RequestSlots } from "../../engine/service/limits/request-s
 
 /** The usage of one process, or the sum over several. */
 export interface Counts {
-  /** In the order of `places`. */
+  /** The requests in progress, for each pool of request slots, in the order of `places`. */
   readonly requests: readonly number[];
   readonly streams: number;
   /** The number of request bodies that are still arriving. */

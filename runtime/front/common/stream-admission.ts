@@ -1,10 +1,10 @@
 /**
- * Admits clients that open live streams one by one. Thousands may come at once, as after a restart. They wait here,
- * where they cost little, so that other requests go first. Groups of similar requests take turns.
+ * Admits, one by one, the clients that open streams such as live queries. Thousands may come at once, as after a restart. They
+ * wait here, where they cost little, so that other requests go first. Groups of similar requests take turns.
  */
 import { TaskQueue, watchConnections } from "../../base/process/time-slice.ts";
 
-/** Slots for streams that are admitted and have no answer yet. More would only queue in the live process. */
+/** Slots for streams that are admitted and have no answer yet. More would only queue in the live query process. */
 const maxSlots = 8;
 /** A stream without an answer after this long is waiting for a reader, and gives up its slot. */
 const slotMs = 25;

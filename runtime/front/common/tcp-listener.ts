@@ -78,7 +78,6 @@ export class TcpListener {
     return this;
   }
 
-  /** The number of open connections. */
   get connections(): number {
     return this.#sockets.size;
   }

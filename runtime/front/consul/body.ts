@@ -1,4 +1,4 @@
-/** The body of a request. Clients send JSON under any Content-Type, or none. */
+/** Parses the body of a Consul API request. Clients send JSON under any Content-Type, or none. */
 import { Refusal } from "./reply.ts";
 
 /** @throws Refusal */

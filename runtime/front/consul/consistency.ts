@@ -40,7 +40,7 @@ export class Consistency {
     return this.#next;
   }
 
-  /** The reply with true headers, or an error if the majority was lost while the request was held. */
+  /** The reply with its leader headers corrected, or an error if the majority was lost while the request was held. */
   marked(reply: Reply, parameters: URLSearchParams): Reply | Refusal {
     const { withoutMajorityMs = 0 } = this.#node;
     if (withoutMajorityMs === 0) return reply;

@@ -25,7 +25,7 @@ import type { Asked, Call, CallRoute, Route } from "./route.ts";
 import { findRoute } from "./find-route.ts";
 import type { Place } from "../../engine/service/limits/request-slots.ts";
 
-/** Longer than a restarted node waits for silent peers. */
+/** How long a request waits for the node to become ready. It is longer than a restarted node waits for silent peers. */
 const holdMs = 7000;
 
 /** Consul's limit for a value. */
@@ -73,7 +73,7 @@ export async function startConsulApi(
   ): Promise<void> => {
     const hold = bodies.share();
     const admit = (bytes: number): void => {
-      // At these words, Terraform splits its state over several keys.
+      // Terraform recognizes the words "too large", and then splits its state over several keys.
       if (bytes > maxBodyBytes) throw new Refusal(413, "the body is too large: over 512 KiB");
       hold(bytes);
     };
@@ -91,7 +91,7 @@ export async function startConsulApi(
     }
   };
 
-  /** An agent of Consul without servers answers 500 too. */
+  /** Waits until the catalog can be read, or fails with 500, as an agent of Consul does when it has no servers. */
   const readable = (): Promise<void> | null =>
     catalog.whenReadable()?.catch(({ message }: Error) => {
       throw new Refusal(500, `not ready: ${message}`);
@@ -137,7 +137,7 @@ export async function startConsulApi(
         };
         const more = { exchange, leader, keeper, consistency, caughtUp };
         const agreed = { ...route, call: (given: Call) => handler({ ...given, ...more }) };
-        // Agreement has its own limit, so that requests which wait for a majority keep no others out.
+        // Requests to the voters take no slot here. They have their own limit, so waiting for a majority keeps no others out.
         call(exchange, agreed, one, request, null).catch(fail);
         return true;
       };
@@ -202,7 +202,7 @@ function isOwnState({ path }: Route): boolean {
   return path.startsWith("agent/") || path.startsWith("status/");
 }
 
-/** Nothing may keep out a heartbeat, and nothing that applications do may keep out the node's own services. */
+/** The route's pool of request slots. Heartbeats need none, and applications' writes must not crowd out the node's services. */
 function placeOf({ path, method, isHeartbeat }: CallRoute): Place | null {
   if (isHeartbeat === true) return null;
   return method === "GET" || path.startsWith("agent/") ? "catalog" : "writer";

@@ -1,4 +1,4 @@
-/** One request and its response: the token, the body, and the metrics. */
+/** One request to the Consul API and its response: authenticates the token, reads the body, and records the metrics. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type Backlogs, discard } from "../common/client-memory.ts";
 import type { FrontContext } from "../common/front-end.ts";

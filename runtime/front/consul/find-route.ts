@@ -1,4 +1,4 @@
-/** Finds the route of a request, or says why Patina has none. */
+/** Finds the route of a request to the Consul API, or says why Patina has none. */
 import { sessionRoutes } from "./agreed/sessions.ts";
 import { txnRoute } from "./agreed/txn.ts";
 import { Refusal } from "./reply.ts";

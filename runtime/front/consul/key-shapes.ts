@@ -1,4 +1,4 @@
-/** How keys are named in requests and shown in answers, whether they are agreed or not. */
+/** How the keys of Consul's key-value API are named in requests and shown in answers, for agreed and ordinary keys alike. */
 import { answerTooLarge, jsonReply, Refusal, type Reply, textReply } from "./reply.ts";
 import type { Asked } from "./route.ts";
 
@@ -52,7 +52,7 @@ export const isOneKey = ({ parameters }: Asked): boolean =>
 
 export const withSingleSlashes = (key: string): string => key.replaceAll(/(?<=^|\/)\/+/g, "");
 
-/** An empty variable in a script must not widen what is deleted. */
+/** An empty variable in a script leaves a double slash. Removing it from a prefix would widen what is deleted. */
 export const slashTooMany = new Refusal(
   400,
   "the prefix has a slash too many; nothing was deleted",

@@ -1,4 +1,4 @@
-/** Query parameters. One that a route does not know is refused, because ignoring it could give a wrong answer. */
+/** Checks the Consul API's query parameters. An unknown one is refused, because ignoring it could give a wrong answer. */
 import { parseDuration } from "../../engine/catalog/definitions/fields.ts";
 import { booleanOf } from "./filter/compile-filter.ts";
 import { Refusal } from "./reply.ts";
@@ -15,7 +15,7 @@ const ofEnterprise = new Set(["ns", "partition", "peer", "sameness-group"]);
 const usualWaitMs = 5 * 60_000;
 const maxWaitMs = 10 * 60_000;
 
-/** Deletes those that the route ignores. @throws Refusal */
+/** Refuses unknown parameters, and deletes those that the route ignores. @throws Refusal */
 export function checkParameters(route: Route, given: URLSearchParams, datacenter: string): void {
   for (const name of route.ignores ?? []) given.delete(name);
   for (const [name, value] of given) {
@@ -49,7 +49,7 @@ export function flag(given: URLSearchParams, name: string): boolean {
   return value;
 }
 
-/** As in Consul, up to a sixteenth more, so that clients that began together do not return together. */
+/** Adds jitter of up to a sixteenth, as Consul does, so that clients that began together do not return together. */
 export const spread = (waitMs: number): number => Math.ceil(waitMs * (1 + Math.random() / 16));
 
 export interface Blocking {

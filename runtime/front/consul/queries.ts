@@ -1,4 +1,4 @@
-/** Answers the reads that can block, and holds them until their answer changes. */
+/** Serves Consul's blocking queries: a read that gives an `index` is held until its answer changes. */
 import { isDeepStrictEqual } from "node:util";
 import type { CatalogState } from "../../engine/catalog/state/catalog-state.ts";
 import { may } from "../../engine/catalog/rights.ts";

@@ -1,4 +1,4 @@
-/** Responses, ready to be sent to any number of clients. Errors are plain text, as Consul's are. */
+/** Builds the Consul API's responses, ready to be sent to any number of clients. Errors are plain text, as Consul's are. */
 import { ServiceError, type ServiceErrorCode } from "../../engine/service/node-service.ts";
 
 export interface Reply {
@@ -70,7 +70,7 @@ export function withIndex(plain: Reply, index: number): Reply {
   return withHeaders(plain, "X-Consul-Index", String(index), ...leader);
 }
 
-/** Tells a lock that is free, but whose last holder's writes this node lacks, from one that is held. */
+/** Adds a header which says that the lock is free, but was not granted because this node lacks its last holder's writes. */
 export function notGrantedYet(refusal: Reply): Reply {
   return withHeaders(refusal, "X-Patina-Not-Granted", "behind");
 }

@@ -42,13 +42,13 @@ interface Path {
   readonly path: string;
   /** What the name is, if it must not be empty. */
   readonly needs?: string;
-  /** Those that it takes besides the common ones. */
+  /** The query parameters that the route takes besides the common ones. */
   readonly parameters?: readonly string[];
   /** Parameters of similar routes, which clients send here too and Consul ignores. */
   readonly ignores?: readonly string[];
   /** The name that is meant, if it may differ from the one in the path. @throws Refusal */
   readonly resolve?: (asked: Asked) => string;
-  /** What answers instead, if the request is for the leader of agreement. */
+  /** Returns the handler to use instead, if the request must go to the voters' leader. */
   readonly agreed?: (asked: Asked) => AgreedHandler | null;
 }
 

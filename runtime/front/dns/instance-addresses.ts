@@ -1,6 +1,6 @@
 /**
- * Finds the service of an instance that has an IP address of its own. The table has no index for that, so the first
- * query reads all such addresses. They are followed from then on, until nobody has asked for a while.
+ * For reverse DNS lookups, finds the service of an instance that has an IP address of its own. The table has no index for that, so
+ * the first query reads all such addresses. They are kept current from then on, until nobody has asked for a while.
  */
 import { TimeSlice } from "../../base/process/time-slice.ts";
 import { pageRows } from "../../engine/catalog/state/catalog-file.ts";

@@ -1,4 +1,4 @@
-/** Finds nodes by name in any letter case, and nodes and instances by IP address. It follows the catalog's changes. */
+/** An index of the catalog for DNS. It finds nodes by name in any letter case, and nodes and instances by IP address. */
 import { maxNameLength } from "../../engine/catalog/dns-names.ts";
 import type { NodeRecord } from "../../engine/catalog/records.ts";
 import type { CatalogState } from "../../engine/catalog/state/catalog-state.ts";
@@ -12,7 +12,7 @@ export interface Named {
 
 export class NameIndex {
   readonly #state: CatalogState;
-  /** By lower-case name. Built when it is asked for, like the next. */
+  /** The nodes by lower-case name. Built on first use, as `#owners` is. */
   #nodes: Map<string, NodeRecord> | null = null;
   /** What follows a dot in a node's name. Built with `#nodes`. */
   readonly #parents = new Set<string>();

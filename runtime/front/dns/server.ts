@@ -1,4 +1,4 @@
-/** The DNS front end: the zone over UDP, and over TCP with a length before each message (RFC 7766). */
+/** The DNS front end: serves the catalog's zone over UDP, and over TCP with a length before each message (RFC 7766). */
 import type { Socket } from "node:net";
 import { assert } from "../../../core/base/assert.ts";
 import { defaultTimeouts } from "../common/client-timeouts.ts";

@@ -1,4 +1,4 @@
-/** The records of a service's healthy instances. They are encoded when they are first sent, and kept until the service changes. */
+/** The DNS records of a service's healthy instances. They are encoded when first sent, and cached until the service changes. */
 import { isIPv4 } from "node:net";
 import type { Catalog } from "../../engine/catalog/catalog.ts";
 import { hostIn, isDnsName, maxServiceLabels } from "../../engine/catalog/dns-names.ts";
@@ -113,7 +113,7 @@ export class ServiceRecords {
     const ttl = this.#catalog.config.dns.ttlSeconds;
     const byType = new Map<string, Tiers>();
     const seen = new Set<string>();
-    /** Those whose own addresses have been added. Most instances have no others. */
+    /** The nodes whose own addresses have been added. Most instances have no others. */
     const nodes = new Set<Listed["node"]>();
     for (const group of groups) {
       const tiers = new Map<string, Slot[]>();
@@ -133,7 +133,7 @@ export class ServiceRecords {
         const tagged = (name: string): string | undefined =>
           instance.taggedAddresses[name]?.Address ??
           (instance.address === "" ? node.taggedAddresses[name] : undefined);
-        // This is the usual case, and a large service is passed again after each change.
+        // This is the usual case, and it must be cheap: a large service is scanned again after each change.
         if (isIPv4(host) && (tagged("lan_ipv4") ?? tagged("lan_ipv6")) === undefined) {
           add("A", host, () => ({ data: ipv4Data(host, ttl) }));
           continue;

@@ -1,4 +1,4 @@
-/** Thrown by a lookup that needs more of the file than can be read at once. The query is tried again after `done`. */
+/** Thrown by a DNS lookup that needs more of the catalog than can be read at once. The query is tried again after `done`. */
 export class StillReading extends Error {
   readonly done: Promise<void>;
 

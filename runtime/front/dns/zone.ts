@@ -25,7 +25,7 @@ import { StillReading } from "./still-reading.ts";
 
 const maxTextBytes = 255;
 const maxAliases = 8;
-/** Queries that may wait for the file at a time. */
+/** The most queries that may wait at once for the catalog to be read. */
 const maxWaiting = 1024;
 /** How long a query waits for the node to get a complete copy: well below the timeouts of resolvers. */
 const holdMs = 500;
@@ -58,7 +58,7 @@ export class Zone {
     const query = readQuery(message, isTcp);
     if (query === null) return null;
     if (query.rcode !== rcodes.ok) return writeReply(query, query);
-    // Beyond the limit a query is not held, but the gate still decides it.
+    // Beyond the limit a query does not wait, but it still fails if the catalog may not be read yet.
     const readable = this.#catalog.whenReadable(this.#waiting < maxWaiting ? holdMs : 0);
     return readable === null ? this.#replyTo(query) : this.#replyAfter(readable, query);
   }

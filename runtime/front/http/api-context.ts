@@ -1,4 +1,4 @@
-/** What the routes of the API share. */
+/** The state that all routes of the HTTP API share. */
 import type { Socket } from "node:net";
 import type { ClientService } from "../../engine/service/client-service.ts";
 import type { ApiConfig } from "../../engine/config/node-config.ts";
@@ -34,7 +34,6 @@ export interface ApiContext {
   readonly admission: StreamAdmission;
   /** A client that reads nothing for this long is disconnected. */
   readonly stalledMs: number;
-  /** Whether the node is shutting down. */
   stopping: boolean;
 }
 

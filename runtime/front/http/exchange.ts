@@ -1,4 +1,4 @@
-/** One request and its response. */
+/** An HTTP request and its response as the route handlers see them, with helpers that identify the caller and send the response. */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Principal } from "../../engine/rights/authenticator.ts";
 import type { Caller } from "../../engine/service/permissions.ts";
@@ -19,15 +19,12 @@ export interface Exchange extends ApiRequest {
   readonly rest: string;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  /**
-   * After this call the route writes the response itself. For an error thrown before it, the server sends the response.
-   */
+  /** After this call the route writes the response itself. If it throws before this call, the server sends the error. */
   takeOver(): void;
 }
 
 export const jsonType = "application/json; charset=utf-8";
 
-/** The caller, in the form that the service needs. */
 export function callerOf({
   headers,
   principal,

@@ -1,4 +1,4 @@
-/** The process that answers queries of PostgreSQL's system catalogs. */
+/** The entry point of the child process that answers queries of the system catalogs with PGlite (PostgreSQL in WebAssembly). */
 import { setFlagsFromString } from "node:v8";
 import { assert } from "../../../core/base/assert.ts";
 import { collect } from "../../base/process/idle-gc.ts";

@@ -1,6 +1,6 @@
 /**
- * The constraints and indexes of a schema under the names that PostgreSQL would give them. SQLite's pragmas tell neither
- * names nor expressions, so they are read from the statements.
+ * Lists the constraints and indexes of a schema under the names that PostgreSQL would give them. SQLite's pragmas report neither
+ * their names nor their expressions, so both are read from the CREATE statements.
  */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import {
@@ -56,7 +56,7 @@ const namesIn = (list: Tokens): string[] =>
 const objectsIn = memoize((text) => storedObjects([text]));
 
 export function objectsOf(statements: readonly string[]): readonly SchemaObject[] {
-  // One at a time, since the statements of Patina's own tables are refused.
+  // Each statement is parsed separately, because the parser refuses the statements of Patina's internal tables.
   return statements.flatMap(objectsIn);
 }
 

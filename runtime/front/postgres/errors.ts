@@ -53,7 +53,7 @@ const ofSqlite: Readonly<Record<string, string>> = {
   SQLITE_SEQUENCE_EXHAUSTED: "2200H",
 };
 
-/** SQLite has one code for all of these. */
+/** SQLite has one code for all of these errors, so their SQLSTATE is chosen by the message. */
 const ofMessage: readonly (readonly [RegExp, string])[] = [
   [/^no such table/, "42P01"],
   [/^no such column|has no column named/, "42703"],

@@ -1,4 +1,4 @@
-/** A child process that runs one job at a time, and only while it is needed. A job is interrupted by ending the process. */
+/** Runs the PostgreSQL front end's long jobs one at a time, in a child process started on demand. Cancelling a job kills it. */
 import { callChild, type CalledChild } from "../../base/process/child.ts";
 import { expectGrowth } from "../../base/process/memory-use.ts";
 import type { Calls } from "../../base/process/rpc.ts";
@@ -6,7 +6,7 @@ import { PgError } from "./errors.ts";
 
 export interface JobProcessOptions {
   readonly script: URL;
-  /** The process and its jobs, as errors name them. */
+  /** What error messages call the process (`name`) and its jobs (`jobs`). */
   readonly name: string;
   readonly jobs: string;
   readonly idleMs: number;
@@ -58,7 +58,7 @@ export class JobProcess<Api> {
     });
   }
 
-  /** A step of a job. It starts the process if none runs. @param what names the step if it times out @throws PgError */
+  /** Runs one step of a job, starting the process if necessary. @param what names the step if it times out @throws PgError */
   async call<T>(
     what: string,
     timeoutMs: number,

@@ -1,6 +1,6 @@
 /**
- * A schema must work in any SQLite, which has no sessions and no time zones. So where PostgreSQL means more than SQLite's
- * expression says, the expression is in parentheses that begin with a comment. Other readers ignore it.
+ * Writes and reads the marks that keep PostgreSQL's meaning in a schema's expressions. A schema must work in any SQLite, which has
+ * no sessions or time zones. So a mark is a comment at the start of a pair of parentheses, which other programs ignore.
  */
 import { isPunctuation } from "../../../core/sql/quoting.ts";
 import type { Token } from "../../../core/sql/sql-tokens.ts";
@@ -58,7 +58,7 @@ export const convertsZone = (sql: string): boolean =>
 export const dependsOnSession = (sql: string): boolean =>
   hasMark(sql, "clock") || convertsZone(sql);
 
-/** PostgreSQL's expression, if all of this one is the current time. */
+/** If the whole of `sql` is marked as the current time, returns the original PostgreSQL expression. */
 export function clockIn(sql: string): string | undefined {
   let text: string | undefined;
   const rest = replaceMarked(sql, (mark) => {
@@ -68,7 +68,7 @@ export function clockIn(sql: string): string | undefined {
   return rest === "" ? text : undefined;
 }
 
-/** The SQL as it was declared. */
+/** Removes the guards (such as overflow checks), which leaves the SQL as it was declared. */
 export const withoutGuards = (sql: string): string =>
   replaceMarked(sql, ({ kind }, inner) => {
     if (kind !== "guarded") return null;

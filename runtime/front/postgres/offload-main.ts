@@ -1,4 +1,4 @@
-/** The process that translates long statements and converts long values. */
+/** The entry point of the offload process, which translates statements and converts values that are too long for the main thread. */
 import { setFlagsFromString } from "node:v8";
 import { freeWhenAsked } from "../../base/process/idle-gc.ts";
 import { serveParent } from "../../base/process/parent-pipe.ts";

@@ -1,4 +1,4 @@
-/** What PostgreSQL's schemas have and SQLite's lack, written in SQL that any SQLite and any release accepts. */
+/** Encodes the features of PostgreSQL's schemas that SQLite lacks, in SQL that any SQLite and any release of Patina accepts. */
 import { takeApart } from "../../../core/schema/schema-text.ts";
 import { quoteName, quoteText } from "../../../core/sql/quoting.ts";
 import { tokenize } from "../../../core/sql/sql-tokens.ts";
@@ -20,13 +20,13 @@ export const notNullPrefix = "pg_not_null";
 export const isNotNullCheck = ({ name }: { readonly name: string }): boolean =>
   name.startsWith(notNullPrefix);
 
-/** The WHERE of an index that only holds the place of one with this access method. */
+/** The WHERE clause of an empty placeholder index, which stands for a PostgreSQL index with this access method. */
 export const emptyIndexCondition = (method: string): string => `0 /* ${method} */ = 1`;
 
 export const emptyIndexMethod = (where: string | null): string | undefined =>
   /^0 \/\* (\w+) \*\/ = 1$/.exec(where ?? "")?.[1];
 
-/** An array of an enum is declared as one of text. This is the name of its COLLATE BINARY, which has no effect. */
+/** An enum array is declared as a text array. The enum is recorded in this constraint name, on a COLLATE BINARY without effect. */
 export const enumArrayMark = (type: string): string => quoteName(`${type}[]`);
 
 /** A list is a view of constants: the labels of an enum that no column has, or the comments on a relation or type. */

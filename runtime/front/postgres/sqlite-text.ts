@@ -1,4 +1,4 @@
-/** Reads a client's text in SQLite's dialect, as far as a session needs to. */
+/** Splits a client's SQL into statements and finds their parameters, for PostgreSQL listeners that use SQLite's dialect. */
 import { splitStatements } from "../../../core/sql/sql-splitter.ts";
 import { eachPart } from "../../../core/sql/sql-text.ts";
 import { verbOf } from "../../../core/sql/outline-write.ts";

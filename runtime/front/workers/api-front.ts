@@ -16,9 +16,7 @@ import { ApiWorkers, maxWorkers } from "./api-workers.ts";
 export interface ApiFrontOptions extends Omit<ApiOptions, "handOver" | "handed"> {
   /** The path of the database file. */
   readonly path: string;
-  /** The number of cores available to the node. */
   readonly cores: number;
-  /** The log settings for the workers. */
   readonly logged: NodeConfig["log"] & { readonly name: string };
   /** Where workers send their spans; null if tracing is off. */
   readonly collected: SpanOptions | null;

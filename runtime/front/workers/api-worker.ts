@@ -1,4 +1,4 @@
-/** The main process's handle on one API worker. */
+/** The main process's handle on one API worker: a child process that serves the HTTP connections handed to it. */
 import type { Socket } from "node:net";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { type Counts, noCounts } from "../common/shared-limits.ts";

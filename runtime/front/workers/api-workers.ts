@@ -1,6 +1,6 @@
 /**
- * Manages a node's API workers: how many run, and which one gets each connection. The main process accepts all
- * connections. It serves them itself while it has capacity, and otherwise hands them to workers. A shared port
+ * Manages a node's API workers (extra processes that serve HTTP): how many run, and which one gets each connection. The main
+ * process accepts all connections. It serves them itself while it has capacity, and otherwise hands them to workers. A shared port
  * (SO_REUSEPORT) would avoid the handover, but loses the connections queued for a process when it exits.
  */
 import type { Socket } from "node:net";
@@ -36,7 +36,7 @@ export interface ApiWorkersOptions {
   readonly maxReaders: number;
 }
 
-/** Of one reader pool, or totals over several. */
+/** The counts of one pool of reader processes, or the totals of several pools. */
 export interface ReaderCounts {
   readonly size: number;
   readonly kills: number;
@@ -115,7 +115,6 @@ export class ApiWorkers {
     return this.#lastSent.size;
   }
 
-  /** The process ids of the workers. */
   get pids(): readonly number[] {
     return [...this.#workers].map(({ pid }) => pid);
   }

@@ -1,13 +1,13 @@
 /**
- * Forwards live events to an API worker. An event for several of its clients crosses the pipe once. A client that is
- * behind causes backpressure, and so does a worker that cannot keep up.
+ * Forwards the events of live queries from the main process to an API worker. An event for several of its clients crosses the pipe
+ * once. A client that is behind causes backpressure, and so does a worker that cannot keep up.
  */
 import type { LiveSubscription, LiveSink, UpdateSink } from "../../engine/service/live.ts";
 import type { ServiceError } from "../../engine/service/node-service.ts";
 import { plainError } from "../../engine/service/result.ts";
 import type { Found, SinkNumber, SinkEvent, ToWorker } from "./messages.ts";
 
-/** With more unacknowledged frames than this, followers get backpressure. */
+/** With more unacknowledged frames (batches of events) than this, the followers (subscribers) get backpressure. */
 const maxFrames = 32;
 
 interface Follower {
@@ -21,7 +21,7 @@ interface Follower {
 export class LiveEndpoint {
   readonly #send: (message: ToWorker) => void;
   readonly #followers = new Map<SinkNumber, Follower>();
-  /** The events of this turn, each with its recipients. */
+  /** The events of this turn of the event loop, each with its recipients. */
   #batch = new Map<SinkEvent, SinkNumber[]>();
   #frame = 0;
   #taken = 0;

@@ -93,13 +93,12 @@ export interface AdaptedCalls extends Pick<LiveQueries, "find" | "list"> {
   watch(table: string, from: number | null, sink: SinkNumber): Promise<Found>;
 }
 
-/** Every other method of the node is called as it is. */
+/** What a worker may call in the main process: the adapted calls, and every other method of the node unchanged. */
 export type MainCalls = AdaptedCalls & Required<Omit<NodeService, keyof AdaptedCalls>>;
 
 /** An event for subscribers. All its recipients share the same object. */
 export type SinkEvent = LiveEvent | ShownTables | readonly RowUpdate[];
 
-/** A worker's load. */
 export interface WorkerUse {
   /** The fraction of a core that its thread has used since the last poll. */
   readonly busy: number;

@@ -45,7 +45,6 @@ export class RemoteNode implements NodeService {
   #lastSink = 0;
   #lastTicket = 0;
   #isStopping = false;
-  /** This worker's current limit on reader processes. */
   #maxReaders = minReaders;
   actorId = "";
   unready: string | null = null;

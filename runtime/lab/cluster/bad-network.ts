@@ -1,6 +1,6 @@
 /**
- * A network with injectable faults: by proxies on any system, or by kernel namespaces where
- * permitted.
+ * The interface of a network that injects partitions, loss and delay between real nodes on one machine. It is implemented by
+ * proxies on any system, or by kernel namespaces where permitted.
  */
 import type { NodePlace } from "./cluster-files.ts";
 
@@ -17,7 +17,6 @@ export interface Weather {
 export const fair: Weather = { loss: 0, delayMs: [0, 0] };
 
 export interface BadNetwork {
-  /** A display name. */
   readonly name: string;
   /** Whether `weather` does anything here. */
   readonly hasWeather: boolean;

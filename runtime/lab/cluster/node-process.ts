@@ -11,7 +11,6 @@ export interface NodeProcessOptions {
   readonly configFile: string;
   /** The file that the node's log is appended to. */
   readonly logFile: string;
-  /** Extra command-line arguments. */
   readonly args?: readonly string[];
   readonly env?: NodeJS.ProcessEnv;
   /** The `cli/main.js` of a build, to run instead of the sources. */
@@ -48,7 +47,6 @@ export class NodeProcess {
   readonly gossip: string;
   /** URL of the first address of its API. */
   readonly api: string;
-  /** Resolves when the process has ended. */
   readonly exited: Promise<{ readonly code: number | null; readonly signal: string | null }>;
   readonly #process: ChildProcess;
   #hasExited = false;

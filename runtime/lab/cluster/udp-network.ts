@@ -26,7 +26,6 @@ interface Door {
 export class UdpNetwork implements BadNetwork {
   readonly name = "UDP proxies";
   readonly hasWeather = true;
-  /** Packets that were dropped. */
   dropped = 0;
   carriedBytes = 0;
   carriedPackets = 0;

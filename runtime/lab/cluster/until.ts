@@ -1,4 +1,4 @@
-/** Waits for real processes by polling. */
+/** Polls until a condition holds, for tests and experiments that wait on real processes. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 export class WaitTimeout extends Error {

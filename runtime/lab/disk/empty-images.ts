@@ -1,4 +1,7 @@
-/** Images of new databases. Making the tables takes a fifth of a short run, and gives the same file but for two ids. */
+/**
+ * Caches images of empty databases for simulated nodes. Creating the tables takes a fifth of a short run, and always gives the
+ * same file except for the actor and node ids.
+ */
 import { writeFileSync } from "node:fs";
 import type { Db } from "../../base/sqlite/db.ts";
 import type { SqliteStore } from "../../engine/store/sqlite-store.ts";

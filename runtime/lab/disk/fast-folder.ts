@@ -1,4 +1,4 @@
-/** Where simulated nodes keep their short-lived files. */
+/** Chooses the folder in which simulated nodes keep their short-lived files. */
 import { accessSync, constants, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 

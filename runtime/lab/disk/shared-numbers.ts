@@ -2,7 +2,7 @@
 import type { Interval, IntervalSet } from "../../../core/base/interval-set.ts";
 import type { NumberSource } from "../../engine/store/sequences/number-pool.ts";
 
-/** Small, so that even a SMALLSERIAL has enough for many nodes. */
+/** How many numbers a store takes at a time. It is small, so that even a SMALLSERIAL has enough for many nodes. */
 const size = 256;
 
 export function sharedSource(granted: IntervalSet): NumberSource {

@@ -247,7 +247,7 @@ class DiskStore extends SqliteStore {
     return readFileContents(this.#path);
   }
 
-  /** Includes rows that stand aside: they are live, so any other merge of the same versions has them too. */
+  /** Includes rows kept outside their table after a conflict: they are live, so any merge of the same versions has them too. */
   override *rows(table: string): Generator<readonly Value[]> {
     yield* super.rows(table);
     yield* rowsAside(this.engine, table);
@@ -283,13 +283,12 @@ export class SqliteDisk {
   /** Versions held in full at the last checkpoint. */
   #safe: readonly VersionRange[] = [];
   #exists = false;
-  /** The region that the node is configured for. */
   #region = "";
   #name = "";
   #torn = false;
   /** Which id the next open must replace, after adopting an image or after a power loss. */
   #renew: "actor" | "node" | null = null;
-  /** The node's highest identity epoch. The next field holds the file that an adopted image replaced. */
+  /** The node's highest identity epoch. The next field, `#aside`, holds the file that `adopt` has replaced. */
   #epoch = 0;
   #aside: { readonly path: string; readonly schema: readonly string[] } | null = null;
 

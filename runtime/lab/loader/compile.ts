@@ -1,4 +1,4 @@
-/** Compiles a file into a function that evaluates it anew at each call. Every line stays where the user wrote it. */
+/** Compiles a user's source file into a function, so that each simulated process can evaluate it anew. Line numbers are kept. */
 import { fileURLToPath } from "node:url";
 import { runInThisContext } from "node:vm";
 import type { AnyNode, Node } from "acorn";

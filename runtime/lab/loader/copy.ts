@@ -1,4 +1,4 @@
-/** One evaluation of a module's files: what one process has in its memory. It is freed like any other object. */
+/** A copy is one simulated process's private evaluation of a user's module. Unlike an ES module, it can be garbage-collected. */
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname } from "node:path";

@@ -1,4 +1,4 @@
-/** Changes to a text that leave every line where it is, and that nest as the syntax does. */
+/** Collects and applies the loader's edits to a source text. They keep every line number, and nest as the syntax does. */
 
 export interface Span {
   readonly start: number;

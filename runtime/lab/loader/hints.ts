@@ -1,4 +1,4 @@
-/** What the syntax of a file suggests about its behaviour. Nothing here changes how the file is evaluated. */
+/** Guesses from its syntax how a user's file behaves, such as whether it reads a clock. This does not affect its evaluation. */
 import type { AnyNode, MemberExpression } from "acorn";
 import { full, recursive, simple } from "acorn-walk";
 import { type Source, usesOfGlobals } from "./source.ts";

@@ -1,4 +1,4 @@
-/** Takes the `import` and `export` declarations out of a file, as the entries of an ECMAScript module record. */
+/** Removes a file's `import` and `export` declarations, so that it can run as a function, and records them for linking. */
 import type {
   ExportDefaultDeclaration,
   ExportNamedDeclaration,

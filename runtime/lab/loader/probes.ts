@@ -1,6 +1,6 @@
 /**
- * Adds the code by which a file shows its state: a scope declares the variables that outlive it, a function reports
- * which of them it uses, and a class gives access to its private fields. `variables.ts` receives these calls.
+ * Instruments a user's file with probes, so that `watch.ts` can see its state: a scope declares the variables that outlive it, a
+ * function reports which of them it uses, and a class exposes its private fields. `variables.ts` receives these calls.
  */
 import type { AnyNode, ClassBody, Node } from "acorn";
 import { ancestor, simple } from "acorn-walk";

@@ -1,4 +1,4 @@
-/** A module's files, each compiled once, and what they import: all that the copies of the module have in common. */
+/** The compiled files of a user's module and their imports: all that the simulated processes' copies of it have in common. */
 import { createRequire } from "node:module";
 import { basename, extname, isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -24,7 +24,7 @@ export type Namespace = Readonly<Record<string, unknown>>;
 export class Program {
   readonly entry: string;
   readonly files = new Map<string, CompiledFile>();
-  /** The files that exist once, like packages, each with the reason. */
+  /** The files that all processes share, as they do packages, each with the reason why it is not copied. */
   readonly uncopied = new Map<string, string>();
   /** The symbols that each file makes while it loads. They hold no state, so all copies get the same ones. */
   readonly symbols = new Map<string, symbol>();

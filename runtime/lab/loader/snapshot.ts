@@ -1,4 +1,7 @@
-/** Records what a value holds, to tell later whether it has changed. Of its getters, only a collection's `size` is called. */
+/**
+ * Records the contents of a variable of a user's module, so that `watch.ts` can tell later whether it has changed. No getter is
+ * called, except a collection's `size`.
+ */
 import { hash } from "node:crypto";
 import { inspect, types } from "node:util";
 
@@ -20,7 +23,7 @@ export function exposePrivateFields(
 /** For a result of `bind`, its receiver and arguments, which JavaScript does not reveal. */
 const boundValues = new WeakMap<object, readonly unknown[]>();
 
-/** Runs `work`, and remembers what the functions hold that it binds. */
+/** Runs `work`, and records the receiver and arguments of each function that it creates with `bind`. */
 export function exposingBoundValues<T>(work: () => T): T {
   const original: (...values: unknown[]) => object = Reflect.get(Function.prototype, "bind");
   Reflect.set(Function.prototype, "bind", function bind(this: unknown, ...values: unknown[]) {

@@ -1,4 +1,4 @@
-/** Finds and parses a user's file as Node.js does. */
+/** Resolves and parses a source file of a user's module as Node.js does, so that the loader can rewrite it. */
 import { readFileSync } from "node:fs";
 import { registerHooks, stripTypeScriptTypes } from "node:module";
 import { type Node, parse, type Program, type Token } from "acorn";

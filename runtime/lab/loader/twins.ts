@@ -1,10 +1,13 @@
-/** Makes `instanceof` treat the copies of a class as one class, so that a property recognizes what a node has made. */
+/**
+ * Each simulated process has its own copy of a user's classes. This file makes `instanceof` treat the copies as one class, so that
+ * the observer (the copy that checks properties) recognizes objects that a node has made.
+ */
 
-/** For the prototype of a node's class, that of the observer's. */
+/** Maps the prototype of a node's class to the prototype of the observer's copy of that class. */
 const originals = new WeakMap<object, object>();
 
 const ordinary = Function.prototype[Symbol.hasInstance];
-/** The functions that this file has put in its place. */
+/** The functions that this file has installed as `Symbol.hasInstance`. */
 const installed = new WeakSet<object>();
 
 /**

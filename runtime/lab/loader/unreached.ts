@@ -1,4 +1,4 @@
-/** The lines of a file that never ran, by V8's block coverage. */
+/** Finds the lines of a user's file that never ran in a simulation, from V8's block coverage. */
 import type { Profiler } from "node:inspector";
 import type { Node, Token } from "acorn";
 import { simple } from "acorn-walk";

@@ -1,4 +1,4 @@
-/** The state of one copy: the variables that were made while its files loaded, at the top level or in closures. */
+/** Tracks the state of one process's copy of a user's module: the top-level and closure variables made while its files loaded. */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { defaultVariable } from "./links.ts";
 import { exposingBoundValues } from "./snapshot.ts";
@@ -14,7 +14,7 @@ export interface Variable {
   /** Whether a function assigns to it. */
   readonly isAssigned: boolean;
   readonly read: () => unknown;
-  /** It stands for an object that no variable may hold, and is watched only if none does. */
+  /** This entry stands for an object that perhaps no variable holds. It is watched only if none does. */
   readonly isUnnamed?: true;
   /** Whether a function that names it has run since the files were loaded. */
   isUsed: boolean;

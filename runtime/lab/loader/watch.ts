@@ -1,6 +1,6 @@
 /**
- * Finds, during one run, what the observer misses because the nodes have copies of their own. The observer is the copy
- * that runs a module's properties, clients and other functions outside the nodes.
+ * Detects variables that a user's module expects to be shared, although each simulated node has its own copy of the module. The
+ * observer, the copy that runs the properties, clients and other functions outside the nodes, would miss changes to them.
  */
 import { types } from "node:util";
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
@@ -39,8 +39,8 @@ interface Family {
 }
 
 /**
- * A change may be undone before the run ends, so variables are compared whenever they are used. Large ones are
- * compared less often, by a count of work, so that a run repeats.
+ * A change may be undone before the run ends, so variables are compared whenever they are used. Large ones are compared less
+ * often. Their budget counts work and not time, so that a run stays deterministic.
  */
 const firstCredit = 2000;
 const creditPerUse = 4;
@@ -57,7 +57,7 @@ export interface WatchOptions {
 }
 
 export class Watch {
-  /** What the nodes show to the observer: their states, and the ghost. */
+  /** What the nodes show to the observer: their states, and the ghost state (kept only for checking properties). */
   shown: () => unknown = () => null;
   /** The classes whose instances on nodes the observer has recognized with `instanceof`. */
   readonly recognized = new Set<string>();

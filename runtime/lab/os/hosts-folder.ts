@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { processExists } from "../../base/process/exists.ts";
 import { fastFolder } from "../disk/fast-folder.ts";
 
-/** A run never yields to a signal handler, so an interrupted one leaves its folder. This removes such folders too. */
+/** Also removes the folders of interrupted runs. A run never yields to a signal handler, so it cannot clean up after a signal. */
 export function makeHostsFolder(parent: string = fastFolder(2 ** 30)): string {
   for (const name of readdirSync(parent)) {
     const pid = /^patina-hosts-(\d+)-\w{6}$/.exec(name)?.[1];

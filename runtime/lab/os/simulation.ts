@@ -1,4 +1,4 @@
-/** Simulated machines and the network between them, from one seed. */
+/** The top of the simulated operating system: creates machines, starts programs on them, and advances virtual time. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -54,8 +54,8 @@ export class Simulation implements System {
   }
 
   /**
-   * Starts a program as from a shell. A user's program, which may be a function, exits when it has no more work. One of
-   * Patina exits when its script, which may `await`, has been evaluated.
+   * Starts a program as from a shell. A user's program, which may be a function, exits when it has no more work. A program of
+   * Patina's own exits when its script, which may `await`, has been evaluated.
    */
   spawn(machine: Machine, script: URL | (() => unknown), options: ProcessOptions): Process {
     const args = [script instanceof URL ? fileURLToPath(script) : script.name, ...options.args];
@@ -94,7 +94,6 @@ export class Simulation implements System {
     this.scheduler.run(Infinity);
   }
 
-  /** Ends all processes, and removes the machines' files. */
   close(): void {
     try {
       this.halt();

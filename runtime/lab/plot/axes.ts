@@ -1,4 +1,4 @@
-/** Scales and axes of a panel. */
+/** Computes the scales of one panel of a plot, and draws its axes as SVG. */
 import { type ScaleBand, scaleBand, scaleLinear, scaleLog } from "d3-scale";
 import { groupDigits } from "../../../core/base/group-digits.ts";
 import type { Axis, Panel } from "./figure.ts";
@@ -10,7 +10,7 @@ export interface Scale {
   /** A value that the axis does not hold, such as 0 on a logarithmic one, is placed at its edge. */
   at(value: number | string): number;
   holds(value: number | string): boolean;
-  /** The width of a band; 0 on other scales. */
+  /** The width in pixels of one category on a band scale; 0 on other scales. */
   readonly band: number;
   readonly ticks: readonly { readonly at: number; readonly label: string }[];
 }
@@ -91,7 +91,7 @@ function bandScale(categories: readonly string[], range: readonly [number, numbe
   };
 }
 
-/** Powers of ten, with 2 and 5 of them where there are few. */
+/** Ticks at powers of ten, and also at some multiples of them (3, or 2 and 5) if the axis spans few decades. */
 function logTicks(least: number, most: number): number[] {
   const decades = Math.log10(most / least);
   const steps = decades > 4 ? [1] : decades > 2 ? [1, 3] : [1, 2, 5];
@@ -103,7 +103,7 @@ function logTicks(least: number, most: number): number[] {
   return ticks;
 }
 
-/** 1e-6, 0.05, 1.5, 20, 1,500, 20k, 3M. */
+/** Formats a number for an axis: 1e-6, 0.05, 1.5, 20, 1,500, 20k, 3M. */
 export function readable(value: number): string {
   const size = Math.abs(value);
   if (size >= 1e12 || (size > 0 && size < 1e-3)) return Number(trimmed(value)).toExponential();

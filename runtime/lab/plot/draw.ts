@@ -1,4 +1,4 @@
-/** A figure as one SVG document: title, legend, panels in a grid. */
+/** Draws a plot of measurements as one SVG document, with a title, a legend and a grid of panels. */
 import { type Box, drawAxes, type Scale, xScale, yScale } from "./axes.ts";
 import type { Figure, Limit, Panel, Series } from "./figure.ts";
 import { drawSeries, symbolAt } from "./marks.ts";
@@ -52,9 +52,7 @@ export function drawFigure(figure: Figure): string {
 /** A panel is as wide as a column of a paper, at which its text has 8 points. */
 const paperPanel = { width: 340, height: 290 };
 
-/**
- * Without a heading, which a paper has in its caption. The subtitle is placed below.
- */
+/** Draws a figure without a heading, which a paper has in its caption. The subtitle goes below. */
 export function drawForPaper(figure: Figure): string {
   const { panels, columns } = figure;
   const whole = columns * paperPanel.width;
@@ -86,7 +84,7 @@ function hasLongNames({ x }: Panel): boolean {
   return x.categories?.some((name) => name.length > 14) ?? false;
 }
 
-/** Each name once, in the order of first appearance. */
+/** Lists the name of each series once, in the order of first appearance. */
 function drawLegend(
   figure: Figure,
   top: number,
@@ -184,7 +182,7 @@ function drawPanel(panel: Panel, outer: Box, height = plainHeight): string {
   );
 }
 
-/** Counts the points that have no true place in their panels. */
+/** A footnote that counts the points which are not shown, or are drawn at the edge because they lie beyond an axis. */
 function omissionsOf({ panels }: Figure): string {
   const box = { left: 0, top: 0, width: 1, height: 1 };
   let [all, missing, beyond] = [0, 0, 0];

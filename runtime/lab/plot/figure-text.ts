@@ -1,4 +1,4 @@
-/** Figures in the sentences of a page, worded so that rounding never makes them absurd or untrue. */
+/** Formats measured numbers for the sentences of a results page, worded so that rounding never makes them absurd or untrue. */
 
 /** "1.51 to 1.59", or "2.00" if both ends round to the same figure. */
 export function rangeText(least: number, most: number, digits: number): string {

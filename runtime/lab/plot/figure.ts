@@ -1,10 +1,10 @@
-/** What a plot shows, apart from how it is drawn. */
+/** The types that describe a plot of measurements: its panels, axes and series. `draw.ts` renders them as SVG. */
 import type { Shape } from "./palette.ts";
 
 export interface Figure {
   readonly title: string;
   readonly subtitle: string;
-  /** Panels beside one another. */
+  /** The number of panels in each row. */
   readonly columns: number;
   readonly panels: readonly Panel[];
 }
@@ -48,7 +48,7 @@ export interface Series {
 export interface Point {
   readonly x: number | string;
   readonly y: number;
-  /** Of the confidence interval. */
+  /** `low` and `high` are the ends of the confidence interval. */
   readonly low?: number;
   readonly high?: number;
   /** Drawn hollow, to set it apart from the others of its series. */
@@ -61,8 +61,6 @@ export interface Limit {
   readonly axis: "x" | "y";
   readonly at: number;
   readonly label: string;
-  /**
-   * The end of the line at which the label is placed; choose one without marks. Right by default.
-   */
+  /** The end of the line where the label is placed; choose one without marks. Right by default. */
   readonly labelAt?: "left" | "right";
 }

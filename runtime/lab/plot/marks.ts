@@ -1,4 +1,4 @@
-/** The series of a panel, drawn. */
+/** Draws the data series of a plot's panel as SVG: lines, dots and bars, with their confidence intervals. */
 import {
   curveLinear,
   line,
@@ -24,7 +24,7 @@ const symbols = {
   star: symbolStar,
 } as const;
 
-/** Marks of several series on one band stand beside one another. */
+/** The position of a series among those that are drawn side by side within one category. */
 export interface Place {
   readonly index: number;
   readonly of: number;

@@ -39,10 +39,7 @@ export function estimate(values: readonly number[]): Estimate {
   };
 }
 
-/**
- * Interpolates linearly between neighbours. `sorted` must be ascending. @throws RangeError when
- * empty.
- */
+/** Interpolates linearly between neighbouring values. `sorted` must be ascending. @throws RangeError when empty. */
 export function quantile(sorted: ArrayLike<number>, share: number): number {
   if (sorted.length === 0) throw new RangeError("cannot compute a quantile of an empty list");
   const at = share * (sorted.length - 1);
@@ -58,7 +55,6 @@ export function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }
 
-/** Rounds to this many decimal places. */
 export function rounded(value: number, digits: number): number {
   return Number(value.toFixed(digits));
 }

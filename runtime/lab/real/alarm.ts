@@ -1,4 +1,4 @@
-/** Runs work in real time, in tasks in which a protocol may use `await`. */
+/** A timer that drives a user's protocol on real nodes. It calls the work through `allowAwait`, so the protocol may use `await`. */
 import { allowAwait } from "../run/allow-await.ts";
 
 /** Node's timers count whole milliseconds, so a shorter wait is spent in the event loop. */

@@ -1,4 +1,7 @@
-/** A protocol's disk on a real node: one SQLite file. Each write reaches the operating system at once. */
+/**
+ * The key-value disk of a user's protocol on a real node, kept in one SQLite file. Each write reaches the operating system at
+ * once.
+ */
 import Database from "better-sqlite3";
 import { type Db, StatementCache } from "../../base/sqlite/db.ts";
 import type { DiskContents } from "./recording.ts";

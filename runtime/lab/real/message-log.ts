@@ -1,4 +1,4 @@
-/** Enters the messages that real nodes report into a run's counts and trace. */
+/** When a user's protocol runs on real nodes, enters the messages that they report into the run's counts and trace. */
 import { Packet, Payload, planeIndex } from "../../../sim/network/packet.ts";
 import type { SimWorld } from "../../../sim/world/world.ts";
 import type { MessageReport } from "./reports.ts";

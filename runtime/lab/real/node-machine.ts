@@ -1,6 +1,6 @@
 /**
- * The simulator's `Process` as a function from inputs to outputs: this is the other side of `sim/protocol/port.ts`.
- * A real node drives it, and so does the repetition of its recording.
+ * Runs one node of a user's protocol outside the simulator. It wraps the simulator's `Process` as a function from inputs to
+ * outputs, by implementing `sim/protocol/port.ts`. A real node drives it, and so does the replay of that node's recording.
  */
 import { isDeepStrictEqual } from "node:util";
 import { type Address, address } from "../../../core/base/ids.ts";
@@ -55,9 +55,9 @@ export interface MachineOptions {
   readonly disk: MachinePort["ownDisk"] & { sync(): void };
 }
 
-/** Only `node.nowMs` and `node.kv` would use it, and they are refused. */
+/** A placeholder. Only `node.nowMs` and `node.kv` would use the kernel, and real nodes refuse them. */
 const idleKernel = new Kernel();
-/** A `Process` reads its clocks through the port instead. */
+/** A placeholder. A `Process` reads its clocks through the port instead. */
 const noTime = { monoMs: 0, wallMs: 0 };
 
 /** @param count how many messages the process has sent before */
@@ -82,7 +82,7 @@ export class NodeMachine {
       uint32: () => rng.below(2 ** 32),
     };
     const world = this.#cluster();
-    // The graphs of a simulated run with this bootstrap node.
+    // Gives the same random topologies as a simulated run with this seed.
     const graphs = createRng(options.seed).fork("module").fork("topology");
     let reported: unknown;
     const run: ProtocolRun = {

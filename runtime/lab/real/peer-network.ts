@@ -1,4 +1,4 @@
-/** Carries a protocol's messages over Patina's transport. */
+/** Carries the messages of a user's protocol between real nodes, over Patina's transport. */
 import { crc32 } from "node:zlib";
 import type { Address } from "../../../core/base/ids.ts";
 import { decodeUtf8 } from "../../../core/base/utf8.ts";
@@ -22,7 +22,7 @@ interface NetworkEvents {
   warn(text: string): void;
 }
 
-/** With this much queued for a peer, a message that may be lost is lost. */
+/** With this much queued for a peer, an unreliable message that is too large for a datagram is dropped. */
 const maxQueuedBytes = 1024 * 1024;
 
 export class PeerNetwork {

@@ -1,4 +1,4 @@
-/** Gives a `NodeMachine` a real network, disk and clock, and records what it is given. */
+/** Runs one node of a user's protocol (a `NodeMachine`) with a real network, disk and clock, and records its inputs for replay. */
 import { randomInt } from "node:crypto";
 import { Kernel } from "../../../sim/kernel/kernel.ts";
 import { unreachableAfterUs } from "../../../sim/network/network.ts";
@@ -40,7 +40,7 @@ export class RealNode {
   /** Messages that have arrived before the start; null after it. */
   #early: Input[] | null = [];
   #network: PeerNetwork | null = null;
-  /** Cuts that apply from the next step on. */
+  /** The injected link failures that apply from the next step on. */
   #newCuts: PeerCuts | undefined;
   #steps = 0;
   #isBroken = false;
@@ -166,7 +166,10 @@ export class RealNode {
     }
   }
 
-  /** Waits as the simulator does. A protocol that sends again at once would otherwise spin. */
+  /**
+   * Reports a peer as unreachable after the same delay as in the simulator. A protocol that sends again at once would otherwise
+   * spin.
+   */
   #lose(to: number): void {
     if (this.#lost.has(to)) return;
     this.#lost.add(to);

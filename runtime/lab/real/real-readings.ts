@@ -1,4 +1,4 @@
-/** The machine's clocks and the operating system's random numbers, with a list of what one step has read. */
+/** Gives a user's protocol the real clocks and random numbers, and notes on a tape what one step has read, for replay. */
 import { ambient } from "../../../sim/protocol/ambient.ts";
 import { SystemRng } from "../../base/process/random.ts";
 import type { Readings } from "./node-machine.ts";

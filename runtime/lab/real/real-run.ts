@@ -1,4 +1,4 @@
-/** A run on real nodes: holds a `WatchingRun` to the real clock, and records what it is given. */
+/** Tests a user's protocol on real nodes: advances a `WatchingRun` with the real clock, and records its inputs for replay. */
 import type { RunResult } from "../../../sim/measure/result.ts";
 import type { RunOptions } from "../../../sim/run/run.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
@@ -8,7 +8,7 @@ import type { RecordingFile } from "./recording-file.ts";
 import type { Link, Listener } from "./reports.ts";
 import { WatchingRun } from "./watching-run.ts";
 
-/** The run's phases change without an event. */
+/** The run must be polled, because its phases change without an event. */
 const pollMs = 20;
 
 /** Closes the links, however the run ends. @param interrupted ends the run if it is rejected */
@@ -36,7 +36,7 @@ class RealRun {
   readonly alarm = new Alarm(() => this.#step(), this.result.reject);
   readonly #beganMs = machineMs();
   readonly #watching: WatchingRun;
-  /** Its lines are written in batches: they are of use only if the run reaches its verdict. */
+  /** Its lines are written in batches: they are of use only if the run reaches its end. */
   readonly #recording: RecordingFile | null;
 
   constructor(

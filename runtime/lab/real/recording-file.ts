@@ -1,4 +1,4 @@
-/** Appends to one file of a recording. Its limit or a full disk ends the recording, but never the run. */
+/** Appends to one file of the recording of a run on real nodes. Its size limit or a full disk ends the recording, but not the run. */
 import { appendFileSync, closeSync, fstatSync, ftruncateSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { type Line, type RecordOptions, recordingSuffix } from "./recording.ts";
@@ -47,7 +47,6 @@ export class RecordingFile {
     if (this.#batch.length > batchLength) this.#flush();
   }
 
-  /** Ends the recording early. */
   stop(why = "it has reached --record-limit"): void {
     if (this.#descriptor === null) return;
     this.#warn(`the recording ${this.#path} ends here: ${why}`);

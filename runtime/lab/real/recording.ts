@@ -1,4 +1,4 @@
-/** The format of recordings: a file of JSON lines for each node, and one for the run that watched them. */
+/** The format for recording a protocol's run on real nodes: a file of JSON lines for each node, and one for the test driver. */
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
 import type { Violation } from "../../../sim/world/world.ts";
 import type { Input, Readings } from "./node-machine.ts";
@@ -22,14 +22,14 @@ export interface Setup {
 
 export interface RecordOptions {
   readonly dir: string;
-  /** For each file. */
+  /** The size limit of each file. */
   readonly limitBytes: number;
   readonly setup: Setup;
 }
 
 export type DiskContents = readonly (readonly [key: string, value: string])[];
 
-/** The values that a step has read, in order. */
+/** The clock readings and random numbers that a step has read, in order. */
 export type Tape = { [Source in keyof Readings]?: number[] };
 
 /** Begins the lines of each process of a node. */
@@ -54,7 +54,7 @@ export interface InputLine {
   /** How long the input was queued. */
   readonly waitedUs: number;
   readonly input: Input;
-  /** Present if the cuts have changed. */
+  /** Present if the injected link failures have changed. */
   readonly cuts?: PeerCuts | undefined;
 }
 

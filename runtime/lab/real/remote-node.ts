@@ -1,4 +1,4 @@
-/** Stands for a real node within a run: passes requests and faults on to it, and enters its reports. */
+/** A proxy for a real node inside the simulator's run. It forwards requests and faults, and applies the node's reports. */
 import type { Address } from "../../../core/base/ids.ts";
 import type { NodeParts } from "../../../sim/host/node.ts";
 import { OwnNode, type SimulatedRun } from "../../../sim/protocol/node.ts";
@@ -105,7 +105,7 @@ export class RemoteNode extends OwnNode {
     });
   }
 
-  /** A swarm expects restarts to take no time. On a slow machine it would keep all nodes down. */
+  /** Holds faults back while a node starts. `swarm` expects instant restarts, and would keep a slow machine's nodes down. */
   #nemesisRests(): boolean {
     const { nodes, scenario } = this.#run.world;
     return (

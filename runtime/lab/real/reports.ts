@@ -1,4 +1,4 @@
-/** What a real node reports to the run that watches it, and what the run orders. */
+/** The reports that a real node of a user's protocol sends to the test run that controls it, and the orders that it gets. */
 import type { CutReason } from "../../../sim/network/cuts.ts";
 import type { Envelope } from "../../../sim/network/packet.ts";
 import type { CallFailure } from "../../../sim/protocol/api.ts";
@@ -35,7 +35,7 @@ export type Report =
   | { readonly type: "note" | "failed"; readonly text: string }
   | { readonly type: "disturbed" | "pong" };
 
-/** For each peer, why nothing gets to it, and why nothing comes back. */
+/** The injected link failures: for each peer, why messages to it and from it are dropped, or null if they get through. */
 export type PeerCuts = readonly (readonly [there: CutReason | null, back: CutReason | null])[];
 
 export type Order =
@@ -64,7 +64,7 @@ export interface Controls {
   kill?(losesDisk: boolean): void;
 }
 
-/** The way to one real node, through all its restarts. */
+/** The run's connection to one real node, which lasts through all the node's restarts. */
 export interface Link extends Controls {
   /** Resolves when the node can start without delay. */
   open(listener: Listener): Promise<void>;

@@ -1,4 +1,4 @@
-/** Refuses, by name, what exists only in simulation. */
+/** Before a user's protocol runs on real nodes, refuses the faults, settings and node features that exist only in simulation. */
 import type { SimModule } from "../../../sim/module/api.ts";
 import type { KeyValueStore } from "../../../sim/protocol/api.ts";
 import type { ProtocolRun } from "../../../sim/protocol/process.ts";

@@ -1,10 +1,10 @@
 /**
- * Prepares a protocol's state for the process that checks its properties. A structured clone leaves out getters and
- * fields that are not enumerable, so a property that reads one would pass without having checked anything.
+ * Copies a real node's protocol state for the process that checks its properties. A structured clone leaves out getters and fields
+ * that are not enumerable, so a property that reads one would pass without having checked anything.
  */
 import { isPlain } from "../../../sim/scenario/json-values.ts";
 
-/** A getter may make a new object with the same getter each time. */
+/** Limits the recursion, since a getter may make a new object with the same getter each time. */
 const maxNestedGetters = 4;
 
 /** A deep copy in which all that can be read without a call is a field. */

@@ -1,4 +1,4 @@
-/** What a step has done, in a form by which its repetition can be compared with it. */
+/** Summarizes what one step of a user's protocol has done on a real node, so that a replay can be compared with the recording. */
 import { crc32 } from "node:zlib";
 import type { Output } from "./node-machine.ts";
 import type { OutputLine } from "./recording.ts";

@@ -1,6 +1,6 @@
 /**
- * The simulator's own `Run`, with a `RemoteNode` in each node's place. So clients, nemesis, properties, checker and
- * trace are the same code as in a simulation. It has no clock: its seed and the calls of its methods decide all.
+ * Tests real nodes with the simulator's own `Run`, with a `RemoteNode` in each node's place. Clients, faults, properties, checker
+ * and trace are thus the same code as in a simulation. It reads no clock, so its seed and its method calls determine the run.
  */
 import { crc32 } from "node:zlib";
 import type { SimModule } from "../../../sim/module/api.ts";
@@ -28,7 +28,8 @@ export class WatchingRun {
 
   /** @param controls by node; without them, orders are only counted */
   constructor(scenario: Scenario, options: RunOptions, controls: readonly Controls[] = []) {
-    // A recording repeats only with the tactics that made it, and the others need to hold single messages.
+    // Always the strategy `random`: a recording replays only with the strategy that made it, and the others must delay single
+    // messages.
     this.run = new Run(scenario, { ...options, strategy: random }, (run, parts) => {
       const [, n] = parts;
       return new RemoteNode(run, parts, {

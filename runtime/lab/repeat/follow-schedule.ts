@@ -1,6 +1,7 @@
 /**
- * Runs a schedule. A step that cannot be taken is skipped, and steps are added where the run would otherwise be
- * impossible: a node starts before it does anything, its timers fire, and reliable messages keep their order.
+ * Runs a user's protocol by a schedule (the order in which nodes handle messages, timers and requests), for `patina repeat`. A
+ * step that cannot be taken is skipped, and steps are added where the run would otherwise be impossible: a node starts before it
+ * does anything, its timers fire, and reliable messages keep their order.
  */
 import { isObject } from "../../../core/base/is-object.ts";
 import { ModuleRun } from "../../../sim/module/module-run.ts";
@@ -15,7 +16,7 @@ import { momentUs, type Schedule, type Step, type Subject } from "./schedule.ts"
 
 export interface Followed {
   readonly run: Run;
-  /** With the steps as they were taken. */
+  /** The schedule, with the steps as they were actually taken. */
   readonly schedule: Schedule;
   /** The number of steps, including those after the schedule's end. */
   readonly work: number;
@@ -101,7 +102,7 @@ class Follower {
     for (const fault of scenario.faults) if (fault.stays === true) this.#run.faults.inject(fault);
   }
 
-  /** One round of a cluster without faults. Returns false when the run is over. */
+  /** Handles all messages, timers and requests that are due, once the schedule has ended. Returns false when the run is over. */
   takeAllDue(): boolean {
     const cluster = this.#cluster;
     const run = this.#run;

@@ -1,4 +1,4 @@
-/** Validates the lines of recordings, and schedules. Scenarios are left to their own parser. */
+/** Validates what `patina repeat` reads: recordings of real runs, and saved schedules. Scenarios are left to their own parser. */
 import * as v from "valibot";
 import { isObject } from "../../../core/base/is-object.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
@@ -7,7 +7,7 @@ import { type Line, recordingFormat, type Setup } from "../real/recording.ts";
 import type { Report } from "../real/reports.ts";
 import type { Schedule } from "./schedule.ts";
 
-/** Files that cannot be repeated. */
+/** Thrown for files from which a run cannot be replayed. */
 export class RecordingError extends Error {}
 
 /** A shrunk failure, as it is saved. */

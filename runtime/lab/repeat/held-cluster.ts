@@ -1,4 +1,4 @@
-/** Held nodes under the simulator's clients and checks. It carries out steps, and lists those that were taken. */
+/** A cluster for replaying a schedule under the simulator's clients and checks. Its nodes act only when given a step (`HeldNode`). */
 import type { Run } from "../../../sim/run/run.ts";
 import type { Input, Output } from "../real/node-machine.ts";
 import type { Report } from "../real/reports.ts";

@@ -1,4 +1,4 @@
-/** A node whose messages, requests and timers wait until a schedule calls for them. */
+/** A node of a user's protocol during a replay. Its messages, requests and timers are held back until the schedule calls for them. */
 import type { Rng } from "../../../core/base/rng.ts";
 import { createRng } from "../../../sim/kernel/rng.ts";
 import { unreachableAfterUs } from "../../../sim/network/network.ts";
@@ -53,7 +53,7 @@ export class HeldNode implements Controls {
     return this.#machine !== null;
   }
 
-  /** By the time at which they are due. */
+  /** The pending timers, sorted by the time at which they are due. */
   get timers(): readonly HeldTimer[] {
     return this.#timers;
   }

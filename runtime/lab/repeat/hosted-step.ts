@@ -1,4 +1,4 @@
-/** Runs a node's step within this process, with the same reports as a process of its own would give. */
+/** Replays one step of a protocol's node within this process, with the same reports as the node's real process would give. */
 import { KeyValueDisk } from "../../../sim/protocol/disk.ts";
 import { describeError } from "../../../sim/protocol/user-code.ts";
 import type { Input, NodeMachine, Output, Readings } from "../real/node-machine.ts";

@@ -1,4 +1,4 @@
-/** Reads the files of one run, which may come from several hosts. */
+/** Reads the recording of a run on real nodes, for `patina repeat`. Its files may come from several hosts. */
 import { readFileSync } from "node:fs";
 import type {
   InputLine,
@@ -30,9 +30,9 @@ export interface Recording {
   readonly setup: Setup;
   /** The processes of each node, in order. */
   readonly nodes: readonly (readonly RecordedProcess[])[];
-  /** Null unless a run has watched the nodes up to its verdict. */
+  /** The lines of the run that drove the clients and checked the nodes. Null unless that run was recorded to its end. */
   readonly watch: readonly RunLine[] | null;
-  /** What is missing from it, in words. */
+  /** Messages for the user about what the recording lacks. */
   readonly gaps: readonly string[];
 }
 

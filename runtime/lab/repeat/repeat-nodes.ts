@@ -1,4 +1,4 @@
-/** Gives each node exactly what it was given in the real run, and checks that each step does what it did then. */
+/** Replays a recording: gives each node exactly its inputs from the real run, and checks that each step does what it did then. */
 import type { ProtocolRun } from "../../../sim/protocol/process.ts";
 import type { RunOptions } from "../../../sim/run/run.ts";
 import type { Scenario } from "../../../sim/scenario/scenario.ts";
@@ -36,7 +36,7 @@ export interface NodesOptions {
   readonly beforeStep?: ((step: number) => void) | undefined;
 }
 
-/** How many steps run in one call of the guard. */
+/** How many steps run in one call of the guard against endless loops. */
 export const guardedSteps = 1000;
 
 export function repeatNodes(timeline: Timeline, options: NodesOptions): RepeatedNodes {
@@ -77,7 +77,7 @@ function machineOf(process: RecordedProcess, { make, scenarioOf }: NodesOptions)
   return new NodeMachine(make, { n, boot, seed: setup.seed, scenario, disk: diskOf(disk ?? []) });
 }
 
-/** A changed handler, or one that never returned, reads beyond its tape. There the clocks creep on. */
+/** Replays the recorded clocks and random numbers. If a changed or endless handler reads more, the clocks advance in tiny steps. */
 function readingsOf({ atUs, process, output }: RecordedStep): Readings {
   const reader = (source: keyof Tape, first: number, next: (last: number) => number) => {
     let read = 0;

@@ -1,4 +1,4 @@
-/** Repeats the run that watched the nodes, with its clients, faults and checks, on the reports of the repeated nodes. */
+/** Replays the clients, faults and checks of a recorded real run, feeding them the reports of the replayed nodes. */
 import type { Run } from "../../../sim/run/run.ts";
 import type { RunLine } from "../real/recording.ts";
 import { RemoteNode } from "../real/remote-node.ts";
@@ -6,7 +6,7 @@ import { clientsOnly, WatchingRun } from "../real/watching-run.ts";
 import type { RepeatedNodes } from "./repeat-nodes.ts";
 import type { Subject } from "./schedule.ts";
 
-/** Returns the finished run, or why it has left the recording. */
+/** Returns the finished run, or why it has diverged from the recording. */
 export function repeatWatch(
   lines: readonly RunLine[],
   nodes: RepeatedNodes,

@@ -1,7 +1,7 @@
 /**
- * A schedule says which node handles what next, but not what a message contains: that is whatever its sender has sent.
- * So every schedule gives a possible run, also after steps are removed or the protocol is changed. The idea is that of
- * DEMi (Scott et al., NSDI 2016).
+ * Turns the recording of a real run into a schedule, which can be shrunk. A schedule says which node handles what next, but not
+ * what a message contains: that is whatever its sender has sent. So every schedule gives a possible run, also after steps are
+ * removed or the protocol is changed. The idea is that of DEMi (Scott et al., NSDI 2016).
  */
 import type { SimModule } from "../../../sim/module/api.ts";
 import type { RunOptions } from "../../../sim/run/run.ts";
@@ -58,7 +58,7 @@ export type Step = Action & {
   /** Without it, no time passes within the step, as in the simulator. */
   readonly took?: Duration | undefined;
   readonly random?: readonly number[] | undefined;
-  /** Those of the step's messages that never arrive. */
+  /** The messages sent in this step that never arrive. */
   readonly lost?: readonly (readonly [to: number, nth: number])[] | undefined;
   /** Present if the process is killed within the handler. */
   readonly killedAfterWrites?: number | undefined;

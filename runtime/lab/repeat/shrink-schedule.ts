@@ -1,4 +1,7 @@
-/** Searches for a short schedule with the same failure. The search is deterministic. */
+/**
+ * Shrinks a failure of a real run, by searching for a shorter schedule of steps that fails in the same way. The search is
+ * deterministic.
+ */
 import { createRng } from "../../../sim/kernel/rng.ts";
 import { reduceList } from "../../../sim/shrink/reduce.ts";
 import { isSameFailure } from "../../../sim/shrink/same-failure.ts";
@@ -63,7 +66,7 @@ class Search {
   best!: Schedule;
   runs = 0;
   #work = 0;
-  /** Many an `eventually` also fails if nobody writes. */
+  /** Whether a shrunk run must still serve a request. Many `eventually` properties also fail merely because nobody writes. */
   #mustServe = false;
   readonly #subject: Subject;
   readonly #wanted: Violation;
@@ -75,7 +78,7 @@ class Search {
     this.#options = options;
   }
 
-  /** The share of the budget that has been used. */
+  /** The fraction of `maxRuns` that has been used. */
   get #spent(): number {
     return Math.max(this.runs, this.#work / stepsPerRun) / this.#options.maxRuns;
   }
@@ -108,7 +111,7 @@ class Search {
       this.#take({ durationMs: ms });
   }
 
-  /** Steps that follow each other closely are hard to tell apart on the page. */
+  /** Spaces the steps evenly in time if the failure remains, since close steps are hard to tell apart in the visualizer. */
   spread(): void {
     for (const afterUs of [20_000, 10_000, 5000, 2000])
       if (this.#take({ steps: this.best.steps.map((step) => ({ ...step, afterUs })) })) return;

@@ -1,4 +1,4 @@
-/** Puts the steps of all nodes in one order, in which each message is sent before it arrives, whatever the hosts' clocks said. */
+/** Merges the recorded steps of all real nodes into one order in which each send precedes its arrival, despite clock skew. */
 import { messageId } from "../real/node-machine.ts";
 import { RecordingError } from "./formats.ts";
 import type { RecordedProcess, RecordedStep, Recording } from "./read-recording.ts";
@@ -11,7 +11,7 @@ export interface Origin {
 }
 
 export interface Timeline {
-  /** With their times, which never decrease. */
+  /** The steps in order, each with its time in microseconds. The times never decrease. */
   readonly steps: ReadonlyMap<RecordedStep, number>;
   /** By the message's id. */
   readonly origins: ReadonlyMap<string, Origin>;

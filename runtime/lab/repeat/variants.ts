@@ -1,6 +1,7 @@
 /**
- * Random changes to a schedule. Removing steps alone soon gets stuck, because each election or write rests on the one
- * before it. So some changes remove nothing, and only lead to a neighbouring run from which more can be removed.
+ * Random changes to a failing schedule, which the shrinker tries. Removing steps alone soon gets stuck, because each election or
+ * write rests on the one before it. So some changes remove nothing, and only lead to a neighbouring run from which more can be
+ * removed.
  */
 import type { Rng } from "../../../core/base/rng.ts";
 import { pick } from "../../../sim/kernel/rng.ts";
@@ -19,7 +20,7 @@ function spanOf(steps: readonly Step[], rng: Rng): readonly Step[] {
   return steps.slice(Math.max(0, from), from + length);
 }
 
-/** The other steps keep their times. */
+/** Removes steps in such a way that the other steps keep their times. */
 export function without(steps: readonly Step[], isRemoved: (step: Step) => boolean): Step[] {
   let freedUs = 0;
   return steps.flatMap((step) => {

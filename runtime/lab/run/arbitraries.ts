@@ -1,4 +1,7 @@
-/** fast-check's arbitraries for clusters, networks and faults. They shrink towards few nodes and a calm network. */
+/**
+ * fast-check's arbitraries (random generators) for clusters, networks and faults. They shrink towards few nodes and a calm
+ * network.
+ */
 import * as fc from "fast-check";
 import {
   type Aim,
@@ -30,8 +33,8 @@ import type { Fault, OfFile, ScenarioFile } from "../../../sim/scenario/scenario
 export type Network = NonNullable<ScenarioFile["network"]>;
 
 /**
- * A kind of fault to draw. `call` strikes calls in flight, and `crash` keeps the disk. `power-loss` and `disk-loss` may
- * lose acknowledged writes, and must be asked for. So must those from `full-disk` on, which need whole nodes.
+ * A kind of fault to draw. `call` strikes calls in flight, and `crash` keeps the disk. `power-loss` and `disk-loss` may lose
+ * acknowledged writes, and must be asked for. So must the kinds from `full-disk` on, which need whole nodes (`wholeNodes`).
  */
 export type FaultName = (typeof faultKinds)[number];
 

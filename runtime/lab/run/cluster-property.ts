@@ -11,7 +11,7 @@ import type { ClusterCase } from "./transactions.ts";
 /** The result of `clusterProperty`, in the type that the installed version of fast-check has for properties. */
 export type ClusterProperty = ReturnType<typeof fc.property<[ClusterCase]>>;
 
-/** A property cannot tell which case is the last, so it gives up after half of fast-check's usual hundred. */
+/** A property cannot tell which case is last, so it fails once this many (half the usual hundred) have tested nothing. */
 const maxIdleCases = 50;
 /** Fewer than fast-check's hundred, so that a test of programs ends within a minute. */
 const programCases = 25;
@@ -125,7 +125,7 @@ export async function assertCluster(
   tellGaps(tally);
 }
 
-/** Says what a test that has not failed has left out. */
+/** Warns of what a passing test has not covered. */
 function tellGaps({ problem, warning, neverSeen }: TestTally): void {
   const text = problem ?? warning;
   if (text !== null) process.emitWarning(text, "PatinaWarning");

@@ -1,4 +1,4 @@
-/** The argument of `assertCluster` and `clusterProperty`. */
+/** The types with which a user describes a property-based test of a simulated cluster to `assertCluster` or `clusterProperty`. */
 import type * as fc from "fast-check";
 import type { Client, ModuleDefinition, SimModule, Steps } from "../../../sim/module/api.ts";
 import type { Any } from "../../../sim/protocol/api.ts";
@@ -6,7 +6,7 @@ import type { RunOptions } from "../../../sim/run/run.ts";
 import type { ScenarioFile } from "../../../sim/scenario/scenario.ts";
 import type { Transaction } from "./transactions.ts";
 
-/** A module, and what fast-check draws for it. */
+/** A simulator module (properties, clients and so on), and the arbitraries from which fast-check draws its test cases. */
 export interface ClusterTest<Params, State> extends Omit<SimModule<Params, State>, "schema"> {
   /** `CREATE` statements, or the texts of schema files. Only a test with `programs` may leave it out. */
   readonly schema?: string | readonly string[];

@@ -1,4 +1,4 @@
-/** Makes `setTimeout` and its like timers of the simulated process that calls them. All other callers get real ones. */
+/** Wraps `setTimeout` and the other timer functions, so that simulated code gets virtual timers and all other callers real ones. */
 import timers from "node:timers";
 import promises from "node:timers/promises";
 import { ambient, type Sources } from "../../../sim/protocol/ambient.ts";

@@ -1,4 +1,4 @@
-/** Aborts a module function that never returns. Code inside a run cannot do that. */
+/** A watchdog that aborts a simulated run if a function of the user's module never returns. Code inside the run cannot do that. */
 import { createContext, Script } from "node:vm";
 import type { RunOptions } from "../../../sim/run/run.ts";
 import { ScenarioError } from "../../../sim/scenario/json-reader.ts";
@@ -13,9 +13,9 @@ const moreMsPerNode = 50;
 
 let runner: { readonly script: Script; readonly context: { work?: () => unknown } } | null = null;
 
-/** One event may start a whole cluster, or merge a large transaction on each of its nodes. */
+/** The limit for runs with `wholeNodes`. One event may start a whole cluster, or merge a large transaction on each of its nodes. */
 const wholeLimitMs = 300_000;
-/** Once the cluster runs. A program's endless loop is then told before a test's usual timeout. */
+/** The limit once whole nodes are running, so that a program's endless loop is reported before a test's usual timeout. */
 const programLimitMs = 40_000;
 
 const waits: Readonly<Record<string, string>> = {
@@ -26,7 +26,7 @@ const waits: Readonly<Record<string, string>> = {
 /** The time ran out although the thread hardly ran. The process may have been suspended, as by Ctrl-Z. */
 class IdleTimeout extends ScenarioError {}
 
-/** A module that waits in a system call also uses no processor, and does so each time. */
+/** Retries are limited, because a module that blocks in a system call also looks idle, and does so in every attempt. */
 const maxAttempts = 3;
 
 /** Makes a run again if it may have been aborted only because the process was suspended. */
@@ -46,7 +46,7 @@ export function despiteSuspension<T>(attempt: () => T, attemptsLeft = maxAttempt
   }
 }
 
-/** A run replaces the global one. */
+/** The real clock, saved because a run replaces `performance.now`. */
 const realMs = performance.now.bind(performance);
 
 function cpuMs(): number {

@@ -1,4 +1,4 @@
-/** Shrinking can outlast a test's timeout, and the runner then shows no failure. So the failure is told first, and shrinking ends in time. */
+/** Prints a failure before fast-check shrinks it, and limits the shrinking, so that a test's timeout cannot hide the failure. */
 import * as fc from "fast-check";
 
 export class LimitedShrinking<T> extends fc.Arbitrary<T> {

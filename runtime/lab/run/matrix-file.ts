@@ -1,11 +1,11 @@
-/** Reads a latency matrix from a CSV file, as spreadsheets and scripts save it. */
+/** Reads the latencies between a scenario's regions or nodes from a CSV file, in the forms that spreadsheets and scripts save. */
 import { readFileSync } from "node:fs";
 import { ScenarioError, show } from "../../../sim/scenario/json-reader.ts";
 import type { LatencyMatrix } from "../../../sim/scenario/scenario.ts";
 import { textOf } from "../../engine/config/read-text.ts";
 
 interface Line {
-  /** The 1-based line number. */
+  /** The line number, from 1. */
   readonly number: number;
   readonly cells: readonly string[];
 }

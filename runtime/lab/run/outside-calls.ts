@@ -1,9 +1,9 @@
 /**
- * Answers the clocks and random numbers of JavaScript and Node.js from the run, while a module's function is running, so
- * that libraries repeat with the seed. At other times the real functions answer.
+ * Makes the clocks and random numbers of JavaScript and Node.js return simulated values while a function of the user's module is
+ * running, so that the libraries it uses are deterministic. At other times the real functions answer.
  *
- * Also finds the calls that a run cannot answer. Two equal runs do not prove that there are none: the value may be read
- * once when the file is loaded, or matter only for another seed.
+ * Also finds the calls that a run cannot answer. Two equal runs do not prove that there are none: the value may be read once when
+ * the file is loaded, or matter only for another seed.
  */
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";

@@ -1,4 +1,4 @@
-/** The laws of a merge policy for given values. Each check throws an error with its counterexample. */
+/** Checks the CRDT laws of a user's merge policy on given values. Each check throws an error with its counterexample. */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import {
   checkedResult,
@@ -36,7 +36,7 @@ export class PolicyChecks {
     return this.#call("equal", { a, b }, () => equalBy(this.#policy, a, b));
   }
 
-  /** For values that cells hold. */
+  /** Checks idempotence, commutativity and associativity on values that cells hold. */
   checkStates(a: PolicyValue, b: PolicyValue, c: PolicyValue): void {
     this.#expectEqual("join is not idempotent", {}, { a, "join(a, a)": this.join(a, a) });
     this.checkCommutative(a, b);
@@ -48,7 +48,7 @@ export class PolicyChecks {
   }
 
   /**
-   * For what a client writes to a cell that holds `value`, while another node holds `other`. A write may be a mere
+   * Checks the laws on what a client writes to a cell that holds `value`, while another node holds `other`. A write may be a mere
    * change: it needs no canonical form, and a policy may refuse it without the state that it builds on.
    */
   checkWrite(value: PolicyValue, written: PolicyValue, other: PolicyValue): void {
@@ -64,7 +64,7 @@ export class PolicyChecks {
     this.#expectEqual("join is not idempotent", { a, b }, sides);
   }
 
-  /** Nodes compare their rows by bytes, whatever `equal` says. */
+  /** Two calls of `join` must give the same bytes, since nodes compare their rows by bytes, whatever `equal` says. */
   checkDeterministic(a: PolicyValue, b: PolicyValue): void {
     const [first, second] = [this.join(a, b), this.#joinAnew(a, b)];
     if (valuesEqual(first, second)) return;

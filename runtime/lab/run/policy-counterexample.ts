@@ -1,4 +1,4 @@
-/** The values for which a merge policy breaks a law, as text that a person can read. */
+/** Formats the values for which a user's merge policy breaks a CRDT law, such as commutativity, for an error message. */
 import { type CustomPolicy, type PolicyValue, shownBy } from "../../../core/crdt/custom-policy.ts";
 
 /** Values by the expressions that give them, such as "join(a, b)". */

@@ -41,14 +41,14 @@ const step: fc.Arbitrary<Step> = fc.record({
 
 /** Policies that need `equal` load a whole document for each call, which costs far more than a small join. */
 const usualRuns = { byBytes: 200, byEqual: 40 };
-/** Further candidates pass untried, which ends the shrinking. Each of them may load a hundred documents. */
+/** Shrinking tries at most this many candidates, since each may load a hundred documents. Further candidates pass untried. */
 const maxShrinks = 300;
 const maxSteps = { small: 24, large: 8 };
 /** For each history asked for: the edits by which values grow, the bytes that those may read, and the histories at each size. */
 const growthPerRun = { edits: 10, bytes: 50_000, histories: 1 / 50 };
 /** Binary formats are compact, so one of their bytes stands for more work than a byte of text. */
 const binaryWeight = 5;
-/** With as many removes as adds a set would stay small, but with none a value could not change to a more compact form. */
+/** The share of shrinking edits that is kept. With all, a set would stay small; with none, a value could never compact. */
 const shrinkingEditsKept = 1 / 4;
 
 /**

@@ -1,4 +1,7 @@
-/** What its files add to a module that runs on nodes: variables for each process, likely timeouts, and lines that never ran. */
+/**
+ * Works with the source files of a user's protocol module. It gives each simulated process its own copy of their top-level
+ * variables, guesses the protocol's timeouts from their numbers, and finds the lines that never ran.
+ */
 import type { Profiler } from "node:inspector";
 import { dirname, relative } from "node:path/posix";
 import type { SimModule } from "../../../sim/module/api.ts";
@@ -25,7 +28,7 @@ const dataKeys = ["params", "workload", "settings", "schema", "setup"];
 export interface Instance {
   readonly module: SimModule;
   readonly watch: Watch;
-  /** Lets the watch see the states of the run's nodes. */
+  /** Lets `watch`, which tracks the use of top-level variables, see the states of the run's nodes. */
   readonly follow: (run: Run) => void;
 }
 
@@ -51,11 +54,11 @@ export class ProtocolFiles {
   readonly program: Program;
   /** Whether the module has code that runs outside the nodes, such as a property. */
   readonly hasObserver: boolean;
-  /** What the nodes share in every run. */
+  /** Warnings about the variables that the nodes share in every run. */
   readonly warnings: readonly string[];
   readonly #common = new WeakSet<object>();
   readonly #comparesClasses: boolean;
-  /** Null unless the files read a clock. */
+  /** The numbers in the source text, as candidates for timeouts. Null unless the files read a clock. */
   readonly #numbers: readonly number[] | null;
 
   constructor(program: Program, hasObserver: boolean, builtInGlobals: ReadonlySet<string>) {
@@ -143,12 +146,10 @@ export class ProtocolFiles {
     return Object.fromEntries(entries);
   }
 
-  /** The path of a file from the module's folder. */
   nameOf(url: string): string {
     return decodeURIComponent(relative(dirname(this.program.entry), url));
   }
 
-  /** The beginning of a warning. */
   sharingText(urls: Iterable<string>): string {
     const names = Array.from(urls, (url) => this.nameOf(url)).join(", ");
     return `all nodes share the top-level variables of ${names}, also across crashes`;

@@ -1,4 +1,4 @@
-/** Runs under Node.js: on SQLite files where the scenario or the module uses SQL, and with a guard against endless loops. */
+/** Runs simulations under Node.js, on SQLite files where SQL is used, and with a guard against endless loops. */
 import { readModule } from "../../../sim/module/read-module.ts";
 import { storeFor } from "../../../sim/run/needs-sql.ts";
 import { excused, untestedIn } from "../../../sim/measure/untested.ts";

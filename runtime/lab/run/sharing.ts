@@ -1,4 +1,7 @@
-/** Keeps properties from passing only because they have variables of their own. See `runtime/lab/loader/DESIGN.md`. */
+/**
+ * Each simulated process has its own copy of a module's top-level variables, so a property that reads one may check nothing. This
+ * file detects that, and repeats the run with the variables shared. See `runtime/lab/loader/DESIGN.md`.
+ */
 import type { RunResult } from "../../../sim/measure/result.ts";
 import type { Untested } from "../../../sim/measure/untested.ts";
 import type { Variable } from "../loader/variables.ts";
@@ -52,7 +55,7 @@ class Sharing {
   untested: Untested = {};
   readonly #files: ProtocolFiles;
   readonly #attempt: Attempt<RunResult>;
-  /** The files that were shared in a trial, which found nothing. */
+  /** The files that need not be shared, because a trial run that shared them found no violation. */
   readonly #cleared = new Set<string>();
 
   constructor(files: ProtocolFiles, attempt: Attempt<RunResult>) {

@@ -1,4 +1,4 @@
-/** Tells a shrunk run on one screen: its faults, calls, states and messages, up to the violation. */
+/** Summarizes a shrunk failing run on one screen: its faults, calls, states and messages, up to the violation. */
 import { isObject } from "../../../core/base/is-object.ts";
 import { parseTraceLine, type TraceEvent } from "../../../core/trace/trace-event.ts";
 import { operationText } from "../../../sim/history/operation.ts";
@@ -13,7 +13,7 @@ const maxWidth = 110;
 /** A request with other fields than these is printed as JSON. */
 const operationFields = ["op", "key", "value", "from", "to", "owner"];
 
-/** What is left out first comes first. */
+/** The importance of each kind of line. If there are too many lines, those of the lowest rank are left out first. */
 const ranks = {
   message: 0,
   state: 1,
@@ -33,7 +33,7 @@ interface Line {
   readonly rank: number;
 }
 
-/** What a story dwells on. Each lists the details that are left out, in turn, if there are too many events. */
+/** The forms of a summary. Each lists the details that are left out, in turn, if there are too many events. */
 const forms = {
   states: { maxEvents: 30, details: [ranks.message, ranks.state] },
   programs: { maxEvents: 45, details: [ranks.message, ranks.state] },

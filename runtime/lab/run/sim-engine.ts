@@ -43,7 +43,6 @@ export function collectYoungGeneration(fromBytes: number = tidyFromBytes): void 
   collect({ type: "minor" });
 }
 
-/** Bytes of the young generation in use. */
 export function youngBytes(): number {
   const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
   return young?.space_used_size ?? 0;

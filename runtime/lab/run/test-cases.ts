@@ -1,4 +1,4 @@
-/** The cases of a test: what fast-check draws, and how one is run. */
+/** Generates the cases of an `assertCluster` or `clusterProperty` test with fast-check, and runs each on a simulated cluster. */
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
@@ -79,10 +79,13 @@ export class TestCases {
   readonly #stories = new WeakMap<ClusterCase, string>();
   readonly #images = new EmptyImages();
   #traceFile: string | null;
-  /** A function that never returns would cost its whole time limit in every step of shrinking. */
+  /**
+   * An error that ends the test without shrinking. A function that never returns would cost its whole time limit in every step of
+   * shrinking.
+   */
   #fatal: Error | null = null;
 
-  /** @param seed that of fast-check, if it is known @throws ScenarioError if the test is not valid */
+  /** @param seed fast-check's seed, if it is known @throws ScenarioError if the test is not valid */
   constructor(test: AnyTest, seed?: number) {
     const misplaced = parameterKeys.find((key) => Object.hasOwn(test ?? {}, key));
     if (misplaced !== undefined)
@@ -207,7 +210,7 @@ export class TestCases {
     return one;
   }
 
-  /** Keeps a failure's story and trace. Each overwrites the one before: the last is the smallest. */
+  /** Keeps a failure's summary and trace. Each overwrites the one before: the last is the smallest. */
   #tell(one: ClusterCase, why: string, story: readonly string[], trace: readonly string[]): void {
     const file = (this.#traceFile ??= join(
       mkdtempSync(join(tmpdir(), "patina-failure-")),

@@ -1,4 +1,4 @@
-/** What the cases of one test have done. A single case may do nothing, as when its node is down; all together may not. */
+/** Detects a cluster test that has tested nothing. A single case may do nothing, as when its node is down, but not all cases. */
 import type { SimModule } from "../../../sim/module/api.ts";
 import { InvalidStatements } from "../../../sim/module/invalid-statements.ts";
 import { mergeOutcomes, neverSeen, type Outcomes } from "../../../sim/module/outcomes.ts";

@@ -1,4 +1,4 @@
-/** Turns the transactions that fast-check has drawn into the clients of a run. */
+/** Turns the transactions that fast-check has drawn for a test case into the clients of a simulated run. */
 import * as fc from "fast-check";
 import { steps } from "../../../sim/built-in/fault-plans.ts";
 import type {

@@ -1,4 +1,4 @@
-/** Builds a scenario from a file and from values that override the file's. */
+/** Builds a simulator scenario from a file and from overrides, such as the values that a study (a parameter sweep) varies. */
 import { resolve } from "node:path";
 import { profileConfig } from "../../../core/node/config.ts";
 import { at, type JsonObject, ScenarioError, show } from "../../../sim/scenario/json-reader.ts";
@@ -7,7 +7,7 @@ import { resized } from "../../../sim/scenario/resize.ts";
 import { type LatencyMatrix, maxNodes, type Scenario } from "../../../sim/scenario/scenario.ts";
 import { readLatencyMatrix } from "../run/matrix-file.ts";
 
-/** By key, such as `network.loss`, `faults.0.untilMs` or `faults[0].untilMs`. */
+/** The overriding values by key, such as `network.loss`, `faults.0.untilMs` or `faults[0].untilMs`. */
 export type Changes = Readonly<Record<string, unknown>>;
 
 export function pathOf(key: string): string[] {

@@ -1,4 +1,4 @@
-/** What a study's plot can show: a measure against a key, its distribution, or a series over time. */
+/** Makes the charts of a study (a parameter sweep): a measure against a varied key, its distribution, or a series over time. */
 import { readOneOf, ScenarioError } from "../../../sim/scenario/json-reader.ts";
 import type { Axis, Panel, Point } from "../plot/figure.ts";
 import { quantile } from "../plot/statistics.ts";
@@ -6,7 +6,7 @@ import type { Course } from "./course.ts";
 import { valueText } from "./design.ts";
 import { captionOf, shownMeasures, type StudyCell, type StudyData } from "./summary.ts";
 
-/** `courses` are by the number of the run; absent if they were not recorded. */
+/** A study's data. `courses` has each run's time series, by the number of the run, and is absent if they were not recorded. */
 export type Plotted = StudyData & { readonly courses?: Readonly<Record<number, Course>> };
 
 export interface Chart {

@@ -1,4 +1,4 @@
-/** The course of a run: series over time, taken from the lines of its trace. */
+/** Computes the time series of a simulated run (its "course") from the lines of its trace, for the plots of a study. */
 import { isObject } from "../../../core/base/is-object.ts";
 import type { TraceEvent } from "../../../core/trace/trace-event.ts";
 
@@ -8,9 +8,9 @@ export interface Course {
   readonly series: Readonly<Record<string, readonly (number | null)[]>>;
   /** When a fault was in force or a node was down, in seconds. */
   readonly faults: readonly (readonly [from: number, to: number])[];
-  /** A call that is redirected counts nowhere, as in the report of a workload. */
+  /** The number of calls. Redirected calls are not counted, as in the report of a workload. */
   readonly calls: number;
-  /** How many calls succeeded in each time, which is rounded to three digits. */
+  /** A histogram of the latencies of successful calls, which are rounded to three significant digits. */
   readonly latencies: readonly (readonly [ms: number, count: number])[];
 }
 
@@ -26,7 +26,7 @@ export const seriesLabels: Readonly<Record<string, string>> = {
 };
 
 const steps = 50;
-/** These faults only begin others, or are over at once. A crash lasts until its node restarts. */
+/** Faults that plots do not shade, as they only begin others or are instant. A crash lasts until its node restarts. */
 const unshaded = /^(random|swarm|trigger|crash|restart|join|leave|schema|alter|canary|move)$/;
 
 export class CourseRecorder {

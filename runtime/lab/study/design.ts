@@ -1,4 +1,4 @@
-/** What a study runs and measures. All of it is checked before the first run. */
+/** Defines what a study (a sweep of simulated runs over combinations of values) runs and measures, and validates it up front. */
 import { noDrops } from "../../../sim/network/traffic.ts";
 import type { SimModule } from "../../../sim/module/api.ts";
 import type { RunResult } from "../../../sim/measure/result.ts";

@@ -1,4 +1,4 @@
-/** A study as a figure: a line for each value of the first key that is not along x, and panels for the other keys. */
+/** Plots a study (a parameter sweep). The first varied key that is not along x gives the lines, and the others give panels. */
 import { extent } from "../plot/axes.ts";
 import { drawForPaper } from "../plot/draw.ts";
 import type { Axis, Panel, Series } from "../plot/figure.ts";

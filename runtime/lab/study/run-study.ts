@@ -1,4 +1,4 @@
-/** Runs a study from a program, on the calling thread. */
+/** Implements `runStudy`, which simulates a scenario with every combination of some values, on the calling thread. */
 import type { SimModule } from "../../../sim/module/api.ts";
 import { readModule, withModule } from "../../../sim/module/read-module.ts";
 import { excused, untestedIn } from "../../../sim/measure/untested.ts";

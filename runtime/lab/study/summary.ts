@@ -1,4 +1,4 @@
-/** The rows of a study, summed up by cell and written as CSV. */
+/** Summarizes the runs of a study (a parameter sweep) for each cell, or combination of values, and writes them as CSV. */
 import { estimate, mean, shareInterval } from "../plot/statistics.ts";
 import { csvText, toSheetText } from "../../client/wire/csv.ts";
 import type { Changes } from "./change.ts";

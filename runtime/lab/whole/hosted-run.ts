@@ -1,4 +1,4 @@
-/** Hosts a run's nodes on simulated machines. */
+/** Runs a scenario with `wholeNodes`, in which each node is a complete `patina agent` on a simulated machine. */
 import type { Rng } from "../../../core/base/rng.ts";
 import type { Faults } from "../../../sim/faults/faults.ts";
 import type { CheckName } from "../../../sim/host/check.ts";
@@ -37,7 +37,7 @@ import { Programs } from "./programs/programs.ts";
 import type { ProgramSpec } from "./programs/service.ts";
 
 const foundingLimitMs = 600_000;
-/** Writes that waited for a fault commit just after its end. */
+/** A run counts as settled only this long after a disturbance, since writes that a fault held up commit just after it ends. */
 const quietUs = 1_000_000;
 
 export class HostedRun implements WholeRun, Hosting {
@@ -204,7 +204,6 @@ export class HostedRun implements WholeRun, Hosting {
     this.cluster.simulation.halt();
   }
 
-  /** Removes the hosts' files. */
   close(): void {
     for (const node of this.#now.nodes) node.file.close();
     this.cluster.simulation.close();

@@ -1,4 +1,4 @@
-/** The `storeFactory` for runs of whole nodes. */
+/** The `storeFactory` with which the simulator runs each node as a complete `patina agent` on a simulated machine. */
 import type { WholeStores } from "../../../sim/run/whole-run.ts";
 import { memoryStores } from "../../../sim/store/memory-disk.ts";
 import { HostedRun } from "./hosted-run.ts";

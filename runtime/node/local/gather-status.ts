@@ -1,4 +1,4 @@
-/** Asks the parts of a node for what its status shows. */
+/** Collects the node's status, as `patina status` shows it, from the node's threads and components. */
 import { machineMs } from "../../base/process/clock.ts";
 import { statusReport } from "../status-report.ts";
 import type { NodeStatus } from "../../engine/service/node-service.ts";

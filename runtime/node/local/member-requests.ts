@@ -1,4 +1,4 @@
-/** An operator's requests that concern other members. Each throws the network thread's refusal as a `ServiceError`. */
+/** Passes an operator's requests, such as forget, purge and revoke, to the network thread. A refusal becomes a `ServiceError`. */
 import { ServiceError } from "../../engine/service/node-service.ts";
 import type { PurgeReport } from "../../client/wire/node-status.ts";
 import { purgeReport } from "../purge-report.ts";

@@ -54,7 +54,7 @@ export class NodeParts {
   readonly gate = new Gate();
   readonly members = new MemberList();
   readonly commits = new RecentCommits();
-  /** With these two, the catalog's answers do not wait for any node's writer. */
+  /** `notes` and `overlay` carry and show row values that no file has yet, so the catalog's answers never wait for a writer. */
   readonly notes = new Notes((notes, withdrawn) =>
     this.net.send({ type: "notes", notes, withdrawn }),
   );
@@ -192,7 +192,7 @@ export class NodeParts {
     return this.#whyApart;
   }
 
-  /** For the writes that did not pass `transact` in this run: a holder may have made any of them. */
+  /** Makes the next holder of a lock wait for all of this node's writes, since a holder may have made some outside `transact`. */
   async carryAllWrites(): Promise<void> {
     for (const head of await this.net.call("ownHeads")) this.agreement.wrote(head);
   }

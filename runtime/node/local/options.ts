@@ -1,4 +1,4 @@
-/** What a `LocalNode` is given. */
+/** The settings and callbacks with which `agent.ts` creates a `LocalNode`, the node's service on the main thread. */
 import type { LiveRoom, ReaderRoom } from "../../engine/config/memory.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import type { Logger } from "../../engine/observe/logger.ts";
@@ -13,7 +13,7 @@ export interface LocalNodeOptions {
   readonly net: Omit<NetOptions, "clientSocket">;
   readonly log: Logger;
   readonly subscriptions: NodeConfig["subscriptions"];
-  /** The version of Patina. */
+  /** The release of Patina, such as 0.6.0. */
   readonly version: string;
   /** Limits on reader processes and on open queries per reader. */
   readonly readers: ReaderRoom;
@@ -32,6 +32,5 @@ export interface LocalNodeOptions {
   readonly joining?: MainCalls;
   /** Whether other members depend on this node alone for their certificates. */
   readonly isLastIssuer?: () => boolean;
-  /** Called on a fatal failure. */
   readonly failed: (failure: { readonly why: string; readonly code: NetFailure }) => void;
 }

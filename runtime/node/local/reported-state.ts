@@ -14,7 +14,7 @@ export class ReportedState {
   clockOffSeconds: number | null = null;
   isClockWrong = false;
   withoutMajoritySinceMs: number | null = performance.now();
-  /** Each is resolved when the node first reaches that point. */
+  /** `start` resolves when the database is open, and `join` when the node first becomes ready. */
   readonly start = Promise.withResolvers<Started>();
   readonly join = Promise.withResolvers<void>();
   /** Called when the network thread has closed the database. */

@@ -1,4 +1,4 @@
-/** Problems with the number of actors that the cluster has had. */
+/** Reports a problem in the node's status when the cluster nears or reaches its limit on actors (the ids of writers). */
 import {
   actorsRemedy,
   actorsText,
@@ -8,7 +8,7 @@ import {
 import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import type { NodeStatus } from "../../engine/service/node-service.ts";
 
-/** Those of regional tables count too. */
+/** The actors of regional tables count too. */
 export function actorCount({ queues }: Pick<NodeStatus, "queues">): number {
   const ofActors = queues.filter(({ name }) => name === "actors" || name === "regional_actors");
   return ofActors.reduce((sum, { size }) => sum + size, 0);

@@ -1,4 +1,4 @@
-/** Tells versions that are overdue from those that a busy cluster always has on their way. */
+/** Reports a problem in the node's status when missing versions are overdue, rather than merely in transit on a busy cluster. */
 import { plural } from "../../base/plural.ts";
 import type { NodeStatus } from "../../engine/service/node-service.ts";
 import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
@@ -8,7 +8,7 @@ import { longWaitMs } from "./writes.ts";
 const usualBacklog = 100;
 
 export class Backlog {
-  /** When each lack was first seen. Its key changes with any progress, so the time between two looks is of no account. */
+  /** When each shortfall was first seen. Any progress changes its key, so it does not matter how often `look` is called. */
   #sinceMs = new Map<string, number>();
 
   look({ lag, gaps, heads, p99Lag, db }: NodeStatus, nowMs: number): NodeProblem[] {

@@ -1,4 +1,4 @@
-/** Problems of a node with `[catalog]`: its peers, its health checks, and the voters. */
+/** Finds the problems that the status of a node with `[catalog]` lists about its peers, its health checks, and the voters. */
 import { plural } from "../../base/plural.ts";
 import type { AgreementStatus } from "../../client/wire/node-status.ts";
 import type { Catalog } from "../../engine/catalog/catalog.ts";
@@ -6,7 +6,7 @@ import type { MemberInfo } from "../../engine/service/node-service.ts";
 import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
 
 const maxReasonLength = 80;
-/** Far more than one host runs. Every node stores them, and that host keeps them in memory. */
+/** Far more instances or checks than one host runs. Every node stores them, and that host keeps them in memory. */
 const crowdedRows = 10_000;
 
 export function* catalogProblems(

@@ -1,4 +1,4 @@
-/** Problems of the node itself: its readiness, clock, load, disk and certificates. */
+/** Finds the problems that a node's status lists about the node itself: its readiness, clock, load, disk and certificates. */
 import { clockOffRemedy, clockOffText } from "../../engine/observe/clock-text.ts";
 import { statfsSync } from "node:fs";
 import { transientStates } from "../../../core/life-cycle/readiness.ts";

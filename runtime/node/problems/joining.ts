@@ -1,4 +1,4 @@
-/** Problems with the node's place under the cluster's authority. */
+/** Finds the problems that a node's status lists about certificates: a rejected key, no issuer, or an unfinished change of CA. */
 import { replacedHint } from "../../engine/joining/messages.ts";
 import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import {

@@ -1,4 +1,4 @@
-/** Problems with other members. */
+/** Finds the problems that a node's status lists about other members, such as those that are down, silent or too old. */
 import { plural } from "../../base/plural.ts";
 import {
   otherAuthorityRemedy,

@@ -1,4 +1,4 @@
-/** The one list of what is wrong. `patina doctor`, `patina status`, the console and `patina_problems` all show it. */
+/** Collects the list of a node's problems. `patina doctor`, `patina status`, the console and `patina_problems` all show it. */
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import type { NetStatus } from "../../engine/replication/net-messages.ts";
 import type { NodeStatus } from "../../engine/service/node-service.ts";

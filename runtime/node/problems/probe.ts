@@ -1,10 +1,10 @@
-/** Problems that only another node or process can tell. It is asked on demand, so an unobserved node sends nothing. */
+/** Fetches and caches problems that only another node or process knows. It asks on demand, so an unobserved node sends nothing. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeProblem } from "../../engine/observe/problem.ts";
 
 /** However many clients poll the status, an answer serves them all for this long. */
 const freshMs = 1000;
-/** While a problem of the last minute stands, the answer is expected to be slow, and is hardly waited for. */
+/** If a problem was found within this time, the next answer is expected to be slow, and is awaited only for `briefWaitMs`. */
 const standsMs = 60_000;
 const briefWaitMs = 100;
 

@@ -1,4 +1,4 @@
-/** The problem of a purge that is overdue. */
+/** Reports a problem in the node's status when a purge is overdue, with a remedy that fits the cause. */
 import type { PurgeDelay } from "../../../core/purge/schedule.ts";
 import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import { type NamedMember, withNames } from "../purge-report.ts";

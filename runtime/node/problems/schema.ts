@@ -1,4 +1,4 @@
-/** Problems with the cluster's schema on this node. */
+/** Finds the problems that a node's status lists when the cluster's schema differs from its files, or is not fully applied. */
 import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
 
 /** @param unlike how the schema files differ from the cluster's schema */

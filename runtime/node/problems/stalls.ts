@@ -1,4 +1,4 @@
-/** Problems by which one host or session holds up others. Each names the one at fault. */
+/** Finds the problems that a node's status lists when a stalled host or a long migration holds up others, and names the cause. */
 import { cannotStore } from "../../../core/stall/stall.ts";
 import { listed, type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import type { MemberInfo } from "../../engine/service/node-service.ts";
@@ -29,7 +29,7 @@ export function* stallProblems(
     yield problem("member_stalled", listed(others, "; "), "if this lasts, run patina doctor there");
 }
 
-/** @param tables the names of the node's tables. A fence has their ids, which differ after a rename */
+/** @param tables the names of the node's tables. The lock has their ids, which differ after a rename */
 export function* migrationLockProblems(
   migrationLock: OpenMigrationLock | null,
   tables: readonly string[],

@@ -1,4 +1,4 @@
-/** Problems with writes: those that the node's tables lack, and those that it cannot number. */
+/** Finds the problems that a node's status lists about writes that it has not applied, and about sequences that run low. */
 import { isPolicyFault } from "../../../core/crdt/custom-policy.ts";
 import { plural } from "../../base/plural.ts";
 import type { MemberInfo, NodeStatus } from "../../engine/service/node-service.ts";

@@ -1,4 +1,4 @@
-/** A node that is cut off writes and makes a backup under a wrong clock. When that is corrected, all nodes write. */
+/** Plans the `clocks` workload: a partitioned node writes and backs up with a wrong clock. Once it is corrected, all nodes write. */
 import { pick } from "../../kernel/rng.ts";
 import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
@@ -23,7 +23,7 @@ export const clocksPlan: WorkloadPlan = {
     );
     plan.task("order-and-back-up", 0, node);
     plan.task("order-and-back-up", 2500, node);
-    // Only then is the backup with the latest date not the fullest.
+    // Only after a forward jump can a later backup, which has more data, carry an earlier date.
     if (jumpMs > 0) plan.task("order-and-back-up", 4500, node);
     if (rng.below(2) === 0)
       faults.push(

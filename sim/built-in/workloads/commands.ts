@@ -1,3 +1,4 @@
+/** Draws the events of the whole-node workload `commands`, which tries commands, requests and settings that must be refused. */
 import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 

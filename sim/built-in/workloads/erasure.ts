@@ -1,3 +1,4 @@
+/** Draws the events of the whole-node workload `erasure`, which stores and deletes marked values, which a purge must erase from all files. */
 import type { WorkloadPlan } from "./plan.ts";
 
 export const erasurePlan: WorkloadPlan = {
@@ -5,7 +6,7 @@ export const erasurePlan: WorkloadPlan = {
   draw(plan) {
     const { rng } = plan;
     if (rng.below(2) === 0) plan.task("voters", 0, 0);
-    // That task deletes many rows of another table.
+    // The `purge` task deletes many rows of another table.
     if (rng.below(4) === 0) plan.task("purge");
     plan.task("erase", 7000 + rng.below(4000));
     if (rng.below(4) === 0) plan.add("join", 14_000);

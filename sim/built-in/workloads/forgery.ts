@@ -1,7 +1,8 @@
+/** Draws the events of the whole-node workload `forgery`, which has a member alter the versions and rows that it passes on. */
 import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
-/** By then the purge has ended. */
+/** When a new host joins in the `forgery` workload, in which one member alters other nodes' writes. The purge has ended by then. */
 const joinMs = 12_000;
 
 export const forgeryPlan: WorkloadPlan = {

@@ -1,11 +1,11 @@
-/** The faults under which locks and agreed keys go wrong, if they ever do. */
+/** Plans the faults of the `sick-hosts` workloads for locks and agreed keys: the faults most likely to expose a bug in them. */
 import { pick } from "../../kernel/rng.ts";
 import type { Plan, WorkloadPlan } from "./plan.ts";
 
 /** A node that lags is the one that must wait for the last holder's writes. Others usually have them in time anyway. */
 const lagging = ["long-write", "hung-writer", "file-lock", "slow-writer"] as const;
 
-/** Long enough for the others to go on without the node, and over while the programs still run. */
+/** Pauses a node long enough for the others to go on without it, and resumes it while the programs still run. */
 function pauseOne(plan: Plan): void {
   const [node, atMs] = [plan.takeNode(), plan.time()];
   if (node === undefined) return;
@@ -28,7 +28,7 @@ export const locksPlan: WorkloadPlan = {
     if (plan.rng.below(4) > 0) plan.add(pick(plan.rng, lagging));
     if (plan.rng.below(2) === 0) plan.add(pick(plan.rng, ["partition", "pause", "clock"]));
   },
-  // One node cannot store for longer than any judge's patience, and nothing else excuses its answers.
+  // One node cannot write to its database for longer than any judge (checker) waits, and no other fault excuses wrong answers.
   drawUndisturbed({ rng, nodes, faults }) {
     faults.push({ kind: "file-lock", atMs: 2000, node: rng.below(nodes), stays: true });
     return true;

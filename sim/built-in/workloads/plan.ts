@@ -1,4 +1,4 @@
-/** The faults and events of one seed of `sick-hosts`, to which each of its workloads adds those that its judge needs. */
+/** Plans the faults and events of one run of the `sick-hosts` scenario. Each workload adds those that its judge (checker) needs. */
 import { type Rng, shuffle } from "../../../core/base/rng.ts";
 import { pick } from "../../kernel/rng.ts";
 import {
@@ -54,7 +54,7 @@ export class Plan {
   /** How many nodes the run begins with. */
   readonly nodes: number;
   readonly faults: Planned[] = [];
-  /** Workloads that one which is alone admits, because their judges need its faults too. They draw none of their own. */
+  /** Further workloads that run beside an `alone` workload, because their judges need its faults too. They draw no faults. */
   readonly guests: WorkloadName[] = [];
   /** The scenario's `nodeSettings`. */
   readonly settings: Record<string, string | number | boolean> = {};
@@ -72,7 +72,7 @@ export class Plan {
     shuffle(this.#unstopped, rng);
   }
 
-  /** Draws the node, the variant and the end. */
+  /** Adds a fault of this kind, with a random node, variant and end time. */
   add(kind: Kind, atMs: number = this.time()): void {
     this.faults.push(...this.#draw(kind, atMs, atMs + 500 + this.rng.below(7000)));
   }
@@ -93,7 +93,7 @@ export class Plan {
     return this.#unstopped.length > 1 ? this.#unstopped.pop() : undefined;
   }
 
-  /** Half of the times are close to an earlier one, since few faults show unless two things overlap. */
+  /** Draws a start time. Half of the times are close to that of an earlier fault, since few bugs show unless two things overlap. */
   time(): number {
     const { rng } = this;
     if (this.faults.length === 0 || rng.below(2) === 0) return 1000 + rng.below(lastStartMs - 1000);

@@ -1,7 +1,8 @@
+/** Draws the events of the whole-node workload `reads`, which writes with every kind of wait, and reads at other nodes. */
 import { range } from "../parts.ts";
 import type { Plan, WorkloadPlan } from "./plan.ts";
 
-/** By then a node has declared the members down that it does not reach. */
+/** After this long in a partition, a node has declared down the members that it cannot reach. */
 const downAfterMs = 11_000;
 
 export const readsPlan: WorkloadPlan = {

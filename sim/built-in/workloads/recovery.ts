@@ -1,4 +1,7 @@
-/** A node that is cut off is restarted, and later emptied or restored. A host joins, and a reseed overlooks a node. */
+/**
+ * Plans the events of the `recovery` workload. A partitioned node is restarted, and later loses its disk or is restored from a
+ * backup. A host joins. Finally the cluster is reseeded, and the operator overlooks one node.
+ */
 import { pick } from "../../kernel/rng.ts";
 import { range } from "../parts.ts";
 import type { Plan, WorkloadPlan } from "./plan.ts";
@@ -29,7 +32,7 @@ export const recoveryPlan: WorkloadPlan = {
   },
 };
 
-/** It cannot hand its last writes over, and must then answer reads before it is ready. */
+/** Restarts a node in a partition. It cannot hand its last writes over, and must then answer reads before it is ready. */
 function restartApart({ faults }: Plan, node: number, others: number[]): void {
   faults.push(
     { kind: "partition", atMs: 2000, groups: [[node], others], untilMs: 15_500 },
@@ -61,7 +64,7 @@ function reseed(plan: Plan, first: number, others: number[]): void {
   for (const node of [first, ...stopped]) plan.faults.push({ kind: "leave", atMs: 28_000, node });
   replace("reseed", first, 30_000);
   for (const node of stopped) replace("join-reseed", node, 31_000 + node);
-  // It has nothing to hand over to the others, and nothing else would end this state.
+  // The overlooked node has nothing to hand over to the others, and would stay outside the cluster unless it is reseeded too.
   plan.faults.push({ kind: "crash", atMs: 45_000, node: overlooked, disk: "kept" });
   replace("join-reseed", overlooked, 45_500);
 }

@@ -1,3 +1,4 @@
+/** Draws the events of the whole-node workload `reverts`, which makes a bad transaction, and reverts it at two nodes at once. */
 import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 

@@ -1,3 +1,4 @@
+/** Draws the events of the whole-node workload `seats`, which writes and reads the same three rows from all nodes. */
 import type { Plan, WorkloadPlan } from "./plan.ts";
 
 export const seatsPlan: WorkloadPlan = {
@@ -12,7 +13,7 @@ export const seatsPlan: WorkloadPlan = {
   },
 };
 
-/** A host is lost while another is off, which must then get the lost one's last writes from a third. */
+/** A host is lost while a second host is stopped. The second must then get the lost host's last writes from a third. */
 function loseWriter(plan: Plan): void {
   const [lost, away] = [plan.takeNode(), plan.takeNode()];
   if (lost === undefined || away === undefined) return;

@@ -1,15 +1,16 @@
+/** Draws the events of the whole-node workload `service`, which runs a service, looks for it, migrates and takes a lock. */
 import { pick } from "../../kernel/rng.ts";
 import { sicknesses } from "../../scenario/host-faults.ts";
 import { range } from "../parts.ts";
 import type { Kind, Plan, WorkloadPlan } from "./plan.ts";
 
-/** Some are listed twice or more, because they have many variants. */
+/** The events of the `service` workload. Some are listed twice or more, because they have many variants. */
 const events = [
   ...(["release", "release", "release", "operator", "operator"] as const),
   ...(["load", "load", "service-down", "service-down", "join"] as const),
 ];
 
-/** What the promises about sick hosts need together. One kind is drawn from each list. */
+/** Combinations of faults and events that test the guarantees about sick hosts. One kind is drawn from each list of a story. */
 const stories: readonly (readonly (readonly Kind[])[])[] = [
   [],
   [],
@@ -50,7 +51,7 @@ function drawReleases(plan: Plan): void {
   release("seed-row", 10_500);
 }
 
-/** No other fault excuses the writes that wait for the session. */
+/** A session leaves a migration open and idle. No other fault then excuses the delay of writes that wait for that session. */
 function drawIdleMigration({ rng, nodes, faults }: Plan): void {
   const node = rng.below(nodes);
   faults.push({ kind: "idle-migration", atMs: 1000, node, variant: "table", stays: true });

@@ -1,4 +1,7 @@
-/** One node is cut off, and misses a purge or a change of a key. The stories avoid what guarantee 11 does not cover. */
+/**
+ * Plans the faults of the `tallies` workload: one node is cut off, and misses a purge or a change of a key. The plans avoid the
+ * cases that guarantee 11 does not cover.
+ */
 import { pick } from "../../kernel/rng.ts";
 import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";

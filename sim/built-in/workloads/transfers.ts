@@ -1,4 +1,4 @@
-/** All hosts lose their power at once, twice, and are apart when they return. */
+/** Plans the faults of the `transfers` workload: all hosts lose power at once, twice, and are partitioned when they return. */
 import { pick } from "../../kernel/rng.ts";
 import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";

@@ -1,4 +1,7 @@
-/** A low limit, and things to wait for: a member, a migration and the voters. No writer is slow, so nothing else fills a queue. */
+/**
+ * Plans the `waiters` workload: a low limit on concurrent requests, and requests that must wait for a member, a migration or the
+ * voters. No writer is slow, so nothing else fills a queue.
+ */
 import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 

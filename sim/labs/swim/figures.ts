@@ -91,9 +91,7 @@ export function crash(o: FigureOptions, share: number, wan = false): CrashFigure
   };
 }
 
-/**
- * All nodes start within a second with one seed. Returns the time from the first start until every list is complete.
- */
+/** All nodes start within a second, with one bootstrap node. Returns the time from the first start until every list is complete. */
 export function joinStorm(o: FigureOptions): number {
   const cluster = lab(o, { warm: false });
   const rng = cluster.rng.fork("storm");

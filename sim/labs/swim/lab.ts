@@ -170,7 +170,7 @@ export class SwimLab {
     this.boot(index, seeds, null);
   }
 
-  /** Replaces the node's seeds. */
+  /** Replaces the node's bootstrap nodes. */
   reseed(index: number, seeds: readonly number[]): void {
     const addresses = seeds.map((seed) => this.node(seed).identity.address);
     this.node(index).call((now, out, it) => it.reseed(now, addresses, out));

@@ -1,4 +1,4 @@
-/** Checks from outside whether the lab's nodes agree on membership. */
+/** Checks from outside whether the nodes of a SWIM lab (`lab.ts`) agree on membership. */
 import type { Address } from "../../../core/base/ids.ts";
 import type { SwimLab } from "./lab.ts";
 

@@ -2,7 +2,7 @@ import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import type { DropReason } from "../../../core/trace/trace-event.ts";
 import type { Packet } from "../../network/packet.ts";
 
-/** What was sent, by kind. Payload bytes: no headers of UDP, IP or QUIC. */
+/** Counts the messages sent in a SWIM lab, by kind. Bytes are payload only, without the headers of UDP, IP or QUIC. */
 export class TrafficCount {
   messages = 0;
   bytes = 0;

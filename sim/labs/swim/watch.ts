@@ -1,7 +1,7 @@
 /**
- * The invariants checked as the nodes' views change: incarnations never decrease, no dead member comes back without a
- * higher incarnation or identity, all state transitions are legal, no running node considers itself gone, and all
- * queues stay within their bounds.
+ * Checks the invariants of SWIM whenever a member list in the lab changes: incarnations never decrease, no dead member comes back
+ * without a higher incarnation or identity, all state transitions are legal, no running node considers itself gone, and all queues
+ * stay within their bounds.
  */
 import { compareIds, type NodeId } from "../../../core/base/ids.ts";
 import type { MemberState, Notice } from "../../../core/node/event.ts";

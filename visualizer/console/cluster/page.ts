@@ -1,4 +1,4 @@
-/** Cluster: what is wrong, then the figures, members, schema and subscriptions as this node sees them. */
+/** The console's Cluster page: problems first, then the figures, members, schema and subscriptions as this node sees them. */
 import { type Child, h, icon } from "../../ui/dom.ts";
 import { ago, bytes, count, duration } from "../format.ts";
 import { linkTo, type Page } from "../route.ts";

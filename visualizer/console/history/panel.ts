@@ -1,4 +1,4 @@
-/** The recent transactions that changed a row or a table, as the members that wrote them tell. */
+/** The console's History panel: the recent transactions that changed a row or table, as reported by the members that wrote them. */
 import { type Value, valuesEqual } from "../../../core/crdt/value.ts";
 import type {
   HistoryAnswer,
@@ -13,7 +13,7 @@ import { extentText, omissions, revertCommand, statementText, valueText } from "
 /** @param before the id of the oldest transaction that is shown */
 export type ReadHistory = (before?: string) => Promise<HistoryAnswer>;
 
-/** Longer values and lists are folded. */
+/** Longer values and lists are collapsed. */
 const shownCharacters = 300;
 const shownStatements = 3;
 

@@ -1,4 +1,4 @@
-/** The history of a row or a table, in words. */
+/** Builds the sentences with which the console describes the history of a row or a table. */
 import { shellWord } from "../../../core/base/shell-word.ts";
 import type { Value } from "../../../core/crdt/value.ts";
 import { quoteText } from "../../../core/sql/quoting.ts";
@@ -12,7 +12,7 @@ import { count, list, localTime } from "../format.ts";
 
 type Reach = Pick<HistoryAnswer, "members">;
 
-/** Why changes may be missing, one sentence for each cause. A large cluster may have many members with the same. */
+/** Why changes may be missing, one sentence for each cause. A large cluster may have many members with the same cause. */
 export function omissions({ members }: Reach): string[] {
   const byError = Map.groupBy(members, ({ error }) => error);
   const unanswered = [...byError].flatMap(([error, alike]) => {

@@ -1,4 +1,4 @@
-/** SQL: an editor above the results of its last run. */
+/** The console's SQL page: an editor above the results of its last run. */
 import { PatinaError } from "../../../runtime/client/client.ts";
 import { LastWrite } from "../../../runtime/client/last-write.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
@@ -130,7 +130,7 @@ export class SqlPage implements Page {
     this.#history.hidden = false;
   }
 
-  /** @param text the editor's text when the run began. The place is in that. */
+  /** @param text the editor's text when the run began. The error's position refers to that text. */
   #failure(
     { error, place }: NonNullable<Outcome["failure"]>,
     text: string,
@@ -170,7 +170,7 @@ export class SqlPage implements Page {
       shown.map((row, i) => ({ id: String(i + 1), cells: row.map((value) => ({ value })) })),
     );
     const all = async (): Promise<RowSource> => {
-      // Only a read is ever cut, so this never repeats a write.
+      // Only the result of a read is ever truncated, so this never repeats a write.
       if (isCut)
         return await this.#session.client.query(this.#last.carry(statement.sql), [], {
           exact: true,

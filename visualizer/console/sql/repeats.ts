@@ -1,6 +1,6 @@
-/** Tells a double click or a held key from a wish to run a write again. */
+/** Keeps a double click or a held key from running a write twice on the console's SQL page. */
 
-/** Longer than a double click, and than the delay before a held key repeats. */
+/** How long a repeat is ignored: longer than a double click, and than the delay before a held key repeats. */
 const quietMs = 1000;
 
 export class Repeats {

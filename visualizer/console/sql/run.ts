@@ -1,4 +1,4 @@
-/** Runs the statements of the editor: reads one after the other, and a script that writes as one transaction. */
+/** Runs the statements in the console's SQL editor. Reads run one by one, and a script that writes runs as one transaction. */
 import { type PatinaClient, PatinaError, type Value } from "../../../runtime/client/client.ts";
 import { type LastWrite, namesAsWritten } from "../../../runtime/client/last-write.ts";
 import type { Rows } from "../follow.ts";
@@ -16,7 +16,7 @@ export interface Result {
   readonly rows: Rows;
   /** Whether the query has more rows than these. */
   readonly isCut: boolean;
-  /** Null for a read. */
+  /** The number of rows changed; null for a read. */
   readonly changed: number | null;
   readonly seconds: number;
 }
@@ -57,7 +57,7 @@ export async function runScript(
     if (!(error instanceof PatinaError) || error.code === "unreachable")
       return { results, failure: { error, place: null } };
     const failed = statements[isWrite(statements) ? (error.statement ?? -1) : results.length];
-    // These routes change nothing.
+    // These calls only compile the statement and change nothing, so they are safe for locating the error.
     const failsAlike = (sql: string): Promise<boolean> =>
       (isDdl ? client.draftSchema(sql) : client.textParameters(sql)).then(
         () => false,

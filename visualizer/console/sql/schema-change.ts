@@ -1,4 +1,4 @@
-/** CREATE, ALTER and DROP: shows the node's plan, asks, and applies it to the cluster. */
+/** Runs CREATE, ALTER and DROP from the console: shows the node's plan, asks for confirmation, and applies it to the cluster. */
 import type { PatinaClient } from "../../../runtime/client/client.ts";
 import {
   destroyedBy,

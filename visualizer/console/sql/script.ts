@@ -1,4 +1,4 @@
-/** Splits SQL text into statements, and finds the place that an error message names. It accepts any text. */
+/** Splits the text of the console's SQL editor, valid or not, into statements, and finds the place that an error message names. */
 import { splitStatements, type SqlStatement } from "../../../core/sql/sql-splitter.ts";
 import { type Lexeme, lexemes } from "../../../core/sql/sql-text.ts";
 import { verbOf } from "../../../core/sql/outline-write.ts";

@@ -1,4 +1,4 @@
-/** The rows that a merge has put aside: why, and what to do about each. */
+/** The dialog for rows that stand aside (are kept out of their table because a merge broke a constraint): why, and what to do. */
 import { quoteName } from "../../../core/sql/quoting.ts";
 import { pause } from "../../../runtime/client/repeat.ts";
 import { h, replace } from "../../ui/dom.ts";

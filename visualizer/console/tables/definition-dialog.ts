@@ -1,4 +1,4 @@
-/** How a table is defined: its columns, its foreign keys in both directions, and its statements. */
+/** The dialog that shows how a table is defined: its columns, its foreign keys in both directions, and its statements. */
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { storedObjects, targetOf } from "../../../core/schema/schema-source.ts";
 import { type Child, h } from "../../ui/dom.ts";

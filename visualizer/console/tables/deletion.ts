@@ -1,4 +1,4 @@
-/** Finds out what deleting a row would do, and asks the user. */
+/** Finds out what deleting a row in the console would do to other rows, and asks the user to confirm. */
 import { valuesEqual } from "../../../core/crdt/value.ts";
 import { storedObjects } from "../../../core/schema/schema-source.ts";
 import type { PatinaClient } from "../../../runtime/client/client.ts";
@@ -50,7 +50,7 @@ function changeText({ columns }: Table, seen: TableRow, now: TableRow): string |
   return names.length > 0 && `Somebody has changed ${list(names)} in this row meanwhile.`;
 }
 
-/** Of a value that is cut, only the size is compared. */
+/** A truncated value is compared only by its size. */
 function isSame(a: Cell, b: Cell): boolean {
   if (a.size === undefined && b.size === undefined) return valuesEqual(a.value, b.value);
   const sizeOf = ({ value, size }: Cell): number => size ?? new Blob([value as BlobPart]).size;
@@ -60,7 +60,7 @@ function isSame(a: Cell, b: Cell): boolean {
 /** What a delete does to other rows, as sentences. Never throws. */
 async function reachOf(client: PatinaClient, table: Table, { key }: TableRow): Promise<string[]> {
   try {
-    // The polled list may lack a table that was just created, or a row that was just put aside.
+    // The polled list may lack a table that was just created, or a row that a conflict has just moved out of its table.
     const { tables, token } = await client.tables();
     const query = reachQuery(tables, table.name, key);
     const rows = query === null ? [] : await client.query(query, { timeout: 10 }).all();

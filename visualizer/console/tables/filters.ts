@@ -1,7 +1,7 @@
 /**
- * Filters as SQL conditions. SQLite compares any two values, and ranks every number below every text, so a condition
- * with a value of the wrong type gives all rows or none. A filter therefore refuses what does not fit its column, and
- * puts in order only values of the same type.
+ * Turns the console's column filters into SQL conditions. SQLite compares any two values, and ranks every number below every text,
+ * so a condition with a value of the wrong type gives all rows or none. A filter therefore refuses what does not fit its column,
+ * and applies `<` and `>` only to values of the same type.
  */
 import { affinityOf } from "../../../core/crdt/affinity.ts";
 import { storageClassOf, type Value } from "../../../core/crdt/value.ts";
@@ -23,7 +23,7 @@ export const operators = [
 
 export type Filter = readonly [column: string, operator: (typeof operators)[number], text: string];
 
-/** Adds a parameter to the statement, and returns its mark. */
+/** Adds a parameter to the statement, and returns its placeholder. */
 type Bind = (value: Value) => string;
 
 const wanted = {

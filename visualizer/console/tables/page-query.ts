@@ -1,4 +1,4 @@
-/** The SQL that reads a table a page at a time. A page starts after a row, not at a position, so all cost the same. */
+/** Builds the SQL with which the console pages through a table. A page starts after a key, not at an offset, so all cost the same. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { consoleMark } from "../../../runtime/client/wire/plan-lines.ts";
 import { valueText } from "../../../runtime/client/wire/value-text.ts";
@@ -26,7 +26,7 @@ export interface Selection {
 export const allRows: Selection = { search: "", filters: [], sort: null, descending: false };
 
 export interface Position {
-  /** The page ends before `after`, or at the end of the table. */
+  /** Whether the page is read backward: it then ends before `after`, or at the end of the table. */
   readonly backward: boolean;
   /** The sorted column's value, if there is one, and the key of the row next to the page. */
   readonly after: readonly Value[] | null;
@@ -73,7 +73,7 @@ function conditionsOf(table: Table, { search, filters }: Selection, { add }: Bou
   ];
 }
 
-/** Why these filters cannot be applied; null if they can. The functions below throw then. */
+/** Why these filters cannot be applied; null if they can. The functions below throw for such filters. */
 export function refusalOf(table: Table, filters: readonly Filter[]): string | null {
   try {
     conditionsOf(table, { ...allRows, filters }, new Bound());
@@ -145,7 +145,7 @@ export function pageQuery(
   return [`${select} WHERE (${keys.join(", ")}) IN (${found})${tail}`, bound.values];
 }
 
-/** The rows after a row, as ranges that an index can seek to. Joined by OR, they would be scanned for. NULL sorts first. */
+/** The rows after a row, as ranges that an index can seek to. Joined by OR, they would need a scan. NULL sorts first. */
 function rangesAfter(
   after: readonly Value[],
   sorted: string | undefined,
@@ -209,7 +209,10 @@ export function valueQuery(table: Table, key: readonly Value[], name: string): S
   return [`SELECT ${column(name)} ${from(table)} WHERE ${keyCondition(table)}`, key];
 }
 
-/** The table that holds the rows which stand aside. It exists only once a row has done so, and lacks some generated columns. */
+/**
+ * The table that holds the rows which stand aside (are kept out by a conflict). It exists only once there has been one, and lacks
+ * some generated columns.
+ */
 export function asideOf(table: Table): Table {
   const columns = table.columns.filter(({ generated }) => !generated);
   return { ...table, name: `patina_aside_${table.name}`, columns };

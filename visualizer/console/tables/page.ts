@@ -1,4 +1,4 @@
-/** Tables: the list of those that the token may read, beside the open one. */
+/** The console's Tables page: a list of the tables that the token may read, beside the open table. */
 import { h, replace } from "../../ui/dom.ts";
 import { linkTo, type Page, type Route } from "../route.ts";
 import type { Session, Table } from "../session.ts";
@@ -55,7 +55,7 @@ export class TablesPage implements Page {
   update({ name, fields }: Route): void {
     const groups = tableGroups(this.#session);
     const tables = [...groups.tables, ...groups.views, ...groups.catalog];
-    // A new database invites to create a table, even if it has the catalog's.
+    // If the only tables are the service catalog's, open none, so that the page invites the user to create one.
     const isNew = groups.catalog.length === tables.length && this.#session.node?.token.reads_all;
     const last =
       tables.find((table) => table.name === this.#name) ?? (isNew ? undefined : tables[0]);
@@ -102,7 +102,7 @@ export class TablesPage implements Page {
     patch(this.#links, ...titled("Tables", linksOf(tables)), ...titled("Views", linksOf(views)));
     patch(this.#catalogLinks, ...linksOf(catalog));
     this.#catalog.hidden = this.#catalogLinks.childElementCount === 0;
-    // Between such changes, it stays as the user has left it.
+    // The catalog's section opens or closes only when this changes, and otherwise stays as the user has left it.
     const needsCatalog = wanted !== "" || catalog.some(({ name }) => name === this.#name);
     if (needsCatalog !== this.#needsCatalog) this.#catalog.open = needsCatalog;
     this.#needsCatalog = needsCatalog;

@@ -1,7 +1,7 @@
 /** Dates and times in filters. What is typed names a period, such as a month, and what is stored names an instant. */
 import type { Kind } from "../values.ts";
 
-/** In ms since 1970, without `to` itself. For a time of day, in ms since midnight. */
+/** In ms since 1970, with `to` excluded. For a time of day, in ms since midnight. */
 export interface Period {
   readonly from: number;
   readonly to: number;
@@ -26,7 +26,7 @@ export function periodOf(text: string, kind: TimeKind): Period | null {
   return { from, to: from + period.to - period.from };
 }
 
-/** A shorter number is more likely a date without its dashes. */
+/** Reads a Unix time of at least nine digits. A shorter number is more likely a date without its dashes. */
 function unixPeriod(text: string): Period | null {
   if (!/^\d{9,14}$/.test(text)) return null;
   const unitMs = Number(text) > maxSeconds ? 1 : 1000;

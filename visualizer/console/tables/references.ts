@@ -1,4 +1,4 @@
-/** Foreign keys: the row that a value refers to, and the rows that a delete reaches. */
+/** Follows foreign keys for the console: finds the row that a value refers to, and counts the rows that a delete would affect. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import type { SchemaObject } from "../../../core/schema/schema-source.ts";
@@ -48,7 +48,7 @@ const fates = [
   [/SET DEFAULT/, "will have a reference set to its default"],
 ] as const;
 
-/** Where a table's rows are. Foreign keys apply to those that stand aside too. */
+/** The tables that hold a table's rows. Foreign keys also apply to rows that stand aside (are kept out by a conflict). */
 function placesOf(table: Table): Table[] {
   return table.aside > 0 ? [table, asideOf(table)] : [table];
 }
@@ -63,7 +63,7 @@ const equal = (left: readonly string[], right: readonly string[]): string =>
 function actsOn(parent: Table, place: Table, { columns, to }: Reference): string[] {
   const refers = equal(terms("p", to), terms("c", columns));
   if (place === parent) return [refers];
-  // A row that stands aside may share a UNIQUE value with its rival, to which the children then belong.
+  // A row that stands aside may share a UNIQUE value with another row, to which the children then belong.
   const isItself = equal(terms("o", keyOf(parent)), terms("p", keyOf(parent)));
   const isRival = `${equal(terms("o", to), terms("p", to))} AND NOT (${isItself})`;
   const noRivalIn = (other: Table): string =>
@@ -88,7 +88,7 @@ export function reachQuery(
     slots.map((_, i) => `+${values[i] ?? "NULL"} COLLATE BINARY`).join();
   const steps: string[] = [];
   const parents = new Map([[start.name, start]]);
-  // A map goes on with what is added meanwhile.
+  // Iterating over a Map also visits the entries that are added during the loop.
   for (const parent of parents.values())
     for (const child of tables)
       for (const reference of child.references) {

@@ -1,4 +1,4 @@
-/** How many rows are selected, and which of them a page shows. The page never waits for these numbers. */
+/** Counts in the background how many rows match the console's filters, and which of them a page shows. The page never waits. */
 import type { PatinaClient } from "../../../runtime/client/client.ts";
 import { pause } from "../../../runtime/client/repeat.ts";
 import type { Statement } from "../follow.ts";
@@ -49,7 +49,7 @@ export class RowCounter {
     this.#changed = changed;
   }
 
-  /** Counts now and then again, with at most a twentieth of a reader's time. @param query gives the total and `before` */
+  /** Counts at once and then periodically, in at most a twentieth of a reader's time. @param query gives the total and `before` */
   async start(query: () => Promise<Statement>): Promise<void> {
     this.stop();
     const { signal } = (this.#counting = new AbortController());

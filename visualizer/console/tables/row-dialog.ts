@@ -1,4 +1,4 @@
-/** A whole row as a form: to read, change, delete or insert it. */
+/** The console's dialog that shows a row as a form, in which to read, change, delete or insert it. */
 import type { Value } from "../../../core/crdt/value.ts";
 import { h, replace, setText } from "../../ui/dom.ts";
 import { historyPanel } from "../history/panel.ts";

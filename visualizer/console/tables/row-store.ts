@@ -1,4 +1,4 @@
-/** Reads and writes single rows of a table, with the token's rights. */
+/** Reads and writes single rows of a table for the console, with the token's rights. */
 import {
   type PatinaClient,
   PatinaError,
@@ -41,7 +41,7 @@ export class RowStore {
   readonly #client: PatinaClient;
   readonly #written: () => void;
   readonly #place: keyof typeof gone;
-  /** The table from which rows are read. Writes to `table` reach rows that stand aside, but reads do not. */
+  /** The table from which rows are read. Writes to `table` reach rows that stand aside after a conflict, but reads do not. */
   readonly #source: Table;
   #isDeleting = false;
 
@@ -124,7 +124,7 @@ export class RowStore {
     return [`${condition} AND ${standsAside}`, [...key, ...key]];
   }
 
-  /** Asks first. @returns whether the row was deleted */
+  /** Deletes the row if the user confirms. @returns whether the row was deleted */
   async remove(row: TableRow): Promise<boolean> {
     if (this.#isDeleting) return false;
     this.#isDeleting = true;

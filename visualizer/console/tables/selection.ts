@@ -1,4 +1,4 @@
-/** Search, filters and order of a table: in the address, and as controls. */
+/** Converts a table's search, filters and sort order to and from the console's address, and builds the controls for filters. */
 import { h, setText } from "../../ui/dom.ts";
 import { linkTo } from "../route.ts";
 import type { Table } from "../session.ts";
@@ -36,7 +36,7 @@ export function fieldsOf({ search, filters, sort, descending }: Selection): URLS
   return fields;
 }
 
-/** In an address, it opens the list of the rows that stand aside. */
+/** The field of an address that opens the list of rows that stand aside (are kept out of their table by a conflict). */
 export const reviewField = "review";
 
 export function reviewLink({ name }: Table): string {

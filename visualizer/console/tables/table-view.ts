@@ -1,4 +1,4 @@
-/** One table: a live page of its rows, with search, filters, order and editing. */
+/** The console's view of one table: a live page of its rows, with search, filters, order and editing. */
 import { storageClassOf, type Value } from "../../../core/crdt/value.ts";
 import { pause } from "../../../runtime/client/repeat.ts";
 import { h, replace, setText } from "../../ui/dom.ts";
@@ -202,7 +202,7 @@ export class TableView {
 
   #select(change: Partial<Selection>): void {
     if (change.search === undefined) return location.assign(this.#linkWith(change));
-    // Every key that is typed should not add to the history.
+    // Typing in the search field should not add an entry to the browser's history for each key.
     history.replaceState(null, "", this.#linkWith(change));
     this.#adopt({ ...this.#selection, ...change });
   }
@@ -252,7 +252,7 @@ export class TableView {
       const keys = this.#table.writable ? "Enter or a double click edits a cell. " : "";
       replace(this.#about, h("span", { class: "keys" }, `${keys}Space opens the row.`));
     }
-    // An address can hold any filter.
+    // The filters come from the address, so they may be invalid.
     const refusal = refusalOf(this.#table, this.#selection.filters);
     if (refusal !== null) return this.#showFailure(refusal);
     void follow(this.#session.client, pageQuery(this.#table, this.#selection, position), {

@@ -1,4 +1,4 @@
-/** One column in a row's form: the value, its type, and who wrote it. */
+/** The field for one column in the console's form for a row: the value, its type, and who wrote it. */
 import {
   type StorageClass,
   storageClassOf,
@@ -37,7 +37,7 @@ export interface FieldOptions {
 type Choice = StorageClass | "default";
 
 const maxHexBytes = 16_384;
-/** As JSON a byte takes up to four, and a node accepts requests of 64 MiB. */
+/** In JSON one byte takes up to four characters, and a node accepts requests of 64 MiB. */
 const maxFileBytes = 15_000_000;
 let lastId = 0;
 

@@ -4,8 +4,8 @@ const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
 /**
- * Numbers for byte strings: `intern` gives equal bytes the same id, without making a JavaScript
- * string of them. Open addressing with linear probing over 32-bit FNV-1a hashes.
+ * Interns the byte strings of a trace while it is read: `intern` gives equal bytes the same id, without making a JavaScript string
+ * of them. Open addressing with linear probing over 32-bit FNV-1a hashes.
  */
 export class ByteDictionary {
   #pool = new Uint8Array(1024);

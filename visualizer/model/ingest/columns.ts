@@ -12,7 +12,7 @@ export class Columns {
   ref = new Int32Array(1024);
   aux = new Float64Array(1024);
 
-  /** Appends an event with nothing in its other columns; its index. */
+  /** Appends an event with nothing in its other columns, and returns its index. */
   push(t: number, kind: number, node: number): number {
     const at = this.count;
     if (at === this.t.length) this.#grow(at + 1);

@@ -1,4 +1,4 @@
-/** Versions, rows and cells, gathered while a trace is read. */
+/** Builds the tables of versions, rows and cells from the commits of a trace, while the trace is read. */
 import { compareIds } from "../../../core/base/ids.ts";
 import { isObject } from "../../../core/base/is-object.ts";
 import { grown, IntList } from "../grow.ts";
@@ -114,7 +114,7 @@ export class RowBuilder {
     return null;
   }
 
-  /** A census counts as a delete of each generation so far that it ends (CT25). */
+  /** A census (a list of the rows still alive) counts as a delete of each generation so far that it ends (CT25). */
   #endGenerations(version: number, { versions, survivors }: Census): void {
     const inserters = [...this.#slotOf.keys()];
     const done = new Set(

@@ -1,8 +1,8 @@
 import { grown } from "../grow.ts";
 
 /**
- * Non-negative integer → non-negative integer. An array where the keys are dense, which message
- * ids and version numbers nearly always are; a Map for what lies far outside.
+ * A fast map between non-negative integers, for reading traces. It uses an array where the keys are dense, as message ids and
+ * version numbers nearly always are, and a Map for keys that lie far outside.
  */
 export class IndexMap {
   #dense = new Int32Array(1024).fill(-1);

@@ -1,6 +1,4 @@
-/**
- * Validated fields of the current line: a missing or out-of-range field marks the line as damaged.
- */
+/** Reads and validates the fields of the current line of a trace. A missing or out-of-range field marks the line as damaged. */
 import { isObject } from "../../../core/base/is-object.ts";
 import type { ByteDictionary } from "./byte-dictionary.ts";
 import { IndexMap } from "./index-map.ts";

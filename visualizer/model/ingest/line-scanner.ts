@@ -98,7 +98,7 @@ export class LineScanner {
     }
   }
 
-  /** False: not the plain kind of line; use `JSON.parse` and `fill`. */
+  /** Returns false if the line is not a flat object of plain values. The caller then uses `JSON.parse` and `fill`. */
   scan(bytes: Uint8Array, start: number, end: number): boolean {
     this.#types.fill(0);
     this.headCount = 0;

@@ -1,7 +1,7 @@
 /**
- * Keeps a live trace in bounded memory: the latest events, in blocks of lines. When there are too
- * many, the oldest blocks are dropped and the rest is re-read, preceded by lines that restore each
- * node's state, membership view and failure reports at that point.
+ * Keeps a live trace in bounded memory: the latest events, in blocks of lines. When there are too many, the oldest blocks are
+ * dropped and the rest is re-read, preceded by lines that restore each node's state, membership view and failure reports (the
+ * members it takes for silent) at that point.
  */
 import { isObject } from "../../../core/base/is-object.ts";
 import { Kind, type KindName } from "../kinds.ts";

@@ -4,7 +4,7 @@ import { IndexMap } from "./index-map.ts";
 import { planeNames } from "../kinds.ts";
 import type { ActorInfo, Label, NodeInfo } from "../trace.ts";
 
-/** Interned text → dense number of its own kind (actors, hashes). */
+/** Numbers the interned texts of one kind (actors or hashes) consecutively from 0. */
 export class TextNumbers {
   readonly #dictionary: ByteDictionary;
   readonly #numberOf = new IndexMap();

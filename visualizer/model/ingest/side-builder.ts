@@ -1,7 +1,7 @@
 import { grown, IntList } from "../grow.ts";
 import type { SideLines } from "../trace.ts";
 
-/** Keeps whole lines in one buffer. */
+/** Collects in one buffer a trace's side lines: those with more data than the event columns hold, which are parsed on demand. */
 export class SideBuilder {
   #bytes = new Uint8Array(4096);
   #length = 0;

@@ -1,6 +1,7 @@
 /**
- * An axis with one column for each step. A place on it is measured in pixels at the zoom where all cards just fit.
- * Places and times map onto each other, so the cursor, the window and links remain times.
+ * The axis of the view by steps, with one column for each step (`split.ts`). A place on it is measured in pixels, at the zoom
+ * where all cards (the steps' captions) just fit. Places and times map onto each other, so the cursor, the window and links remain
+ * times.
  */
 import { countUpTo } from "../count-up-to.ts";
 import type { Failure } from "../failure.ts";
@@ -19,7 +20,7 @@ export interface Column extends Step {
   readonly isCause: boolean;
   /** Whether one of the conflicting calls begins or ends here. */
   readonly isConflict: boolean;
-  /** Neighbouring folded steps share one narrow column. */
+  /** Whether the step is collapsed as idle. Neighbouring folded steps share one narrow column. */
   readonly isFolded: boolean;
 }
 

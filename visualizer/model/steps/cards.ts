@@ -1,4 +1,4 @@
-/** The few words that stand on a lane for each step: the node's new state, or what else happened to it. */
+/** Builds each step's card, the caption on its node's lane: the node's new state, or what else happened to it. */
 import { isObject } from "../../../core/base/is-object.ts";
 import { diskNames, Kind, kindName, stateNames } from "../kinds.ts";
 import { flagText, stateText } from "../module-events.ts";

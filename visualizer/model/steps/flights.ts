@@ -1,4 +1,4 @@
-/** What became of each message: it arrived in time, late or twice, was lost, or never arrived. */
+/** Finds what became of each message in a trace: it arrived in time, late or twice, was lost, or never arrived. */
 import { Kind } from "../kinds.ts";
 import { sideObject, type Trace } from "../trace.ts";
 

@@ -14,7 +14,7 @@ import { namesInput, type Step, type Steps } from "./split.ts";
 export interface Relevance {
   /** Whether the step is in the causal past of the violation, or is a fault before it. */
   readonly isCause: boolean;
-  /** Whether the story can do without it. */
+  /** Whether the step can be hidden, because it neither changes anything nor leads to a change. */
   readonly isIdle: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** An event in words: a title, and its fields as pairs for the inspector. */
+/** Describes an event of a trace in words: a title, and name-value pairs for the inspector. */
 import type { TraceCensus, TraceChange } from "../../../core/trace/trace-event.ts";
 import { untagValue } from "../../../core/trace/tagged-value.ts";
 import { RowReader } from "../row-reader.ts";
@@ -119,7 +119,7 @@ export function waitingText(trace: Trace, open: readonly number[]): string {
   return `${versionName(trace, oldest)} since ${formatTime(trace.t[oldest] as number)}${more}`;
 }
 
-/** Who made the failure report of a `silent` event, who agreed, and why. */
+/** For a `silent` event: which member reported the failure (the watcher), which confirmed it (the witness), and why. */
 export function failureReportReason(trace: Trace, i: number): string {
   const { cause, watcher, witness } = sideObject(trace, trace.ref[i] as number);
   return silenceReason(

@@ -1,6 +1,6 @@
 /**
- * Why a cell shows what it shows: every write that ever competed for it, with its generation, timestamp
- * and actor, and the rule by which each of them won or lost (`core/SPEC.md`, CR).
+ * Explains a cell's value in a trace: lists every write that ever competed for it, with its generation, timestamp and actor, and
+ * the rule by which each of them won or lost (`core/SPEC.md`, CR).
  */
 import type { MergePolicy } from "../../../core/crdt/schema.ts";
 import { compareValues } from "../../../core/crdt/value-order.ts";
@@ -23,7 +23,7 @@ import type { TraceIndex } from "../trace-index.ts";
 
 export type Verdict =
   | "wins"
-  /** An addition to a counter: all additions count. Or a sibling under a custom policy. */
+  /** An addition to a counter, where all additions count. Or, under a custom policy, a sibling: a write that no other includes. */
   | "counts"
   /** Written in a generation that has ended. */
   | "older generation"
@@ -45,7 +45,7 @@ export interface Candidate {
   /** "n2:17": the actor's version. */
   readonly name: string;
   readonly causalLength: number;
-  /** "n2:5": the insert that began the generation that it writes or ends. Null in the common slot (CR36). */
+  /** "n2:5": the insert that began the generation that it writes or ends. Null in the common slot of unnamed inserts (CR36). */
   readonly generation: string | null;
   readonly ms: number;
   readonly counter: number;
@@ -193,7 +193,7 @@ function describe(
   };
 }
 
-/** An actor's tombstone for its own generations is above them all, so the generation is the last one below it. */
+/** Names a write's generation. An actor's tombstone exceeds all its own generations, so it gets the name of the last below it. */
 function generationName(trace: Trace, row: number, write: number): string | null {
   const { writeStart, writeLength, writeSlot, inserters } = trace.rows;
   const [slot, length] = [writeSlot[write] as number, writeLength[write] as number];
@@ -295,7 +295,7 @@ function sameValue(reader: RowReader, column: number, a: number, b: number): boo
   return x === null || y === null ? x === y : compareValues(x, y) === 0;
 }
 
-/** Among the writes at these causal lengths that the vision has, the one with the largest rank. */
+/** Among the writes at these causal lengths that the vision (set of versions) has, whether `w` has the largest rank. */
 function isLatest(
   reader: RowReader,
   row: number,

@@ -1,4 +1,4 @@
-/** The faults of a host, and the events in an application's life, in plain words. */
+/** Describes in plain words a trace's host faults, and ordinary events such as load, releases and operators' tasks. */
 import { isSickness } from "../../../sim/scenario/host-faults.ts";
 import type { JsonObject } from "../ingest/line-fields.ts";
 

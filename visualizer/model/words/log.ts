@@ -1,4 +1,4 @@
-/** What the programs and clients of a run did and suffered, in the words of the story that a failed test prints. */
+/** Builds the lines of the Log view: the calls, output and faults of a run, in the same words that a failed test prints. */
 import type { TraceEvent } from "../../../core/trace/trace-event.ts";
 import { isRoutine, textOf } from "../../../sim/module/event-text.ts";
 import { Kind } from "../kinds.ts";

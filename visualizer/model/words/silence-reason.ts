@@ -1,4 +1,4 @@
-/** Why a member is taken for silent, in the same words in the visualizer and the console. */
+/** Says why a member is taken for silent (unresponsive, but not yet down), in the same words in the visualizer and the console. */
 
 /** "it did not answer n1, and n3 agreed". */
 export function silenceReason(cause: unknown, watcher: string, witness: string): string {

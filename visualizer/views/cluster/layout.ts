@@ -1,4 +1,4 @@
-/** Node positions: on a ring, on the map, or by a force layout based on their traffic. */
+/** Places the nodes in the Cluster view: on a ring, on the map, or by a force layout based on their traffic. */
 import {
   forceCollide,
   forceLink,
@@ -35,9 +35,7 @@ function nodeRadius(count: number, frame: Box): number {
   return Math.max(2.5, Math.min(20, (room * 0.9) / Math.max(6, count) + 2));
 }
 
-/**
- * Names are centred below their nodes; two at about the same height share the space between them.
- */
+/** Names are centred below their nodes; two names at about the same height share the space between them. */
 function nameRoom({ lanes }: Loaded, frame: Box, { x, y }: Spots): number {
   let room = frame.width / 2;
   for (const [i, n] of lanes.entries()) {

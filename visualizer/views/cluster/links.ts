@@ -1,4 +1,6 @@
-/** The broadcast tree at a moment, read from what was sent lately: pushes are eager, IHave lazy. */
+/**
+ * Infers the broadcast tree (Plumtree) for the Cluster view from recent messages: a push shows an eager link, an IHave a lazy one.
+ */
 import type { Loaded } from "../../app/loaded.ts";
 import { Kind } from "../../model/kinds.ts";
 import { firstAt } from "../../model/trace.ts";

@@ -1,4 +1,4 @@
-/** The cluster at the cursor: nodes as an observer sees them, partitions as hulls, messages moving. */
+/** The Cluster view, which shows one moment: the nodes as an observer sees them, partitions as hulls, and messages in transit. */
 import { polygonHull } from "d3";
 import { type Box, type Ctx, type Size } from "../../draw/ctx.ts";
 import { fitStart, fitText } from "../../draw/labels.ts";

@@ -1,6 +1,6 @@
 /**
- * A world coarse enough to be drawn as dots: the continents as a few dozen corners each, placed by
- * hand, and where the simulator's regions lie. Longitude, latitude, in degrees.
+ * The Cluster view's world map, coarse enough to be drawn as dots: the continents as a few dozen corners each, placed by hand, and
+ * where the simulator's regions lie. Longitude, latitude, in degrees.
  */
 import { polygonContains } from "d3";
 

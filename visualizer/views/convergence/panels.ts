@@ -55,7 +55,10 @@ function frame(
   return { y: (value) => scale(value), plot };
 }
 
-/** Right of the chart's title; closer together where there is little room, and left out where there is none. */
+/**
+ * Draws the legend to the right of the chart's title; closer together where there is little room, and left out where there is
+ * none.
+ */
 function legend(
   ctx: Ctx,
   { box, title }: { readonly box: Box; readonly title: string },

@@ -1,4 +1,4 @@
-/** The spread of one write: share of nodes that hold it over the time since its commit. */
+/** Draws the Convergence view's chart of how one write spreads: the share of nodes that hold it, by time since its commit. */
 import { scaleLinear } from "d3-scale";
 import { type Box, type Ctx } from "../../draw/ctx.ts";
 import { font, type Palette } from "../../draw/palette.ts";

@@ -1,4 +1,4 @@
-/** Convergence: how far apart the nodes are over time, at what cost, and how one write spreads. */
+/** The Convergence view: charts of how far the nodes differ over time, of their traffic, and of how one write spreads. */
 import { type Box, type Ctx, type Size } from "../../draw/ctx.ts";
 import type { LegendItem } from "../../draw/legend.ts";
 import { strokeLine } from "../../draw/shapes.ts";
@@ -144,7 +144,7 @@ export class ConvergenceView extends CanvasView {
   }
 }
 
-/** Of a module's protocol only the traffic is known. */
+/** A trace of a user's own protocol has no data to compare, so it gets only the charts of traffic. */
 function chartsOf({ loaded }: Scene): readonly Chart[] {
   const traffic = [messagesChart, bytesChart];
   return loaded.trace.header.module === "protocol"

@@ -1,6 +1,6 @@
 import { Difference, differenceNames } from "../../model/diff.ts";
 
-/** The sign of each difference: a shape beside the colour. */
+/** The symbol for each kind of difference in the Data view, so that none depends on colour alone. */
 export const signs: Readonly<Record<(typeof differenceNames)[number], string>> = {
   same: "·",
   missing: "∅",

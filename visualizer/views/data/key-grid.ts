@@ -1,7 +1,4 @@
-/**
- * Keys × nodes of one table: only visible rows exist as elements, and only changed cells are
- * updated.
- */
+/** The Data view's grid of one table's keys × nodes. Only visible rows exist as elements, and only changed cells are updated. */
 import type { Loaded } from "../../app/loaded.ts";
 import { Difference } from "../../model/diff.ts";
 import { formatValue } from "../../model/format.ts";
@@ -177,7 +174,7 @@ export class KeyGrid {
     line.cells[0]?.setAttribute("tabindex", at === 0 ? "0" : "-1");
   }
 
-  /** Opens a row at a node: at its first differing column, if there is one. */
+  /** Selects a row at a node, and shows it in the inspector. */
   #choose(line: Line, node: number): void {
     this.#actions.select({ type: "cell", row: line.row, column: -1, node });
     if (this.#scene?.state.inspector === false) this.#actions.set({ inspector: true });

@@ -1,4 +1,4 @@
-/** Tables × nodes: how many rows of each table are missing or differ on each node. */
+/** The Data view's overview of tables × nodes: how many rows of each table are missing or differ on each node. */
 import { schemaTable } from "../../../core/schema/schema-rows.ts";
 import type { TableDiff } from "../../model/diff.ts";
 import { formatCount } from "../../model/format.ts";

@@ -1,4 +1,4 @@
-/** Data: tables and then keys against nodes, and where they differ from a reference state. */
+/** The Data view: shows where each node's data differs from a reference state, by table and then by key. */
 import {
   compareRow,
   type Comparison,
@@ -17,9 +17,7 @@ import { type GridContent, KeyGrid } from "./key-grid.ts";
 import { rowsByTable } from "./key-order.ts";
 import { Overview, tableTitle, type UnknownNode } from "./overview.ts";
 
-/**
- * During playback the differences are updated this often; every frame would be unreadable anyway.
- */
+/** During playback the differences are updated this often; an update in every frame would be unreadable anyway. */
 const playingEveryMs = 120;
 
 export class DataView implements View {

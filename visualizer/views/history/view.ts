@@ -1,4 +1,4 @@
-/** History view: the calls that conflict, and those around the cursor, in a row for each client. */
+/** The History view: the clients' calls that a violation names, and those around the cursor, in a row for each client. */
 import type { Operation } from "../../../sim/history/operation.ts";
 import {
   type HistoryBox,

@@ -1,6 +1,6 @@
 /**
- * The detail drawn in a window of time: messages and marks appear once there is room to distinguish
- * them.
+ * Chooses the space-time view's level of detail: messages and marks (events on lanes) appear once there is room to tell them
+ * apart.
  */
 import type { Loaded } from "../../app/loaded.ts";
 import type { AppState } from "../../app/state.ts";
@@ -28,7 +28,7 @@ const markPx = 14;
 const cullPx = 3;
 /** The most marks examined; above it, only every k-th. */
 const maxLooked = 150_000;
-/** These only follow from messages, and say little without them. */
+/** These marks are effects of messages and say little without them, so they are hidden when the messages are. */
 const withMessages: readonly Sort[] = [
   "applyGossip",
   "applySync",
@@ -40,7 +40,7 @@ const withMessages: readonly Sort[] = [
 
 export function detailOf(loaded: Loaded, { from, to, planes }: AppState, width: number): Detail {
   const all = visibleMessages(loaded, from, to, planes);
-  // A finished run opens on its story, with messages only if they are very few.
+  // When a finished run is shown whole, its faults and lag matter most, so messages are drawn only if they are very few.
   const isWhole = loaded.trace.ended && from <= 0 && to >= loaded.end;
   const room =
     isWhole && loaded.failure === null

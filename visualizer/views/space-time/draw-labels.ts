@@ -1,4 +1,4 @@
-/** The texts of calls, notes and messages. No label covers another, so the most telling are placed first. */
+/** Labels calls, notes and messages in the space-time view. No label covers another, so the most informative are placed first. */
 import { operationText } from "../../../sim/history/operation.ts";
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
@@ -61,7 +61,7 @@ export function drawLabels(
   for (const i of some(calls.filter((call) => failure?.calls.has(call))))
     beside(i, "call", callText(i), palette.drop, 3);
   ctx.font = font(10.5);
-  // A tint does not tell which fault it is, nor a thin lane whose.
+  // Faults need labels, because a tint does not tell which fault it is, and a thin lane does not tell which node has it.
   const faults = index.timeline.bands.filter(
     (band) =>
       band.nodes.length === 1 &&

@@ -1,4 +1,4 @@
-/** What lies behind the messages: lanes, names, faults in force, drift, nodes that are down. */
+/** Draws the space-time view's background: a named lane for each node, faults in force, drift (lag) and outages. */
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx, Size } from "../../draw/ctx.ts";
 import { fitText } from "../../draw/labels.ts";
@@ -130,7 +130,7 @@ export function drawBand(
   ctx.setLineDash([]);
 }
 
-/** Sickness stands out, and an application's ordinary life recedes. */
+/** The tint of a fault on a lane. Sickness stands out, and ordinary events such as load or a release recede. */
 export function bandTint(
   { kind, sickness }: FaultBand,
   palette: Palette,

@@ -1,6 +1,6 @@
 /**
- * What happens on a node: commits, applies, membership, failure reports, calls, notes, starts and stops, milestones
- * and violations, as shapes on its lane.
+ * Draws the marks of the space-time view: a node's commits, applies, membership, failure reports, calls, notes, starts and stops,
+ * milestones and violations, as shapes on its lane.
  */
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
@@ -97,10 +97,10 @@ export function drawMarks(
   drawMilestones(ctx, loaded, detail.messages, g, palette);
 }
 
-/** How far above its lane a mark is. Clients and waiting versions are below it, and beliefs and notes above. */
+/** How far above its lane a mark is. Clients and waiting versions are below it, and membership changes and notes above. */
 export function markRise(sort: Sort | null, { laneHeight }: Geometry): number {
   if (sort === "member") return 11;
-  // Above the beliefs, since a failure report ends at the very moment when its member is declared down.
+  // Above the membership changes, since a failure report ends at the very moment when its member is declared down.
   if (sort === "silent" || sort === "cleared") return Math.min(21, laneHeight * 0.45);
   if (sort === "wait") return -Math.min(10, laneHeight * 0.3);
   if (sort === "note") return Math.min(18, laneHeight * 0.35);

@@ -1,4 +1,4 @@
-/** Messages as lines from send to receive, cut where they were dropped. */
+/** Draws the messages of the space-time view as lines from send to receive, cut off where they were dropped. */
 import { memoizeWeakly } from "../../../core/base/memoize.ts";
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";

@@ -1,4 +1,4 @@
-/** The story in the picture: how far each node is behind, its own state, and captions for what happened. */
+/** Draws a run's summary in the space-time view: each node's drift (versions behind), its protocol's state, and captions. */
 import type { Loaded } from "../../app/loaded.ts";
 import type { Ctx } from "../../draw/ctx.ts";
 import { fitStart } from "../../draw/labels.ts";
@@ -20,7 +20,7 @@ export const localAlpha = 0.28;
 const leastScale = 10;
 const samplePx = 1.5;
 
-/** Each lane is as thick as its node is behind. */
+/** Draws each lane with a thickness in proportion to the number of versions that its node lacks. */
 export function drawDrift(
   ctx: Ctx,
   { trace, index, lanes, end }: Loaded,

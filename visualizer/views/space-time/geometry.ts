@@ -1,4 +1,4 @@
-/** Where times and lanes lie on the canvas. */
+/** Maps times and lanes (one for each node) to positions on the canvas of the space-time view. */
 import type { Loaded } from "../../app/loaded.ts";
 import type { AppState } from "../../app/state.ts";
 import type { Size } from "../../draw/ctx.ts";

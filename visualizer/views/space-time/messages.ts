@@ -1,4 +1,4 @@
-/** The messages that cross a window of time, found without looking at all of them. */
+/** Finds the messages in transit during a window of time, for the views to draw, without scanning the whole trace. */
 import { countBefore } from "../../../core/base/bisect.ts";
 import type { Loaded } from "../../app/loaded.ts";
 import { IntList } from "../../model/grow.ts";

@@ -1,4 +1,4 @@
-/** Which event lies under the pointer. */
+/** Finds the event under the pointer in the space-time view. */
 import type { Loaded } from "../../app/loaded.ts";
 import { localAt } from "../../model/module-events.ts";
 import { lastAt } from "../../model/trace.ts";

@@ -1,4 +1,4 @@
-/** Evaluates the texts that a query's program computes from literals and parameters, such as `'n' || 'ow'`. */
+/** Evaluates the texts that a query's bytecode computes from constants, such as `'n' || 'ow'`, for `nondeterminism.ts`. */
 import Database from "better-sqlite3";
 import type { Instruction, Program } from "./bytecode.ts";
 

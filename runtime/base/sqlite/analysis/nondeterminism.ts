@@ -1,6 +1,6 @@
 /**
- * Detects queries whose result changes without any write, because they use the time or randomness. Nothing would
- * trigger their re-run. The check reads SQLite's bytecode, so it sees through views and subqueries.
+ * Detects queries whose result changes without any write, because they use the time or randomness. As live queries, they would
+ * never be refreshed. The check reads SQLite's bytecode, so it sees through views and subqueries.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { type Bindings, functionOf, type Program } from "./bytecode.ts";

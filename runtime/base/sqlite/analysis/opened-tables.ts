@@ -1,7 +1,7 @@
 /**
- * Corrects the authorizer's list of the tables that a statement reads. The authorizer also reports CTEs, which may
- * share the name of a table that is never read. And it omits a table that is joined by USING or NATURAL and not
- * mentioned otherwise. The bytecode is reliable, because it opens what it reads (sqlite.org/opcode.html).
+ * Corrects the list that SQLite's authorizer gives of the tables that a statement reads. The authorizer also reports CTEs, which
+ * may share the name of a table that is never read. And it omits a table that is joined by USING or NATURAL and not mentioned
+ * otherwise. The bytecode is reliable, because it opens what it reads (sqlite.org/opcode.html).
  */
 import type { DatabaseSync } from "node:sqlite";
 import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
@@ -39,7 +39,7 @@ interface Reported {
 
 export class OpenedTables {
   readonly #copy: DatabaseSync;
-  /** Folded table names, by the root page of the table or of one of its indexes. */
+  /** Table names in lower case, by the root page of the table or of one of its indexes. */
   readonly #byRoot = new Map([[schemaRoot, "sqlite_schema"]]);
   /** Eponymous virtual tables and the schema's virtual tables. They have no root page. */
   readonly #virtual: ReadonlySet<string>;

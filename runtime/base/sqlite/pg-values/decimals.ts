@@ -1,8 +1,9 @@
 /**
- * Exact arithmetic on `numeric`. A result is text, with the digits and the scale that PostgreSQL gives it. It becomes
+ * Exact arithmetic on PostgreSQL's `numeric`. A result is text, with the digits and the scale that PostgreSQL gives it. It becomes
  * one of SQLite's numbers only where it is stored, or where SQLite itself computes with it.
  *
- * decimal.js keeps no scale, and takes twice as long for a sum of prices and ten times as long for one of integers.
+ * decimal.js is not used because it keeps no scale, and takes twice as long for a sum of prices and ten times as long for one of
+ * integers.
  */
 import { type Decimal, decimalOf, decimalText, numericText, refusedNaN } from "./numbers.ts";
 import { PgError } from "./pg-error.ts";
@@ -96,7 +97,7 @@ export function spread(name: string, count: bigint, sum: Numeric, squares: Numer
   return name.startsWith("var") ? written(variance) : rootAt(variance, variance.scale);
 }
 
-/** With at least 16 digits, which PostgreSQL estimates from the groups of four before the point. */
+/** The square root, with at least 16 digits, which PostgreSQL estimates from the groups of four before the point. */
 export function squareRoot(value: Numeric): string {
   const x = fixedOf(value);
   return rootAt(x, Math.max(15 - 2 * leading(x).weight, x.scale));

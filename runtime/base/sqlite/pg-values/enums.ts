@@ -1,6 +1,6 @@
 /**
- * An enum's value is stored as its label. The type's internal name spells out its definition, so that every process
- * can read its values without the schema.
+ * Implements PostgreSQL's enum types. A value is stored as its label. The type's internal name spells out its definition, so that
+ * every process can read its values without the schema.
  */
 import { PgError, quoted } from "./pg-error.ts";
 

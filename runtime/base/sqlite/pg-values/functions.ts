@@ -78,7 +78,7 @@ const styleOf = ([zone, intervals = "", bytea = ""]: readonly Stored[]): TimeSty
     ? usualStyle
     : { zone: text(zone), intervals: text(intervals), bytea: text(bytea) };
 
-/** Parameters with a default are optional. */
+/** The strict functions, which give NULL for a NULL argument. Parameters with a default are optional. */
 const strict = {
   pg_cast: (value, from, to, ...style) => cast(value, text(from), text(to), styleOf(style)),
   pg_arith: (operator, type, a, b) => arithmetic(text(operator), text(type), a, b),
@@ -97,7 +97,7 @@ const strict = {
       keepsPadding: Number(scale) < 0,
     }),
   pg_numeric_text: (value, scale) => withZeros(value, int(scale)),
-  /** One of SQLite's numbers, for an exact result. Its fraction may be rounded if it has at most `wholeDigits` before it. */
+  /** Converts an exact result to a SQLite number. Its fraction may be rounded if it has at most `wholeDigits` before it. */
   pg_number(value, wholeDigits) {
     const text = textForms.numeric.format(value);
     const isExact = (/^-?(\d+)\./.exec(text)?.[1]?.length ?? Infinity) > Number(wholeDigits);
@@ -127,7 +127,7 @@ const strict = {
     const micros = instantOf(a) - instantOf(b);
     return intervalText({ months: 0, days: Number(micros / day), micros: micros % day });
   },
-  /** By the time in UTC, and then from east to west. */
+  /** A sort key for `timetz`: by the time in UTC, and then from east to west. */
   pg_timetz_key(time) {
     const { clock, offset } = parseTime(text(time), "time");
     return String((clock - (offset ?? 0n) + 3n * day) * second - (offset ?? 0n) / second);

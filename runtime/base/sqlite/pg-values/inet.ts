@@ -3,7 +3,7 @@ import { isIPv4, isIPv6, SocketAddress } from "node:net";
 import { invalidInput } from "./pg-error.ts";
 
 export interface Inet {
-  /** 4 or 16. */
+  /** The address: 4 bytes for IPv4, or 16 for IPv6. */
   readonly bytes: Buffer;
   readonly bits: number;
 }

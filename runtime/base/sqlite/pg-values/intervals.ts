@@ -1,4 +1,4 @@
-/** Intervals. They are passed around as the text that PostgreSQL writes, such as `1 year 2 mons 3 days 04:05:06`. */
+/** Parses, prints and scales PostgreSQL's intervals. They are passed around as text, such as `1 year 2 mons 3 days 04:05:06`. */
 import { roundEven } from "./numbers.ts";
 import { PgError, quoted, trimmed } from "./pg-error.ts";
 import { clockText, day, hour, minute, second } from "./times.ts";

@@ -1,6 +1,6 @@
 /**
- * JSON documents, read without losing the digits of their numbers or the text of their parts. SQL's operators parse one
- * for each row, and jsonc-parser takes half as long again.
+ * Parses PostgreSQL's `json` and `jsonb` without losing the digits of numbers or the text of parts. SQL's operators parse a
+ * document for each row, so jsonc-parser, which takes half as long again, is not used.
  */
 import { decimalOf, decimalText } from "./numbers.ts";
 import { PgError, quoted } from "./pg-error.ts";

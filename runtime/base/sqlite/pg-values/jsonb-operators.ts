@@ -92,7 +92,7 @@ export function jsonbKey(json: Json, isWhole = true): string {
   const { text, items, members } = json;
   const size = (count: number): string => String(count).padStart(10, "0");
   const ofString = (value: string): string => `${Buffer.from(value).toString("hex")} `;
-  // PostgreSQL documents this exception.
+  // As PostgreSQL documents, an empty array at the top level sorts before everything else.
   if (isWhole && items?.length === 0) return "0";
   if (members) {
     const parts = Array.from(members, ([key, value]) => ofString(key) + jsonbKey(value, false));

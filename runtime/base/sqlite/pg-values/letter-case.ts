@@ -1,4 +1,4 @@
-/** The letters that PostgreSQL's `lower` or `upper` makes equal, and what SQLite's, which know only ASCII, leave of them. */
+/** Lists the spellings that PostgreSQL's `lower` or `upper` makes equal, but that SQLite's ASCII-only functions keep apart. */
 import { changeCase } from "./strings.ts";
 
 export type Folding = "lower" | "upper";
@@ -10,7 +10,7 @@ const lastCased = 0x1ffff;
 let letters: readonly string[] | undefined;
 const classes: Partial<Record<Folding, ReadonlyMap<string, readonly string[]>>> = {};
 
-/** In the order of their code points. */
+/** All letters that have case, in the order of their code points. */
 export function casedLetters(): readonly string[] {
   letters ??= Array.from({ length: lastCased + 1 }, (_, code) => String.fromCodePoint(code)).filter(
     (sign) => /\p{Changes_When_Casemapped}/u.test(sign),

@@ -1,4 +1,4 @@
-/** The sizes in `NUMERIC(10, 2)`, `VARCHAR(20)` and `TIMESTAMP(3)`, which SQLite ignores. */
+/** Enforces PostgreSQL's type modifiers: the sizes in `NUMERIC(10, 2)`, `VARCHAR(20)` and `TIMESTAMP(3)`, which SQLite ignores. */
 import { textToNumber } from "../../../../core/sql/sqlite-number.ts";
 import { mapArrayText } from "./arrays.ts";
 import { formOf } from "./casts.ts";

@@ -1,4 +1,4 @@
-/** PostgreSQL's numbers as text. */
+/** Parses and prints integers, floats and `numeric` values as PostgreSQL does, with its range checks. */
 import { isInt64 } from "../../../../core/crdt/value.ts";
 import { invalidInput, notSupported, PgError, quoted, trimmed } from "./pg-error.ts";
 

@@ -1,4 +1,7 @@
-/** Where an index may have a value, given that other front ends store it as their clients spell it. */
+/**
+ * Lists the forms in which a PostgreSQL value may be stored, so that a query can look it up in an index. Clients of other front
+ * ends, such as HTTP, store values as they spell them: a time may be text with any offset, Unix time or a Julian day.
+ */
 import { elementsOf, hasOtherShape } from "./arrays.ts";
 import { formOf } from "./casts.ts";
 import { textOf } from "./text-forms.ts";
@@ -15,7 +18,7 @@ import {
 
 const unixTime = (instant: bigint): number => Number(instant) / 1e6;
 const julianDay = (instant: bigint): number => (Number(instant / 1000n) + 210_866_760e6) / 86_400e3;
-/** No offset is as large. */
+/** No time zone's offset is this large. */
 const maxOffset = 16n * hour;
 
 /**
@@ -53,7 +56,7 @@ const two = (n: number): string => String(n).padStart(2, "0");
 const hoursAndMinutes = (minutes: number): string =>
   `${two(Math.floor(minutes / 60))}:${two(minutes % 60)}`;
 const partHours = [-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75];
-/** Those that zones have today, in minutes and as text. */
+/** The offsets that time zones have today, in minutes and as text. */
 const offsets = [...Array.from({ length: 26 }, (_, i) => i - 11), ...partHours].map(
   (hours) => [hours * 60, (hours < 0 ? "-" : "+") + hoursAndMinutes(Math.abs(hours) * 60)] as const,
 );

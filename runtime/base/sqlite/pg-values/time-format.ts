@@ -1,4 +1,4 @@
-/** `to_char()` of a date or timestamp. */
+/** Implements PostgreSQL's `to_char()` for dates and timestamps. */
 import { notSupported, quoted } from "./pg-error.ts";
 import { extract } from "./time-arithmetic.ts";
 import { dateOf, floorTo, minute, second, timestampText } from "./times.ts";

@@ -1,5 +1,5 @@
 /**
- * Time zones, with the rules that Node.js has. A zone is passed around as its name. An instant and the reading of a
+ * PostgreSQL's time zones, using the rules that Node.js has. A zone is passed around as its name. An instant and the reading of a
  * local clock are both microseconds since 1970, and an offset is microseconds east of Greenwich.
  */
 import { PgError, quoted } from "./pg-error.ts";
@@ -12,7 +12,7 @@ const posixSyntax =
   /^(?:[a-z]{1,9}|<[\w:+-]{1,12}>)?([+-]?)(\d\d?)(?::([0-5]\d)(?::([0-5]\d))?)?$/i;
 /** Names that only Node.js takes for zones. Its BST is Bangladesh, and its +0300 is east. */
 const foreignNames = /^(?![cemw]et|[ehm]st|prc|ro[ck])[a-z]{3}$|^[^a-z]|^systemv/i;
-/** Hours east. An abbreviation has no daylight saving, even if a zone has the same name. */
+/** The offsets of abbreviations, in hours east. An abbreviation has no daylight saving, even if a zone has the same name. */
 // biome-ignore format: a table
 const abbreviations = new Map(
   Object.entries({
@@ -22,7 +22,7 @@ const abbreviations = new Map(
   }),
 );
 const dayMicros = 86_400_000_000n;
-/** There are about 600 names. */
+/** A cache by zone name. It needs no limit, since there are only about 600 names. */
 const formats = new Map<string, Intl.DateTimeFormat>();
 
 const unknownZone = (zone: string): PgError =>

@@ -1,6 +1,6 @@
 /**
- * Dates and times, computed as microseconds since 1970 in UTC. They are stored as `YYYY-MM-DD HH:MM:SS[.ffffff]`, which
- * sorts correctly for the years 1 to 9999; other years are refused.
+ * PostgreSQL's dates and times, computed as microseconds since 1970 in UTC. They are stored as `YYYY-MM-DD HH:MM:SS[.ffffff]`,
+ * which sorts correctly for the years 1 to 9999; other years are refused.
  */
 import { roundEven } from "./numbers.ts";
 import { notSupported, PgError, quoted, trimmed } from "./pg-error.ts";

@@ -1,12 +1,12 @@
 /**
- * Searches an index that ignores the case of ASCII letters, as SQLite's do, for text that is equal in any case of any
- * letter, as it is in PostgreSQL.
+ * Builds SQL that searches a case-insensitive index as PostgreSQL would. SQLite's indexes ignore the case of ASCII letters only,
+ * whereas PostgreSQL ignores the case of all Unicode letters.
  */
 import type { Folding } from "../pg-values/letter-case.ts";
 
 /**
- * A statement that ends with this comment asks that unique indexes fold all letters. An index or column with it asks so for every
- * statement.
+ * A statement that ends with this comment asks that case-insensitive unique indexes ignore the case of all Unicode letters. On an
+ * index or column, the comment asks the same for every statement.
  */
 export const unicodeCaseMark = "/* Unicode case */";
 
@@ -24,11 +24,11 @@ export interface FoldedIndex {
 }
 
 /**
- * A text has exponentially many spellings. So the query extends a prefix by one letter at a time, and goes on only with
- * those that some entry of the index begins with.
+ * Builds the search. A text has exponentially many spellings in upper and lower case, so the query extends a prefix by one letter
+ * at a time, and goes on only with the prefixes that some entry of the index begins with.
  * @param values a query for the texts to look for
  * @param further conditions on the rows that are found
- * @returns a query for the term in each row that has one of them
+ * @returns a query for the indexed term of each row that matches one of the texts
  */
 export function sameInAnyCase(
   { from, term, folding, conditions }: FoldedIndex,

@@ -40,7 +40,6 @@ const harmless = new Set(
   ).split(" "),
 );
 
-/** Whether evaluating this expression may raise an error for some values. */
 export function mayFail(tokens: readonly Token[]): boolean {
   return tokens.some((token, i) => {
     const next = tokens[i + 1];

@@ -1,7 +1,7 @@
 /**
- * An assignment to a counter either adds to it or resets it (CR30). `SET n = 25` says neither: the program may have read
- * 20 and added 5, or may want 25 whatever the count was. Concurrent writes merge differently in the two cases, so such
- * an assignment is refused. See docs/internals/decisions/resets.md.
+ * Checks assignments to counter columns. Each must either add to the counter or reset it (CR30). `SET n = 25` says neither: the
+ * program may have read 20 and added 5, or may want 25 whatever the count was. Concurrent writes merge differently in the two
+ * cases, so such an assignment is refused. See docs/internals/decisions/resets.md.
  */
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";

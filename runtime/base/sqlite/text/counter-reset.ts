@@ -16,7 +16,7 @@ const called = resetFunction.toUpperCase();
 
 export const misplacedReset = `${resetFunction}() must be the whole value that SET gives a counter, as in SET n = ${resetFunction}(0); put any condition in WHERE`;
 
-/** Spares other statements a closer look. */
+/** A quick test, so that statements which do not mention the function need not be parsed. */
 const mentioned = new RegExp(resetFunction, "i");
 export const mayCallReset = (sql: string): boolean => mentioned.test(sql);
 
@@ -28,7 +28,7 @@ export function isExplicitReset({ value }: Assignment): boolean {
 }
 
 /**
- * Whether every call is in its place.
+ * Whether every call of `counter_reset` is the whole value that an assignment gives a counter.
  * @param tokens a statement, or a CREATE
  * @param writes the statements in it
  */
@@ -43,7 +43,7 @@ export function areResetsInPlace(
       .some(({ name, policy }) => policy === "counter" && foldCase(name) === column);
   const placed = writes.flatMap((write) =>
     [...Map.groupBy(assignmentsIn(write), ({ column }) => column)].flatMap(([column, all]) =>
-      // The store is not told which DO UPDATE has changed a row.
+      // All assignments to the column must be resets, because the store is not told which DO UPDATE has changed a row.
       all.every(isExplicitReset) && isCounter(writtenBy(write), column) ? all : [],
     ),
   );

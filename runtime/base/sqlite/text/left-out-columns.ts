@@ -1,4 +1,4 @@
-/** The table of writes that a rebuild left out. Users rely on its columns, so new ones go last. */
+/** The table of writes that a node could not safely apply after a rebuild. Users rely on its columns, so new ones go last. */
 export const leftOutTable = "patina_left_out";
 
 /** All columns except the first, `id`. */

@@ -1,6 +1,6 @@
 /**
- * The statements that clients may not run, by their first keyword. Two places check them: the inspector, for every
- * request, and the store, which must also protect itself from programs that call it directly.
+ * The statements that clients may not run, by their first keyword. Two places check them: the SQL inspector (`sql-inspector.ts`),
+ * for every request, and the store, which must also protect itself from programs that call it directly.
  */
 
 export interface StatementRefusal {
@@ -47,7 +47,7 @@ export function isWriteVerb(verb: string): boolean {
 const pragmas =
   /^\s*PRAGMA\s+(?:(defer_foreign_keys)\s*=\s*(?:ON|1|TRUE|YES)|fire_triggers\s*=\s*(?:OFF|0|FALSE|NO))[\s;]*$/i;
 
-/** The two pragmas that a transaction may run. Each lasts until its end. Null for any other statement. */
+/** The two pragmas that a transaction may run. Each lasts until the transaction ends. Null for any other statement. */
 export function transactionPragma(sql: string): "defer_foreign_keys" | "fire_triggers" | null {
   const match = pragmas.exec(sql);
   if (match === null) return null;

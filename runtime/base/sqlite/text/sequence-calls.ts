@@ -11,7 +11,7 @@ export const sequenceWriters = ["nextval", "setval", "restartval", "raiseval"] a
 
 const changesSequence = (name: string): boolean => sequenceWriters.some((one) => one === name);
 
-/** These two may also find a word in a string. */
+/** This test and the next only search the text, so they also match a function's name inside a string literal. */
 export const mayUseSequence = (sql: string): boolean =>
   /\b(?:next|set|restart|raise)val\b/i.test(sql);
 export const maySetSequence = (sql: string): boolean => /\b(?:set|restart|raise)val\b/i.test(sql);

@@ -17,9 +17,7 @@ export interface TriggerText {
   readonly table: string;
   readonly onInsert: boolean;
   readonly onDelete: boolean;
-  /** Whether it is an INSTEAD OF trigger on a view. */
   readonly insteadOf: boolean;
-  /** The condition after WHEN. */
   readonly when: string | null;
   /** The text after the trigger's name, up to and including BEGIN. */
   readonly head: string;

@@ -44,7 +44,7 @@ export function guardedTrigger(
   return isMarked ? withProgressCalls(sql, name, counters) : sql;
 }
 
-/** Whether the store needs the text to tell what it does to a counter (`counting-statement.ts`). */
+/** Whether the store needs the statement's text to tell what the statement does to a counter (`counting-statement.ts`). */
 function mayCount(write: WriteOutline | null, counters: readonly string[]): boolean {
   if (write === null) return false;
   return assignmentsIn(write).some(
@@ -89,7 +89,9 @@ function withProgressCalls(sql: string, name: string, counters: readonly string[
   return edited(sql, edits);
 }
 
-/** The table that a statement changes; if it may count, also its text, and the values that it takes from NEW and OLD. */
+/**
+ * The arguments of `patina_step`: the table that a statement changes and, if `mayCount`, its text and its values from NEW and OLD.
+ */
 function stepArguments(
   sql: string,
   statement: readonly Token[],

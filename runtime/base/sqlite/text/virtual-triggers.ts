@@ -87,7 +87,6 @@ export class VirtualTriggers {
   }
 }
 
-/** The name of the half of a split trigger that writes to virtual tables. */
 export function halfOf(trigger: string): string {
   return halfPrefix + trigger;
 }

@@ -1,4 +1,4 @@
-/** A script for psql. It is one transaction, so one that fails or is cut short loads nothing. */
+/** Exports the database as a script for psql. The script is one transaction, so it loads nothing if it fails or is cut short. */
 import { isUtf8 } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
@@ -157,7 +157,7 @@ function tolerant(sql: string, tables: readonly string[]): string {
   return `DO ${quoteText(`BEGIN ${sql}; EXCEPTION WHEN integrity_constraint_violation THEN ${sql} NOT VALID; END`)}`;
 }
 
-/** Each sequence goes on after all that a node may have given, and after the keys that clients have chosen. */
+/** Makes each sequence continue after every number that a node may have handed out, and after the keys that clients chose. */
 async function setPositions(
   host: DumpHost,
   { sequences = [] }: ExportPlan,

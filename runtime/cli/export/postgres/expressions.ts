@@ -70,7 +70,7 @@ export function translate(sql: string, names: Names, foldsAscii = false): string
     if (keywords.test(word)) return word.toUpperCase();
     if (before === "as" && word === "integer") return "bigint";
     if (rest.startsWith("(")) {
-      // A negative position counts from the end.
+      // `substr` needs a positive position, since only in SQLite does a negative one count from the end.
       if (sameFunctions.test(word) || (word === "substr" && /^\( \S+ , [1-9]/.test(rest)))
         return word;
       const renamed = renamedFunctions.get(word);

@@ -1,6 +1,7 @@
 /**
- * The schema in PostgreSQL's SQL. It begins with the statements that build the system catalogs, so tables are exported as
- * the listener shows them. Each is tried in an empty PostgreSQL (PGlite), so what would not load is named in advance.
+ * Translates the schema to PostgreSQL's SQL for an export. It starts from the statements with which the PostgreSQL front end
+ * builds its system catalogs, so tables are exported as clients see them there. Each statement is tried in an empty PostgreSQL
+ * (PGlite), so what would not load is named in advance.
  */
 import { setFlagsFromString } from "node:v8";
 import { PGlite } from "@electric-sql/pglite";
@@ -24,7 +25,7 @@ export interface PostgresSchema {
   readonly tables: Map<string, readonly RelationColumn[]>;
 }
 
-/** The catalogs' own steps: they set the oids of enums, and show a view's source. */
+/** Statements that only the system catalogs need: they set the oids of enums, and show a view's source. */
 const onlyForCatalogs = /^(?:(?:RE)?SET ROLE|WITH |COMMENT ON VIEW .* IS 'CREATE\s+VIEW)/is;
 /** How the catalogs wrap an expression in SQLite's SQL. Quoted text matches too, so that it is skipped. */
 const wrapped =
@@ -112,7 +113,7 @@ function withoutEquivalent({ kind, name, tokens }: SchemaObject): string[] {
   });
 }
 
-/** A step's last alternative marks its expressions, except in a view. @throws PgError */
+/** A step lists alternative statements. Except in a view, the last one wraps the expressions to translate. @throws PgError */
 function statementOf(step: Step, relations: Relations): string {
   const [first = "", last = ""] = [step[0], step.at(-1)];
   if (first.startsWith("CREATE VIEW")) {

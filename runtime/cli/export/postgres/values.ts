@@ -1,4 +1,7 @@
-/** SQLite stores any value in any column. This writes those that PostgreSQL's type holds unchanged, and refuses the others. */
+/**
+ * Formats values for an export to PostgreSQL. SQLite stores any value in any column, so a value is refused unless the column's
+ * PostgreSQL type holds it unchanged.
+ */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RelationColumn } from "../../../front/postgres/sql/relations.ts";
 import {

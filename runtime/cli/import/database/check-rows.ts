@@ -1,4 +1,4 @@
-/** Finds the rows of a source that the cluster would refuse, before anything is written. */
+/** Finds the rows of an imported database that the cluster would refuse, before anything is written. */
 import { isUtf8 } from "node:buffer";
 import Database from "better-sqlite3";
 import type { Db } from "../../../base/sqlite/db.ts";

@@ -26,7 +26,7 @@ import {
 } from "./source-file.ts";
 import { tableCopy } from "./table-copy.ts";
 
-/** Groups are handed to the loader in portions of about this size. */
+/** Groups (rows that must share a transaction) are handed to the loader in portions of about this size. */
 const portionBytes = 64 * 1024;
 
 const triggersOff = "PRAGMA fire_triggers = OFF";
@@ -74,7 +74,7 @@ export async function openDatabase(
     }
     const source = await sourceOf(db, model, cluster, opening);
     if (dump === undefined) return { ...source, close };
-    // --table asks for a part.
+    // With --table, data that was left out of other parts of the dump is not reported.
     const { leftOutData = [] } = opening.flags.table === undefined ? dump : source;
     const asked = picked(userObjectsOf(db).objects, opening.flags.table);
     const rules = dump.leftOutRules.filter(
@@ -176,7 +176,7 @@ async function sourceOf(
   };
 }
 
-/** The node would refuse these too, but views and triggers are created only after the rows are written. */
+/** Refuses such statements early. The node would too, but views and triggers are created only after the rows are written. */
 function refuseQuotedJson(statements: readonly string[]): void {
   const reasons = quotedJsonIn(objectsOf(statements)).map(({ why }) => why);
   if (reasons.length === 0) return;

@@ -1,6 +1,6 @@
 /**
  * Old scripts write strings in double quotes, which most builds of SQLite accept where no column has that name
- * (sqlite.org/quirks.html). The store's build does not, so such strings get single quotes.
+ * (sqlite.org/quirks.html). The store's build does not, so an import rewrites such strings with single quotes.
  */
 import { outlineInsert, outlineWrite, rowsIn } from "../../../../core/sql/outline-write.ts";
 import { isPunctuation, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
@@ -37,7 +37,7 @@ function isDoubleQuoted(token: Token): token is Token & { kind: "name" } {
   return token.kind === "name" && token.quote === '"';
 }
 
-/** The rows of an INSERT can name no column, so thousands of strings take one step. Null if there are none. */
+/** Rewrites all strings in an INSERT's VALUES at once, which is safe as no column can be named there. Null if there are none. */
 function withValuesQuoted(sql: string): string | null {
   const write = outlineWrite(wordsOf(sql));
   if (write?.verb !== "INSERT") return null;
@@ -55,8 +55,8 @@ function withValuesQuoted(sql: string): string | null {
 }
 
 /**
- * The same word may be a name in one place and a string in another. In backticks it is always a name, so the statement
- * still fails, but with another message if that is the place which SQLite means. Null if the text has no such place.
+ * Rewrites the occurrence of `name` that SQLite refused; others may be real names. Each is tried in backticks, which always mean a
+ * name: the statement still fails, but the message changes if that is the place in question. Null if the text has no such place.
  */
 function withOneQuoted(sql: string, name: string, run: Run): string | null {
   for (const token of wordsOf(sql)) {

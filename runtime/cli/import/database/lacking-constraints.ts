@@ -1,4 +1,4 @@
-/** Compares a table of the source with the cluster's table of that name, which an import never alters. */
+/** Finds the constraints of an imported table that the cluster's table of that name lacks. An import never alters that table. */
 import { isSerialType } from "../../../../core/schema/sequences.ts";
 import { outlineTable } from "../../../../core/sql/outline-table.ts";
 import { textOf, unwrapped, wordsOf } from "../../../../core/sql/token-lists.ts";
@@ -87,7 +87,7 @@ function uniquesOf(db: Db, table: string, withIndexes: boolean): Unique[] {
   return [key.map((name) => ({ name, coll: "BINARY" })), ...indexes];
 }
 
-/** Uniqueness of fewer columns is stricter, and so is any collation but BINARY. */
+/** Whether `present` guarantees `wanted`. Uniqueness of fewer columns is stricter, and so is any collation but BINARY. */
 function implies(present: Unique, wanted: Unique): boolean {
   return present.every(({ name, coll }) =>
     wanted.some(
@@ -146,7 +146,7 @@ function hasParent(db: Db, { parent, to }: ForeignKey): boolean {
 }
 
 function isSameReference(wanted: ForeignKey, present: ForeignKey): boolean {
-  // These two differ only in when they refuse.
+  // RESTRICT and NO ACTION differ only in when they refuse.
   const effectOf = (action: string): string => (action === "RESTRICT" ? "NO ACTION" : action);
   const hasPair = (from: string, to: string | undefined): boolean =>
     present.from.some(

@@ -1,6 +1,6 @@
 /**
- * Turns the objects of a SQLite database into objects that the cluster accepts. Each is tried in a model of the
- * cluster's schema, and SQLite's errors show what else has to change.
+ * Turns the schema objects of an imported SQLite database into objects that the cluster accepts. Each is tried in the model (a
+ * scratch database with the cluster's schema), and SQLite's errors show what else has to change.
  */
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -104,7 +104,7 @@ export class SchemaRewrite {
     });
   }
 
-  /** The cluster's rule of the same name and kind, on the same table. */
+  /** The cluster's rule (trigger or unique index) of the same name and kind, on the same table. */
   #twinOf({ kind, name, table }: FoundObject): FoundObject | undefined {
     return this.#model
       .prepare<[string], FoundObject>(
@@ -336,7 +336,7 @@ export class SchemaRewrite {
   }
 }
 
-/** Whether it restricts or writes rows. */
+/** Whether the object is a rule: a trigger or a unique index, which writes or restricts rows. */
 function isRule({ kind, sql }: FoundObject): boolean {
   return kind === "trigger" || (kind === "index" && keywordAt(wordsOf(sql), 1) === "UNIQUE");
 }

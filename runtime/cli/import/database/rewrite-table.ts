@@ -1,4 +1,4 @@
-/** Rewrites a table of a SQLite database so that it meets the rules for replicated tables (docs/develop/tables.md). */
+/** Rewrites an imported table's definition so that it meets the rules for replicated tables (docs/develop/tables.md). */
 import { misspeltPolicies } from "../../../../core/schema/misspelt-policy.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { allColumnsOf, type Column, columnsOf, keyOf } from "../../../base/sqlite/table-info.ts";

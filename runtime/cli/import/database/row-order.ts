@@ -1,6 +1,6 @@
 /**
- * Reads rows in an order that their foreign keys allow. Tables come after those that they refer to. Where tables refer
- * to themselves or to each other, the same holds for their rows, and rows in a cycle share a transaction.
+ * Reads an imported database's rows in an order that their foreign keys allow. Tables come after those that they refer to. Where
+ * tables refer to themselves or to each other, the same holds for their rows, and rows in a cycle share a transaction.
  */
 import { skipUnchangedComment } from "../../../../core/schema/parse-table.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
@@ -22,7 +22,7 @@ import { numberOf, numbersOf, parentOf, refersTo, type TableCopy } from "./table
 const [maxCycleRows, maxOrderedRows] = [1000, 100_000];
 
 export class RowOrder {
-  /** Whether rows that were read so far refer to later ones in their group. */
+  /** Whether rows that were read so far refer to later ones in their group (the rows that must share a transaction). */
   hasCycles = false;
   readonly #source: Db;
   readonly #model: Db;
@@ -193,7 +193,7 @@ function tableComponents(tables: readonly TableCopy[]): TableCopy[][] {
   );
 }
 
-/** A foreign key with a NULL in it refers to nothing. */
+/** The table without the columns `later`, and without their foreign keys: a key with a NULL in it refers to nothing. */
 function without(table: TableCopy, later: readonly string[]): TableCopy {
   const { target, values, references } = table;
   const stays = (_: unknown, i: number): boolean => !later.includes(target.columns[i] ?? "");

@@ -23,7 +23,7 @@ const allowedPragmas = new Set(
     " ",
   ),
 );
-/** These change no row. */
+/** Statements that are skipped, because they change no row. */
 const skipped = new Set(["SELECT", "VALUES", "EXPLAIN", "ANALYZE", "REINDEX", "VACUUM"]);
 /** No other statement reaches SQLite. */
 const allowedVerbs = new Set(

@@ -1,4 +1,4 @@
-/** Recognises SQL of the source in the cluster's schema, where an earlier import may have mended it. */
+/** Tells whether SQL in an imported database equals SQL in the cluster's schema, which an earlier import may have rewritten. */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { outlineCreate } from "../../../../core/sql/outline-create.ts";
 import type { Token } from "../../../../core/sql/sql-tokens.ts";
@@ -18,7 +18,7 @@ export function isSameSql(ofSource: string, ofCluster: string): boolean {
   );
 }
 
-/** The same for two CREATE statements, from after their names. */
+/** Like `isSameSql`, for the parts of two CREATE statements that follow their names. */
 export function isSameDefinition(ofSource: string, ofCluster: string): boolean {
   const afterName = (sql: string): string => {
     const tokens = wordsOf(sql);

@@ -1,4 +1,4 @@
-/** Opens a SQLite file as one unchanging snapshot, and finds the user's objects in it. */
+/** Opens the SQLite file that is being imported as one unchanging snapshot, and finds the user's objects in it. */
 import { copyFileSync, existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
@@ -75,7 +75,7 @@ export function userObjectsOf(db: Db): { readonly program: string; objects: Foun
   return { program: objects.length < all.length ? "Corrosion" : "SQLite", objects };
 }
 
-/** In a node's own file or a backup: the tables in which rows of these tables stand aside. */
+/** In a node's own file or a backup: the side tables that hold rows which a merge conflict keeps out of these tables. */
 export function asideTablesOf(db: Db, tables: readonly string[]): string[] {
   return tables
     .map((table) => asidePrefix + table)

@@ -1,4 +1,4 @@
-/** A CREATE statement that is being rewritten, with a note for each change. */
+/** A CREATE statement that an import is rewriting, with a note to the user for each change. */
 import type { Token } from "../../../../core/sql/sql-tokens.ts";
 import { isPunctuation, isWord } from "../../../../core/sql/quoting.ts";
 import { stepOver, wordsOf } from "../../../../core/sql/token-lists.ts";
@@ -7,7 +7,7 @@ export class StatementEdit {
   readonly name: string;
   readonly notes: string[] = [];
   sql = "";
-  /** Without directives. Renewed by each change. */
+  /** The tokens of `sql`, without directives (`patina:` comments). Renewed by each change. */
   tokens: readonly Token[] = [];
 
   constructor(name: string, sql: string) {

@@ -1,4 +1,4 @@
-/** How the rows of a table in the source become rows of a table in the cluster. Columns are matched by name. */
+/** How the rows of a table in an imported database become rows of a table in the cluster. Columns are matched by name. */
 import type { Db } from "../../../base/sqlite/db.ts";
 import {
   allColumnsOf,

@@ -9,7 +9,7 @@ export interface Layout {
   readonly delimiter: string;
   /** Null if the file has no header. */
   readonly headerLine: number | null;
-  /** Whether only its place suggests that the header is one, as in a file that has nothing but text. */
+  /** Whether the header may really be a row: only its position marks it as the header, as in a file with nothing but text. */
   readonly mayHeaderBeRow: boolean;
   /** Lines before the header, or before the first row. */
   readonly skipped: number;
@@ -96,7 +96,7 @@ export function layoutOf(
   };
 }
 
-/** An export has no mark of its own, but it ends lines with LF, and quotes all text, needlessly too, and nothing else. */
+/** Guesses whether `patina export` wrote the file: it ends lines with LF, and quotes all text, even needlessly, but nothing else. */
 function exportSigns(
   head: string,
   isWhole: boolean,
@@ -129,7 +129,7 @@ function delimiterOf(given: string): string {
   return delimiter;
 }
 
-/** Line breaks of any system. */
+/** Counts line breaks: CRLF, CR or LF. */
 export function breaksIn(text: string): number {
   return text.match(/\r\n?|\n/g)?.length ?? 0;
 }

@@ -1,4 +1,4 @@
-/** Reads CSV and TSV. */
+/** Reads the rows of a CSV or TSV file for `patina import`. */
 import { type CsvError, parse } from "csv-parse";
 import { fromSheetText } from "../../../client/wire/csv.ts";
 import { formatBytes, plural } from "../../common/format.ts";
@@ -70,11 +70,11 @@ class CsvReader {
   #hasBegun = false;
   /** Programs that quote everything quote the header too. In other files a needless quote marks text. */
   #doQuotesMarkText = true;
-  /** Only an export of this table may put text into its columns of numbers and dates. */
+  /** Whether the file seems to be this table's `patina export`. Only then may it put text into its columns of numbers and dates. */
   #isExport = false;
-  /** The places where quotes do not excuse a cell from fitting its column. */
+  /** For each column of the file: whether even a quoted cell must fit the column's type. */
   #isChecked: readonly boolean[] = [];
-  /** The places where an apostrophe before a formula, and a BLOB among text, are taken for an export's. */
+  /** For each column: whether to undo the escapes of `patina export`, an apostrophe before a formula and `x'…'` for a BLOB. */
   #isEscaped: readonly boolean[] = [];
   readonly #empty = { count: 0, first: [] as number[] };
   #hasJoinedRows = false;

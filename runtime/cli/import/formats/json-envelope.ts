@@ -1,4 +1,7 @@
-/** The object that an API puts around its rows, as in `{"data":[…],"next":null}`. */
+/**
+ * Finds the rows of an imported JSON file inside an envelope: the object that an API puts around them, as in
+ * `{"data":[…],"next":null}`.
+ */
 import { type Input, wrongAt } from "../input.ts";
 import type { ImportFlags } from "../source.ts";
 

@@ -189,7 +189,7 @@ class Splitter {
     throw this.#wrong(1, `--rows: no such array: ${this.#path}; the file has ${has}`);
   }
 
-  /** The line alone finds only a row that begins it. */
+  /** A row's position for messages: its line, and also its number unless it begins that line. */
   #placeOf(row: number): Line {
     return this.#usedLine === this.#line ? `${this.#line}, row ${row}` : this.#line;
   }

@@ -1,4 +1,4 @@
-/** The rows of a CSV or JSON file, before they are matched with a table. */
+/** The rows of an imported CSV or JSON file, before they are matched with a table. */
 import { shellQuoted } from "../../../../core/base/shell-word.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 
@@ -55,12 +55,11 @@ export function nameAt(names: readonly string[], place: number): string {
   return names[place] || `column${place + 1}`;
 }
 
-/** A cell's text in a message. */
 export function shownText(text: string): string {
   return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
 }
 
-/** The option as it would be typed. */
+/** The `--type` option for a column, as the user would type it. */
 export function typeOption(column: string, type: string): string {
   const pair = `${column}=${type}`;
   return `--type ${/^\w+$/.test(column) ? pair : shellQuoted(pair)}`;

@@ -1,4 +1,4 @@
-/** Gathers what a dump defines. pg_dump spreads a table over many statements, before and after its rows. */
+/** Gathers the schema of a dump for an import. pg_dump spreads a table over many statements, before and after its rows. */
 import type * as Pg from "libpg-query";
 import {
   as,
@@ -29,7 +29,7 @@ const storageCommands =
  */
 const harmlessStatements =
   /^(?:CreateFunction|Define|CompositeType|CreateRange|CreateCast|CreateTableAs|(?:Create|Alter)Publication|(?:Create|Alter)Op(?:Class|Family)|AlterTSConfiguration|CreatePLang|CreateFdw|CreateForeign(?:Server|Table)|CreateUserMapping)Stmt$/;
-/** The same, by the first word of what is left out. Rows that go with it count as `leftOutData`. */
+/** Parts that are equally harmless to omit, matched by their first word. Rows that go with it count as `leftOutData`. */
 const harmlessParts = /^(?:table|view|index|sequence|privileges|large|DEFERRABLE|COLLATE)\b/;
 
 export class DumpDefinitions extends Definitions {
@@ -113,7 +113,7 @@ export class DumpDefinitions extends Definitions {
     return table === undefined ? null : rootOf(table).name;
   }
 
-  /** Notes the object if it is in another schema. */
+  /** Whether the object is in the schema that is imported. If not, it is noted as left out. */
   isImported(kind: string, relation: Pg.RangeVar | undefined): boolean {
     const name = this.nameOf(relation);
     if (name === relation?.relname) return true;
@@ -195,6 +195,6 @@ export class DumpDefinitions extends Definitions {
   }
 }
 
-/** The table that gets this one's rows. */
+/** The table that gets this table's rows: itself or, for a partition, the topmost partitioned table. */
 export const rootOf = (table: Table): Table =>
   table.partitionOf ? rootOf(table.partitionOf) : table;

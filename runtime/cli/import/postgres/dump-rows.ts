@@ -1,4 +1,4 @@
-/** Copies a dump's rows into the scratch database, as the values that the listener would store. */
+/** Copies the rows of pg_dump's output into an import's scratch database, as the PostgreSQL front end would store them. */
 import Database from "better-sqlite3";
 import type * as Pg from "libpg-query";
 import type { Value } from "../../../../core/crdt/value.ts";

@@ -1,4 +1,4 @@
-/** Writes the schema that a dump was translated to. */
+/** Writes a schema file with the SQLite schema that `patina import` has translated from the output of pg_dump. */
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { usageError } from "../../common/exit-codes.ts";
@@ -8,7 +8,7 @@ import type { Dump } from "../source.ts";
 const header =
   "-- Written by patina import, which replaces this file as long as it begins with this line.";
 
-/** In the current folder. */
+/** The default name of the schema file, in the current folder. */
 export function schemaFileOf(dumpPath: string): string {
   const stem = dumpPath === "-" ? "schema" : basename(dumpPath).replace(/(?:\.\w+)?(?:\.gz)?$/, "");
   return `${stem}.patina.sql`;

@@ -1,4 +1,4 @@
-/** Writes a dump's tables, indexes and views in SQLite's SQL, and notes whatever loses its meaning. */
+/** Writes an imported PostgreSQL dump's tables, indexes and views in SQLite's SQL, and notes whatever loses its meaning. */
 import type * as Pg from "libpg-query";
 import { as } from "../../../front/postgres/sql/tree.ts";
 import { columnType, identifier } from "../../../front/postgres/ddl/column-types.ts";

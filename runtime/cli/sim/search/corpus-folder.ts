@@ -1,6 +1,7 @@
 /**
- * The folder of `--corpus`. Each search has one file, named after its inputs, its seed and its shard, and replaces that
- * file whole. A kill therefore leaves a valid folder, and two folders are merged by copying their files.
+ * The folder of `--corpus`, in which a search for failing runs saves its progress. Each search has one file, named after its
+ * inputs, its seed and its shard, and replaces that file whole. A kill therefore leaves a valid folder, and two folders are merged
+ * by copying their files.
  */
 import { hash } from "node:crypto";
 import { accessSync, constants, mkdirSync, readdirSync } from "node:fs";
@@ -16,7 +17,7 @@ import type { RunPlan } from "../run-task.ts";
 import { isShardReport, type SweepReport } from "../sweep-report.ts";
 
 export interface SavedSearch {
-  /** In the form of a shard's. */
+  /** The runs so far, in the form of a shard's report, so that it can be merged. */
   readonly report: SweepReport;
   readonly situations: readonly KnownSituation[];
 }
@@ -36,7 +37,7 @@ const digest = (value: unknown): string => hash("sha256", JSON.stringify(value))
 
 export class CorpusFolder {
   readonly path: string;
-  /** The searches that had the same inputs. With others, a seed gives another run. */
+  /** The searches that had the same inputs. With other inputs (module, scenario, options or build), a seed gives another run. */
   readonly searches: readonly SavedSearch[];
   /** How many had other inputs. */
   readonly outdated: number;

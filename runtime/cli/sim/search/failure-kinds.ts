@@ -1,4 +1,4 @@
-/** Groups the failed runs of a sweep, as shrinking tells one failure from another. */
+/** The kind of a run's failure, by which `patina sim` groups failed runs. Shrinking tells failures apart in the same way. */
 import { failureName } from "../../../../sim/shrink/same-failure.ts";
 import type { TaskResult } from "../run-task.ts";
 

@@ -1,4 +1,4 @@
-/** Merges the shards of each search in folders of `--corpus`. */
+/** For `patina sim merge`: combines the shards of each search that is saved in `--corpus` folders into one report. */
 import { join } from "node:path";
 import { Corpus } from "../../../../sim/search/corpus.ts";
 import { usageError } from "../../common/exit-codes.ts";

@@ -1,4 +1,4 @@
-/** The strategy that `--strategy` names: one of Patina's, or a file's default export. */
+/** Loads the strategy for choosing faults that `--strategy` names: one of Patina's, or a file's default export. */
 import { ScenarioError } from "../../../../sim/scenario/json-reader.ts";
 import { readStrategy, strategies } from "../../../../sim/search/strategies.ts";
 import type { Strategy } from "../../../../sim/search/strategy.ts";

@@ -12,14 +12,14 @@ const maxOutputLength = 4096;
 /** A check that flaps may recover this often at once, and then once per interval. A failure is never delayed. */
 const recoveryBurst = 10;
 const recoveryIntervalMs = 5000;
-/** How long the status of the last run stands without a new result. */
+/** After a restart, how long a check keeps its former status without a new result. */
 const confirmWithinMs = 1000;
 
 export type RunProbe = (probe: RepeatedProbe) => Promise<ProbeResult>;
 
 interface Running {
   readonly definition: CheckDefinition;
-  /** Results in a row. */
+  /** The numbers of consecutive successes and failures. */
   successes: number;
   failures: number;
   /** When the check will have its whole burst of recoveries again. */
@@ -95,7 +95,7 @@ export class CheckRunner {
   #restart(id: string): void {
     const before = this.#running.get(id);
     const own = this.#registry.checks.get(id);
-    // Probes go on, or a program that registers again and again would never have a result.
+    // An unchanged check keeps its timers, or a program that registers again and again would never have a result.
     const kept = isDeepStrictEqual(before?.definition, own?.definition) ? before : undefined;
     if (kept === undefined) {
       for (const timer of before?.timers.values() ?? []) clearTimeout(timer);

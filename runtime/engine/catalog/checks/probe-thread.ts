@@ -1,4 +1,4 @@
-/** The main thread's handle on the thread that runs probes. It starts with the first probe. */
+/** The main thread's handle on the worker thread that runs the probes of health checks. The thread starts with the first probe. */
 import type { Worker } from "node:worker_threads";
 import { Calls, type Reply } from "../../../base/process/rpc.ts";
 import type { ProbeCalls } from "./probe-worker.ts";

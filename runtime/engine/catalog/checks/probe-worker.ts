@@ -1,4 +1,4 @@
-/** The thread that runs probes, so that their connections and TLS handshakes delay no query. */
+/** The worker thread that runs the probes of health checks, so that their connections and TLS handshakes delay no query. */
 import { setMaxListeners } from "node:events";
 import { parentPort } from "node:worker_threads";
 import { assert } from "../../../../core/base/assert.ts";

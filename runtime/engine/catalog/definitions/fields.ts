@@ -78,7 +78,7 @@ export class Fields {
     throw new DefinitionError(`${this.#what}: ${message}`, this.#lineOf(name));
   }
 
-  /** Undefined for null too. */
+  /** The field's value; undefined if it is absent or null. */
   value(name: string): unknown {
     this.#asked.add(name);
     const key = this.#keys.get(folded(name));
@@ -157,7 +157,7 @@ export class Fields {
     if (!isObject(value) || !Object.values(value).every(isBlank)) this.unsupported([name], why);
   }
 
-  /** Refuses the fields that nobody has asked for. */
+  /** Refuses unknown fields: those that no earlier call has read. */
   finish(): void {
     const known = new Set([...this.#asked].map(folded));
     for (const [name, key] of this.#keys) {

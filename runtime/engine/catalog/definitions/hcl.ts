@@ -112,7 +112,7 @@ class Parser {
     return text;
   }
 
-  /** Those of Go and of JSON. */
+  /** Reads one escape sequence of Go or of JSON. */
   #escape(): string {
     if (this.#text[this.#at] !== "\\") this.#fail("a closing quote");
     const character = escapedCharacters[escapeLetters.indexOf(this.#text[this.#at + 1] ?? "?")];

@@ -1,4 +1,4 @@
-/** Consul's definitions of services and checks, from a request's body or from a file. */
+/** Parses and validates Consul's definitions of services and health checks, from a request's body or from a file. */
 import { validateHeaderName, validateHeaderValue } from "../../../base/process/node-http.ts";
 import { maxNotesLength } from "../../service/catalog-service.ts";
 import { isUnspecified } from "../../transport/address.ts";
@@ -38,7 +38,7 @@ export function serviceOf(fields: Fields, scripts: ScriptRule): Definitions {
   const checks = given.map((check, i) => {
     // As in Consul, the check belongs to this service, whichever it names.
     check.text("service_id");
-    // Heartbeats compute these ids.
+    // Clients that send heartbeats compute these ids themselves, so the form must be Consul's.
     const id = `service:${instance.id}${given.length > 1 ? `:${i + 1}` : ""}`;
     return checkOf(
       check,

@@ -1,6 +1,6 @@
 /**
- * Keeps a node's registrations in a file beside the database while the database lacks them: over a reseed, and while the
- * writer is busy. A start takes the file in place of the table.
+ * Keeps a node's service registrations in a file beside the database (the carried file) while the database lacks them: across a
+ * reseed, and while the writer is busy. If the file exists at startup, it is read instead of `catalog_registrations`.
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { rename, rm, writeFile } from "node:fs/promises";
@@ -41,7 +41,7 @@ export function carryRegistrations(dbPath: string): void {
   }
 }
 
-/** Nothing here blocks the thread, which also answers DNS. */
+/** Updates the carried file asynchronously, because this thread also answers DNS. */
 export class CarriedFile {
   readonly path: string;
   /** Whether the file may exist. It must then be updated before a change is acknowledged. */

@@ -1,4 +1,7 @@
-/** What a node is asked to register, after parsing. It is stored as JSON in `catalog_registrations`. */
+/**
+ * Types for the parsed definitions of the service instances and checks that a node registers. They are stored as JSON in
+ * `catalog_registrations`.
+ */
 import type { InstanceDefinition, Status } from "../records.ts";
 
 interface Repeated {
@@ -35,7 +38,7 @@ export interface CheckDefinition {
   readonly instance: string;
   readonly name: string;
   readonly notes: string;
-  /** Until the first result. */
+  /** The check's status until its first result. */
   readonly status: Status;
   readonly probe: Probe;
   /** Results in a row that are needed for each status; 0 and 1 both mean the first. */
@@ -59,7 +62,7 @@ export type Source = "api" | "file" | "removed";
 
 export interface Registered<Definition> {
   readonly definition: Definition;
-  /** Random, and new with each request or change of a file, so that a removal applies only to what its actor saw. */
+  /** A random id, new with each request or change of a file, so that a removal applies only to the registration that it saw. */
   readonly registration: string;
   readonly source: Source;
 }

@@ -1,4 +1,7 @@
-/** Runs `core/catalog`'s machine: it restores this node's rows, obeys removals, and reaps dead nodes. */
+/**
+ * Runs the keeper, the state machine of `core/catalog`, on a real node. The keeper restores this node's rows in the service
+ * catalog, obeys removals (deregistrations made at other nodes), and reaps (deletes) the rows of dead nodes.
+ */
 import { unreachable } from "../../../../core/base/assert.ts";
 import type { Address } from "../../../../core/base/ids.ts";
 import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
@@ -91,7 +94,7 @@ export class KeeperHost {
 
   #hasRegistrations(node: string): boolean {
     if (this.#unregistered.has(node)) return false;
-    // In doubt it has, which keeps the node's absence counted.
+    // If the tables cannot be read, assume that it has some, so that the node's absence is still counted.
     const has = this.#read((reader) => reader.hasRegistrations(node)) ?? true;
     if (!has && this.#options.state.nodes.has(node)) this.#unregistered.add(node);
     return has;

@@ -1,4 +1,7 @@
-/** Writes this node's registrations: to the local table and to the replicated ones, in one transaction. */
+/**
+ * Writes this node's service registrations to the local table and to the replicated catalog tables, in one transaction. Each
+ * change is also reported as a note (`core/stall`), through which other members can see it while it is not stored yet.
+ */
 import type { OwnNote } from "../../../../core/stall/own-notes.ts";
 import type { Entry } from "../../../../core/catalog/view.ts";
 import type { Logger } from "../../observe/logger.ts";
@@ -110,7 +113,7 @@ export class OwnRows {
     if (!this.#writes.isRefused(key)) this.#mark(key);
   }
 
-  /** While it holds, changes go to the local table only, but for checks that get worse. It holds at first. */
+  /** While `holds` is set, as it is at first, changes go only to the local table, except for checks that get worse. */
   hold(holds: boolean): void {
     if (holds) this.#held ??= new Set();
     else if (this.#held !== null) {
@@ -139,7 +142,7 @@ export class OwnRows {
     return agrees(this.#shownNode, this.#self);
   }
 
-  /** With the tags that others have written since it was registered, if it allows that. */
+  /** The instance's row. With `tagOverride`, it keeps the tags that others have written since the instance was registered. */
   instanceRecord({ definition, registration }: OwnInstance): InstanceRecord {
     const row = this.#shown.instances.get(definition.id);
     const { tags } =
@@ -177,7 +180,7 @@ export class OwnRows {
     return "status" in own ? this.checkRecord(own) : this.instanceRecord(own);
   }
 
-  /** An instance that is written without its checks would pass. */
+  /** Ties a check to its instance's key, because an instance that is written without its checks would count as passing. */
   #ownerOf(key: string): string {
     const [kind, id] = splitKey(key);
     const check = this.#own.checks.get(id)?.definition ?? this.#shown.checks.get(id);
@@ -219,7 +222,7 @@ export class OwnRows {
   #mark(key: string): void {
     this.changes++;
     this.#writes.mark(key);
-    // Once the caller has made all its changes.
+    // Report the notes in a microtask, once the caller has made all its changes.
     if (this.#unnoted.push(key) === 1)
       queueMicrotask(() => this.#note(this.#unnoted.splice(0), null));
   }

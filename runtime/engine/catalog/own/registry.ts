@@ -68,7 +68,7 @@ export class Registry {
     return this.#checks;
   }
 
-  /** Those that a file defines, but that were removed for good. */
+  /** The instances that a file defines, but that were removed for good. */
   get removedInstances(): OwnInstance[] {
     return [...this.#removed.values()].filter((own): own is OwnInstance => !("status" in own));
   }
@@ -238,7 +238,7 @@ export class Registry {
     return kind === "instance" ? this.#instances : this.#checks;
   }
 
-  /** Null if a file repeats its definition. */
+  /** A new registration for the definition; null if it comes from a file and is unchanged. */
   #entry<Definition extends { readonly id: string }>(
     kind: Kind,
     definition: Definition,

@@ -1,4 +1,7 @@
-/** The rows of `catalog_registrations`. Earlier releases let SQL write that table, so what is read from it is validated like a request. */
+/**
+ * Reads and writes `catalog_registrations`, the local table in which a node keeps its registrations across restarts. Earlier
+ * releases let SQL write that table, so what is read from it is validated like a request.
+ */
 import * as v from "valibot";
 import { isObject } from "../../../../core/base/is-object.ts";
 import type { Statement } from "../../service/node-service.ts";

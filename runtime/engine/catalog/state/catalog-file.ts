@@ -1,6 +1,7 @@
 /**
- * Reads rows from the file as answers show them: with their indexes, and an instance with its checks and its node.
- * The file may be ahead of the changes that have been published. Whoever keeps what it reads hears of those later.
+ * Reads the service catalog's rows from the database file as answers show them: with Consul's change indexes, and an instance with
+ * its checks and its node. The file may be ahead of the changes that `CatalogState` has published to its listeners. A caller that
+ * caches what it reads is notified of those changes later.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Indexed, KeyRecord } from "../records.ts";
@@ -34,7 +35,7 @@ export class CatalogFile {
   /** The last commit whose changes have all been published; -1 while any change waits. */
   publishedCommit = -1;
 
-  /** @param hosts as they were last published @param index gives the catalog's */
+  /** @param hosts as they were last published @param index returns the catalog's current change index */
   constructor(
     reader: TableReader,
     hosts: ReadonlyMap<string, Host>,
@@ -62,7 +63,7 @@ export class CatalogFile {
     this.#indexes.reportedAll(this.#index() + 1);
   }
 
-  /** The published object, if the node's rows are the same. */
+  /** Reads a node's row and its own checks. Returns the already published object if they are unchanged. */
   host(name: string): Host {
     const before = this.#hosts.get(name) ?? noHost;
     const [record, checks] = this.reader.snapshot(
@@ -87,7 +88,7 @@ export class CatalogFile {
     });
   }
 
-  /** Those of an instance, which may itself be missing. */
+  /** The checks of an instance, which may itself be missing. */
   checks(node: string, id: string): Check[] {
     return this.reader.snapshot(() =>
       this.reader

@@ -1,6 +1,7 @@
 /**
- * The catalog as DNS and Consul's API see it: the file's rows, joined with this node's view of the members. Memory has the
- * nodes, this node's own rows, and the services that have been asked for. `table-follower.ts` keeps those current.
+ * The catalog as DNS and Consul's API see it: the file's rows, joined with this node's view of the members. Memory has the nodes,
+ * this node's own rows, and the held (cached) services, which are those that have been asked for. `table-follower.ts` keeps those
+ * current.
  */
 import { TimeSlice } from "../../../base/process/time-slice.ts";
 import type { MemberInfo } from "../../service/node-service.ts";
@@ -47,7 +48,7 @@ export interface Update {
   /** Null for a key that is gone. Without the reserved keys. */
   readonly keys: Map<string, Key | null>;
   readonly reservedKeys: Set<string>;
-  /** The value of the reserved key of the group, if it was read. */
+  /** The value of the reserved key that describes the group of voters, if it was read. */
   groupText?: string;
 }
 
@@ -60,7 +61,7 @@ export interface CatalogChange
   readonly nodes: ReadonlySet<string>;
 }
 
-/** Somebody who keeps rows that it has read, and so needs the new values of those that change. */
+/** A listener that caches rows that it has read, and so needs the new values of those that change. */
 export interface Interest {
   wantsInstancesOn(node: string): boolean;
   /** Whether a service, in lower case, must stay in memory. Only the changes of held services are published. */
@@ -71,7 +72,7 @@ export interface Interest {
 export interface StateLimits {
   /** For the services in memory. More than `maxHeldBytes` is not used. */
   readonly heldBytes: number;
-  /** Of `row-indexes.ts`. Tests reach this limit with a few rows. */
+  /** How many rows one generation of the cache in `row-indexes.ts` holds. Tests lower it, to reach it with a few rows. */
   readonly generationRows?: number;
 }
 
@@ -97,7 +98,7 @@ export class CatalogState {
     checks: new Map<string, Check>(),
     checksOf: new Map<string, readonly Check[]>(),
   };
-  /** The value of the reserved key; "" if there is none. */
+  /** The value of the reserved key that describes the group of voters; "" if there is none. */
   groupText = "";
   groupChanged = (): void => {};
   /** Called for a row under the reserved key; with null if any may have changed. */
@@ -133,7 +134,7 @@ export class CatalogState {
     return this.#index <= above || this.file.isAhead ? ++this.#index : this.#index;
   }
 
-  /** Those that have a row or checks of their own. */
+  /** The nodes that have a row or checks of their own. */
   get nodes(): ReadonlyMap<string, Host> {
     return this.#nodes;
   }
@@ -189,7 +190,7 @@ export class CatalogState {
     return listingOf(placed, held === undefined || !this.#substituted(held).has(service));
   }
 
-  /** The ids of a silent node's instances that are not left out (CA10). */
+  /** The ids of a silent (unresponsive) node's instances that stay in answers, because their service has no healthy other (CA10). */
   neededOn(node: string): string[] {
     return this.#substitutes.needed(node);
   }
@@ -317,7 +318,7 @@ export class CatalogState {
     );
   }
 
-  /** As in the view, letter case tells services apart here. */
+  /** The spellings of the service's name that have a healthy instance. As in `catalog_health`, letter case tells them apart. */
   #substituted(service: HeldService): ReadonlySet<string> {
     if (service.substituted !== null) return service.substituted;
     const spellings = new Set<string>();

@@ -1,4 +1,7 @@
-/** Keeps `catalog_removals` and `catalog_absences` in memory. Both are empty while all nodes are up. */
+/**
+ * Keeps two tables in memory: `catalog_removals` (deregistrations that their node has yet to obey) and `catalog_absences` (how
+ * long each dead node has been away). Both are empty while all nodes are up.
+ */
 import type { Logger } from "../../observe/logger.ts";
 import type { NodeService, TableChange } from "../../service/node-service.ts";
 import type { TableReader } from "./table-reader.ts";
@@ -57,7 +60,7 @@ export class Departures {
     for (const key of keys) this.#listener(...key);
   }
 
-  /** Of the rows in the tables and of those in memory, which may have been deleted. */
+  /** The keys of the rows in the tables and of those in memory, which may have been deleted. */
   #allKeys(): Key[] {
     const rows = this.#reader.all<{ node: string; registration: string | null }>(
       "SELECT node, registration FROM catalog_removals UNION ALL SELECT node, NULL FROM catalog_absences",

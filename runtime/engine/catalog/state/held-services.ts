@@ -1,4 +1,4 @@
-/** The services that have been asked for, each with all its instances. The least recently used are dropped past a limit. */
+/** An LRU cache of the services that clients have asked for, each with all its instances. A cached service is called held. */
 import type { Page } from "./catalog-file.ts";
 import type { Listed, Placed } from "./listing.ts";
 
@@ -7,7 +7,7 @@ export const maxHeldBytes = 128 * 2 ** 20;
 /** A service with more instances takes too long to read for each query, so it stays while it is in use. */
 const largeInstances = 1000;
 const inUseMs = 60_000;
-/** Trimming passes all services, so it makes room for many at once. */
+/** Trimming scans all services, so it makes room for many at once. */
 const trimmedShare = 0.95;
 /** Rough sizes without the text, and with what DNS keeps of them. */
 const serviceBytes = 500;
@@ -23,7 +23,7 @@ export interface HeldService {
   unread: Iterator<Page, undefined> | null;
   /** Set while those are read in the background. */
   reading: Promise<void> | null;
-  /** The spellings whose instances on silent nodes are left out, because they have others (CA10). */
+  /** The spellings of the name whose instances on silent nodes are left out, because healthy ones exist elsewhere (CA10). */
   substituted: ReadonlySet<string> | null;
   /** Null after a change, until it is asked for. */
   listed: readonly Listed[] | null;

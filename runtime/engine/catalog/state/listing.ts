@@ -1,4 +1,4 @@
-/** An instance with all that decides its health, and that decision. It agrees with the view `catalog_health`. */
+/** Decides a service instance's health from its checks and its node's liveness. The SQL view `catalog_health` does the same. */
 import { presenceOf } from "../../../../core/catalog/view.ts";
 import type { MemberInfo } from "../../service/node-service.ts";
 import {
@@ -39,7 +39,7 @@ export interface Listed {
   readonly status: Status;
 }
 
-/** A silent node is up, but the watch speaks against it. */
+/** A silent node has stopped answering (`core/watch`), but is not yet declared down. */
 export type Liveness = "up" | "silent" | "down";
 
 export const noHost: Host = { record: null, checks: [] };
@@ -57,7 +57,7 @@ export function worstOf(checks: readonly Pick<Check, "status">[], least: Status)
   return checks.reduce((worst, { status }) => worse(worst, status), least);
 }
 
-/** Whether it can take the requests of its service's instances on silent nodes (CA10). */
+/** Whether this instance can take the requests of its service's instances on silent nodes (CA10). */
 export function isSubstitute({ host, checks }: Placed, members: Members): boolean {
   return (
     livenessOf(host, members) === "up" &&

@@ -26,7 +26,7 @@ export class MembersTable {
   readonly #lateChanged: () => void;
   #timer: NodeJS.Timeout | undefined;
   #lateTimer: NodeJS.Timeout | undefined;
-  /** What the table still lacks a while after a change, and SQL must see all the same; null if it lacks nothing. */
+  /** Changes that are still unwritten after `lateMs`, which SQL sees through an overlay instead; null if there are none. */
   late: OverlaidTable | null = null;
 
   constructor(

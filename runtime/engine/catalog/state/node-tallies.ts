@@ -1,4 +1,4 @@
-/** A figure for each node that has rows. It is read from the file when it is asked for, and again only after a change there. */
+/** Caches a figure, such as a count of instances, for each node in the catalog. It is read again only after that node changes. */
 import { TimeSlice } from "../../../base/process/time-slice.ts";
 import type { CatalogChange, CatalogState } from "./catalog-state.ts";
 

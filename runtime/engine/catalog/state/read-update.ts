@@ -1,4 +1,4 @@
-/** Reads what the state needs to know of changed rows. Rows that nobody holds or wants are left in the file. */
+/** Reads changed catalog rows into an `Update` for `CatalogState`. Rows that are neither cached nor watched are not read. */
 import { groupKey, reservedPrefix } from "../../../../core/agreement/checkpoint.ts";
 import type { CatalogState, Update } from "./catalog-state.ts";
 import { noHost } from "./listing.ts";
@@ -60,7 +60,7 @@ function* readNode(state: CatalogState, node: string, stale: StaleNode, update: 
   }
 }
 
-/** The instances to which memory has the changed checks belong; "" for the node. The file no longer tells. */
+/** The instances that the changed checks belonged to ("" for the node), from memory, since the file no longer shows that. */
 function formerOwners(state: CatalogState, node: string, { checks }: StaleNode): string[] {
   if (checks.size === 0) return [];
   const owners: string[] = [];

@@ -1,19 +1,23 @@
 /**
- * Consul's `CreateIndex` and `ModifyIndex` of rows. The file does not have them, so they are remembered for the rows
- * that were changed or read last. All other rows share one index, which is at least that of their last change.
+ * Assigns Consul's `CreateIndex` and `ModifyIndex`, on which blocking queries wait, to the catalog's rows. The file does not have
+ * them, so they are remembered for the rows that were changed or read last. All other rows share one index, which is at least that
+ * of their last change.
  */
 import { crc32 } from "node:zlib";
 import type { Indexed } from "../records.ts";
 
-/** Two generations take about 8 MB. */
+/** The cache has a young and an old generation of this many rows each, which take about 8 MB together. */
 export const defaultGenerationRows = 25_000;
 
 interface Stamp {
   readonly createIndex: number;
   modifyIndex: number;
-  /** When the row was last reported. A reported row may be unchanged, which shows only when it is read. */
+  /**
+   * The index at which the store last reported a change of the row. A reported row may be unchanged, which shows only when it is
+   * read.
+   */
   reportedIndex: number;
-  /** Of the values that `modifyIndex` belongs to; null if they are not known. */
+  /** The checksum of the values that `modifyIndex` belongs to; null if they are not known. */
   checksum: number | null;
 }
 
@@ -95,7 +99,7 @@ export class RowIndexes {
 /** No answer shows the registration, so registering the same again wakes no client. */
 function checksumOf(row: object): number {
   if ("flags" in row && "value" in row) return crc32(row.value as Buffer, crc32(String(row.flags)));
-  // A note has the same columns as the file's row, in another order.
+  // A row from a note (a change announced but not yet stored) has the same columns as the file's row, in another order.
   const columns = Object.keys(row).filter((column) => column !== "registration");
   return crc32(JSON.stringify(columns.sort().map((column) => Reflect.get(row, column))));
 }

@@ -1,4 +1,4 @@
-/** The keys of rows that may have changed, by node. Each tells whether its row was inserted. */
+/** Collects the keys of catalog rows that may have changed and must be read again. Each maps to whether its row was inserted. */
 import type { RowKind } from "./catalog-file.ts";
 
 export class StaleRows {

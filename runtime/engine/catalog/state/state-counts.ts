@@ -1,4 +1,4 @@
-/** Counts the instances of one node by state. */
+/** Counts the service instances of one node by health (passing, warning or critical), for the catalog's status. */
 import { type Status, worse } from "../records.ts";
 import type { CatalogState } from "./catalog-state.ts";
 import { livenessOf, noHost } from "./listing.ts";

@@ -1,6 +1,7 @@
 /**
- * Says which instances of a silent node are left out because their service has others (CA10). That needs no whole service in
- * memory: it is enough to find one substitute, and to look for another when that one changes.
+ * Decides which instances of a silent node (one that has stopped answering) are left out of answers because their service has a
+ * substitute, that is, a healthy instance elsewhere (CA10). That needs no whole service in memory: it is enough to find one
+ * substitute, and to look for another when that one changes.
  */
 import type { CatalogFile } from "./catalog-file.ts";
 import { type Instance, isSubstitute, type Members } from "./listing.ts";
@@ -13,7 +14,7 @@ export class Substitutes {
   readonly #members: Members;
   /** The service of each instance, by id, for the silent nodes that have been asked about. */
   readonly #servicesOn = new Map<string, ReadonlyMap<string, string>>();
-  /** By service. As in the view, letter case tells services apart here. */
+  /** By service. As in the view `catalog_health`, letter case tells services apart here. */
   readonly #found = new Map<string, Found>();
 
   constructor(file: CatalogFile, members: Members) {

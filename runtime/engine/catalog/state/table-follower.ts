@@ -1,7 +1,7 @@
 /**
- * Tells the catalog's state of the changes of its tables. The store reports which rows changed; they are read again by key.
- * All rows of one turn come from one snapshot and change at once, so that the catalog shows only states that the
- * database has had (OR01).
+ * Keeps the in-memory `CatalogState` current with the catalog's tables. The store reports which rows changed; they are read again
+ * by key. All rows of one turn (one pass of reading) come from one snapshot and change at once, so that the catalog shows only
+ * states that the database has had (OR01).
  */
 import type { Logger } from "../../observe/logger.ts";
 import type { NodeService, TableChange } from "../../service/node-service.ts";
@@ -22,7 +22,7 @@ export class TableFollower {
   readonly #log: Logger;
   readonly #unsubscribe: () => void;
   #stale = new StaleRows();
-  /** Rows that have changed outside the file. */
+  /** Rows that have changed only through notes, which announce changes that the file lacks (`core/stall`). */
   #noted = new StaleRows();
   #isAllStale = true;
   /** The last commit whose changed rows have all been reported. */
@@ -39,7 +39,7 @@ export class TableFollower {
   /** Why the tables cannot be read; null if they can. The state then stays as it was. */
   failure: string | null = null;
 
-  /** It closes the state's reader. */
+  /** The follower takes over the state's reader, and closes it in `close`. */
   constructor(node: Pick<NodeService, "onChange">, state: CatalogState, log: Logger) {
     this.#state = state;
     this.#reader = state.file.reader;

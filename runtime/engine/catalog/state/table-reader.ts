@@ -15,7 +15,7 @@ const cacheKiB = 2048;
 const maxJsonBytes = 2 ** 20;
 /** Longer JSON is seldom the same in several rows. */
 const maxSharedLength = 64;
-/** One statement can spoil every row. */
+/** Warnings are limited, because one statement can make every row invalid. */
 const warningsPerMinute = 20;
 
 /** The column as standard JSON, since the tables' constraints also admit JSON5; NULL if it is too large. */
@@ -43,7 +43,6 @@ const isText = (value: unknown): value is string => typeof value === "string";
 const isUint16 = (value: unknown): boolean =>
   typeof value === "number" && value === (value & 0xffff);
 
-/** A node's name and an id. */
 export type RowKey = readonly [node: string, id: string];
 
 // Rows are read as arrays, which the driver makes several times as fast as objects.
@@ -99,7 +98,7 @@ export class TableReader {
   #warnings = { minute: 0, count: 0 };
   #isClosed = false;
   #isInSnapshot = false;
-  /** Of the open snapshot, once it has been asked for. */
+  /** The last commit of the open snapshot, once it has been asked for. */
   #commit: number | null = null;
 
   constructor(path: string, log: Logger) {
@@ -138,7 +137,7 @@ export class TableReader {
     }
   }
 
-  /** The number of the snapshot's last commit. Within a snapshot, like the methods below. */
+  /** The number of the snapshot's last commit. Call it within a snapshot, like the methods below. */
   get commit(): number {
     return (this.#commit ??= this.#connection.commit);
   }
@@ -202,7 +201,6 @@ export class TableReader {
     return row === undefined ? null : checkOf(node, row);
   }
 
-  /** The node's checks that do not pass. */
   failingChecks(node: string): CheckRecord[] {
     const sql = `SELECT ${checkColumns} FROM catalog_checks WHERE node = ? AND status <> 'passing'`;
     return this.#rows<CheckRow>(sql, node).map((row) => checkOf(node, row));
@@ -223,7 +221,7 @@ export class TableReader {
     return this.#column(sql, node);
   }
 
-  /** Undefined if there is no such instance. Cheaper than `instance`, as the next is than `check`. */
+  /** Undefined if there is no such instance. This is cheaper than `instance`, as `instanceOfCheck` is than `check`. */
   serviceOf(node: string, id: string): string | undefined {
     return this.#column(
       "SELECT service FROM catalog_instances WHERE node = ? AND id = ?",

@@ -1,4 +1,7 @@
-/** Writes the rows that a stalled member has announced (ST05), for programs that read the file. */
+/**
+ * Writes catalog rows on behalf of a stalled member, which has announced them in notes (`core/stall`) but cannot store them
+ * (ST05). Otherwise programs that read the database file directly would not see these changes.
+ */
 import { deputyDelayMs } from "../../../../core/stall/deputy.ts";
 import type { Logger } from "../../observe/logger.ts";
 import type { MemberInfo, NodeService, Statement } from "../../service/node-service.ts";
@@ -27,7 +30,7 @@ export class Deputy {
     this.#options = options;
     this.#writes = new WriteBehind(options.node, options.log, {
       statements: (entries) => entries.flatMap((entry) => this.#statements(entry)),
-      // An instance that is written without its checks would pass.
+      // An instance that is written without its checks would count as passing.
       ties: (entries) => entries.map((entry) => [entry, this.#instanceOf(entry)]),
     });
   }

@@ -1,11 +1,14 @@
-/** A node's row of the catalog as a note in its bulletin (`core/stall`). The key is "node", "instance:ID" or "check:ID". */
+/**
+ * Encodes a node's catalog rows as notes, and decodes them. A note announces a row that members may not have stored yet; it
+ * travels in the node's bulletin (its status message, see `core/stall`). The key is "node", "instance:ID" or "check:ID".
+ */
 import * as v from "valibot";
 import type { OwnNote } from "../../../../core/stall/own-notes.ts";
 import { nodeKey, splitKey } from "../own/definitions.ts";
 import { instanceForm, status, tableOf, text } from "../own/stored.ts";
 import type { AnyRecord } from "../records.ts";
 
-/** The row has all of it. */
+/** A note shortens a check's output to this length. The stored row has all of it. */
 const maxOutputLength = 256;
 
 const ofNode = { node: text, registration: text };
@@ -30,7 +33,7 @@ export function noteOf(key: string, record: AnyRecord | null, version: number | 
   return { key, value, version, rank: rankOf(key, record) };
 }
 
-/** What takes an instance out comes first. No instance comes before its checks, without which it would pass. */
+/** A note's priority. Changes that take an instance out of service come first; an instance follows its checks, or it would pass. */
 function rankOf(key: string, record: AnyRecord | null): number {
   if (record === null) return splitKey(key)[0] === "instance" ? 0 : 1;
   if ("status" in record) return record.status === "critical" ? 0 : 1;

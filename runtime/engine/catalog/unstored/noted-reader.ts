@@ -1,4 +1,4 @@
-/** Reads the catalog's rows as their nodes have last announced them, for DNS and Consul's API. */
+/** Reads the catalog for DNS and Consul's API, preferring rows that were announced in notes (`core/stall`) but are not stored. */
 import { compareText } from "../../../../core/crdt/value-order.ts";
 import type { Logger } from "../../observe/logger.ts";
 import { nodeKey } from "../own/definitions.ts";
@@ -97,7 +97,7 @@ export class NotedReader extends TableReader {
     return first;
   }
 
-  /** As in the next, a key may come twice, and its row may turn out to be deleted or of another service. */
+  /** Here and in `instancesOn`, a key may come twice, and its row may turn out to be deleted or of another service. */
   override *instancesOf(
     service: string,
     pageRows: number,

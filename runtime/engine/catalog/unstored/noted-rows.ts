@@ -1,4 +1,7 @@
-/** Finds the rows that their nodes have announced in notes, and that this node's file lacks. */
+/**
+ * Finds the catalog rows that this node's database lacks, but that their nodes have announced in notes. Notes (`core/stall`) carry
+ * changes from memory to memory while a node is stalled and cannot store them.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { settleMs } from "../../../../core/stall/stall.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
@@ -30,7 +33,7 @@ const tables = new Set([
   "catalog_checks",
   "catalog_removals",
 ]);
-/** Each change of the overlay costs every reader some work. */
+/** Changes are batched for this long, because each change of the overlay (these rows as SQL sees them) costs every reader work. */
 const gatherMs = 100;
 
 export class NotedRows {

@@ -1,4 +1,7 @@
-/** The main thread's side of the notes in bulletins (`core/stall`). It keeps those that arrive before the catalog is open. */
+/**
+ * Sends and collects notes on the main thread. A note (`core/stall`) announces a change of a node's catalog rows that members may
+ * not have stored yet. Notes that arrive before the catalog is open are kept.
+ */
 import type { OwnNote } from "../../../../core/stall/own-notes.ts";
 
 export type TellNotes = (notes: readonly OwnNote[], withdrawn: readonly string[]) => void;

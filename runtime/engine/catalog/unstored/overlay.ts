@@ -1,4 +1,4 @@
-/** What SQL must see of the catalog beyond the file (`readers/overlay.ts`). */
+/** Builds the catalog's overlay: rows that the database lacks so far, but that SQL must already see (`readers/overlay.ts`). */
 import type { OverlaidTable, Overlay } from "../../readers/overlay.ts";
 import { overlaidHealthView } from "../health-view.ts";
 import { primaryKeyOf, rowOf } from "../statements.ts";

@@ -1,6 +1,7 @@
 /**
- * A query whose subscription has ended gets a new one, whose changes count from 1 again. A client that resumes with
- * the query and `from`, instead of the id, may mean the expired one, and would end up with wrong rows.
+ * Detects clients that try to resume an expired subscription. A query whose subscription has ended gets a new one, whose changes
+ * count from 1 again. A client that resumes with the query and `from`, instead of the id, may mean the expired one, and would end
+ * up with wrong rows.
  */
 import { ServiceError } from "../../service/node-service.ts";
 import { hints } from "../../service/hints.ts";

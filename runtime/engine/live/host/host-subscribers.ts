@@ -1,9 +1,11 @@
-/** A live query's subscriber, on the main thread. It gets events in order, and none while it is behind. */
+/**
+ * Delivers a live query's events to one client, in order, on the main thread. A subscriber that is behind requests pages of rows
+ * or changes. Once it has caught up, it receives broadcasts: the new changes, which go to all subscribers at once.
+ */
 import { assert } from "../../../../core/base/assert.ts";
 import type { LiveEvent, LiveSink, LiveStart, ShownTables } from "../../service/live.ts";
 import type { ServiceError } from "../../service/node-service.ts";
 
-/** The subscribers of each subscription. */
 export type HostSubscribers = Map<number, Set<HostSubscriber>>;
 
 interface Callbacks {
@@ -13,7 +15,6 @@ interface Callbacks {
   over(): void;
 }
 
-/** The result of one run of a query. */
 export interface RunResult {
   readonly changes: LiveEvent | null;
   /** Null if no subscriber wants versions, or more changes of this run follow. */

@@ -110,7 +110,6 @@ export class LiveProcess implements LiveQueries {
     this.#reports = new WriteReports(options.node, (report) => this.#host?.send(report));
   }
 
-  /** The number of subscribers. */
   get listeners(): number {
     return this.#subscribers.size;
   }
@@ -167,7 +166,10 @@ export class LiveProcess implements LiveQueries {
     return true;
   }
 
-  /** Removes all former rows from the log, after a purge. @throws ServiceError if it has to be tried again */
+  /**
+   * After a purge, removes deleted and overwritten values from the subscription log. @throws ServiceError if it has to be tried
+   * again
+   */
   async erase(): Promise<void> {
     const { logPath, keepMs, node } = this.#options;
     if (logPath === null || !existsSync(logPath)) return;

@@ -1,4 +1,4 @@
-/** Takes a client from its request to an up-to-date subscription, new or shared. The client is then a listener. */
+/** Admits a client to a live query: finds or creates its subscription, brings that up to date, and adds the client as a listener. */
 import type { LiveRequest, LiveStart } from "../../service/live.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import { TaskQueue } from "../../../base/process/time-slice.ts";

@@ -1,6 +1,7 @@
 /**
- * Removes former rows from the log after a purge. Any stored change or row may have a value that the purge covers. So
- * each subscription's current rows are stored, and once its clients have all earlier changes, those are deleted.
+ * Removes deleted and overwritten values from the subscription log after a purge. Any stored change or row may have a value that
+ * the purge covers. So each subscription's current rows are stored, and once its clients have all earlier changes, those are
+ * deleted.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Renewed } from "../messages.ts";

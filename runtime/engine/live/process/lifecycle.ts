@@ -1,4 +1,4 @@
-/** Adds, restores, ends and removes subscriptions, and reports their number and their tables to the main thread. */
+/** Adds, restores and ends subscriptions to live queries, and tells the main thread their number and the tables they read. */
 import { randomUUID } from "node:crypto";
 import type { LiveRequest } from "../../service/live.ts";
 import { plainError } from "../../service/result.ts";
@@ -69,7 +69,7 @@ export class Lifecycle {
     return live;
   }
 
-  /** Makes room for a new subscription, or else removes it. @throws ServiceError */
+  /** Finds memory for a new subscription, or else removes the subscription. @throws ServiceError */
   admit(live: Subscription, stage: Stage): void {
     const why = this.memory.fit(live, stage);
     if (why === null) return;
@@ -96,7 +96,7 @@ export class Lifecycle {
     return live;
   }
 
-  /** Makes room for the subscription's rows, or else ends it. */
+  /** Finds memory for the subscription's rows, or else ends the subscription. */
   fits(live: Subscription): boolean {
     const why = this.memory.fit(live, "known");
     if (why !== null) this.end(live, why);

@@ -1,20 +1,20 @@
-/** How much work one subscription may do at a time in the shared process. Tests lower these. */
+/** How much work one live query may do at a time in the process that all live queries share. Tests lower these limits. */
 export interface RunLimits {
   /** Work on rows pauses after this long. */
   readonly sliceMs: number;
-  /** A re-run by key continues in the next turn after this many keys or rows. */
+  /** A re-run by key (of only the rows that writes affect) yields to other queries after this many keys or rows. */
   readonly keysOfTurn: number;
-  /** A run that returns more rows than this is stopped, and repeated in a reader. */
+  /** A run that returns more rows than this is stopped, and repeated in a reader process. */
   readonly rowsOfRun: number;
-  /** The same limit for the table rows that a run visits. */
+  /** A run is also moved to a reader process if it visits more table rows than this. */
   readonly visitsOfRun: number;
-  /** The same limit for the bytes of its values. */
+  /** A run is also moved to a reader process if its values have more bytes than this. */
   readonly bytesOfRun: number;
-  /** A re-run of one key may visit this many times as many rows, since a group may be large and cannot be split. */
+  /** A re-run of one key may visit this multiple of `visitsOfRun`, since a group may be large and cannot be split. */
   readonly timesOfKey: number;
-  /** Written rows that lead to more rows than this on their way to the keys cause a full run. */
+  /** If tracing written rows through the query's joins to the affected keys finds more rows than this, the query runs in full. */
   readonly rowsOfPath: number;
-  /** What any full run is taken to cost besides its measured time. Less work on keys is not worth avoiding. */
+  /** A fixed cost added to the measured time of a full run, so that a very short re-run by key is never given up for one. */
   readonly leastFullRunMs: number;
   /** The maximum number of changes in one message. */
   readonly changesOfMessage: number;

@@ -51,9 +51,9 @@ export class LiveEngine {
   };
 
   /**
-   * @param readers see `LiveReaders`; with 0, every query runs here, however long it takes.
-   * @param isBackedUp whether messages pile up for the main thread. Work then pauses: otherwise later changes of other
-   * queries would queue behind its output.
+   * @param readers see `LiveReaders`; with 0, every query runs in this process, however long it takes.
+   * @param isBackedUp whether messages pile up for the main thread. Work then pauses: otherwise later changes of other queries
+   *   would queue behind its output.
    */
   constructor(
     options: LiveOptions,
@@ -125,7 +125,7 @@ export class LiveEngine {
   #changed({ changes, commit, versions: news }: Extract<LiveCommand, { type: "changed" }>): void {
     const { scheduler } = this.#parts;
     const versions = { ...this.#runs.versions, ...news };
-    // The report may start a waiting turn, whose snapshot lacks these versions if it is older.
+    // The report may release a waiting batch of re-runs. If their snapshot is older, they must not claim these versions.
     if (!scheduler.waitsForEarlier(commit)) this.#runs.versions = versions;
     scheduler.heard(changes, commit);
     this.#runs.versions = versions;

@@ -1,6 +1,6 @@
 /**
- * Keeps subscriptions within their share of the node's memory, so that the memory guard need not kill the process that
- * they all share. Subscriptions without clients are dropped first, then the largest.
+ * Keeps live queries within their share of the node's memory, so that the memory guard need not kill the process in which they all
+ * run. Subscriptions without clients are dropped first, then the largest.
  */
 import type { LiveRoom } from "../../config/memory.ts";
 import { ServiceError } from "../../service/node-service.ts";

@@ -1,4 +1,7 @@
-/** Describes a change of the overlay as a write, so that live queries follow it by key like any other. */
+/**
+ * The overlay is a set of rows that the service catalog shows to queries in place of stored rows, without writing them. This file
+ * describes a change of the overlay as a write, so that live queries re-run only for the affected keys.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { encodeNullableKey } from "../../../base/sqlite/nullable-key.ts";
@@ -11,7 +14,7 @@ interface Entry {
   readonly row: OverlaidTable["rows"][number] | null;
 }
 
-/** The rows of both overlays count as former values. Whoever follows the keys reads the stored rows too. */
+/** Reports the rows of both overlays as former values. The code that finds the affected keys reads the stored rows as well. */
 export function overlayChanges(before: Overlay | null, after: Overlay | null): TableChange[] {
   const names = [before, after].flatMap((one) => one?.tables.map(({ name }) => name) ?? []);
   return [...new Set(names)].flatMap((table) => {

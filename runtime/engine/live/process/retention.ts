@@ -1,4 +1,4 @@
-/** Drops subscriptions that have had no listener for `keepMs`, and deletes old changes from the log. */
+/** Drops live queries that have had no client for `keepMs`, and deletes old changes from the log from which clients resume. */
 import { isInFuture } from "../../../../core/clock/stored-time.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { Lifecycle } from "./lifecycle.ts";

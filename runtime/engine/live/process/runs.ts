@@ -1,4 +1,4 @@
-/** Runs a subscription's query, here or in a reader, and publishes what has changed. `scheduling/rerun-scheduler.ts` says when. */
+/** Runs a live query, in this process or a reader process, and publishes the changes. `scheduling/rerun-scheduler.ts` says when. */
 import { assert } from "../../../../core/base/assert.ts";
 import { ServiceError } from "../../service/node-service.ts";
 import { plainError } from "../../service/result.ts";
@@ -188,7 +188,7 @@ export class Runs {
     this.#lifecycle.end(live, error);
   }
 
-  /** Each query that it concerns adopts the new schema before its next run: thousands at once would block the process for seconds. */
+  /** Each affected query is analyzed again only before its next run: thousands at once would block the process for seconds. */
   schemaChanged(): void {
     const { runner, subscriptions } = this.#parts;
     this.#schemaChanges++;

@@ -1,4 +1,4 @@
-/** A subscription: a live query with its listeners, its scheduling state and its cost. */
+/** A subscription: a live query with its listeners (connected clients), its scheduling state and its cost. */
 import { createHash } from "node:crypto";
 import { holds } from "../../rights/authenticator.ts";
 import type { LiveInfo, LiveRequest, LiveStart } from "../../service/live.ts";
@@ -25,7 +25,7 @@ export interface Subscription {
   bytes: number;
   /** Whether it had clients when the previous process ended, and they have not rejoined yet. */
   isAwaited: boolean;
-  /** The log has the rows as they were after this change. */
+  /** The number of the change as of which the log holds a full copy of the rows. */
   keptChange: number;
   /** When the subscription last had a listener, by the wall clock. */
   heardMs: number;

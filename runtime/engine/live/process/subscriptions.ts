@@ -1,4 +1,4 @@
-/** All subscriptions of the process, indexed by number, id, request and query. */
+/** All subscriptions of the live query process, indexed by number, id, request and query. */
 import { assert } from "../../../../core/base/assert.ts";
 import type { LiveRequest } from "../../service/live.ts";
 import type { SubscribedQuery } from "./queries/live-query.ts";

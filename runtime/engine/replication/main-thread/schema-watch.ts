@@ -39,7 +39,7 @@ const stuckAfterMs = 600_000;
 /** Digests also reveal that a peer's schema changed again, but in a large cluster only after minutes. */
 const askAgainMs = 30_000;
 const asksAtOnce = 16;
-/** Peers to compare even if their hash matches, once UNIQUE indexes are in doubt. */
+/** Peers to compare even if their hash matches, once UNIQUE indexes (which the hash does not cover) may differ. */
 const maxCompared = 64;
 /** The maximum number of items in one line of the log or the status. */
 const maxListed = 12;
@@ -64,7 +64,7 @@ export class SchemaWatch {
   readonly #logged = new Map<string, "info" | "warn">();
   /** When a node was last seen to change its schema. */
   #lastChangeMs = -Infinity;
-  /** Whether all peers have been compared since UNIQUE indexes came into doubt. */
+  /** Whether all peers have been compared since a difference in UNIQUE indexes was first suspected. */
   #hasComparedAll = false;
   #timer: NodeJS.Timeout | null = null;
 

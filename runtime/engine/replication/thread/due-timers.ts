@@ -1,4 +1,4 @@
-/** The protocol's timers: a heap, and one alarm for the earliest of them. */
+/** Runs the timers that the replica asks for, using a heap and one real timer for the earliest of them. */
 import { KeyedHeap } from "../../../../core/base/heap.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 

@@ -1,4 +1,4 @@
-/** Runs the state machine for the locks of sessions (`core/locks`) with real timers and the transport. */
+/** Runs the state machine for the cluster-wide locks of PostgreSQL sessions (`core/locks`) with real timers and the transport. */
 import type { Address } from "../../../../core/base/ids.ts";
 import { Locks } from "../../../../core/locks/locks.ts";
 import type { LockEffect, LockOutcome, LockWish } from "../../../../core/locks/port.ts";
@@ -62,7 +62,7 @@ export class LockHost {
     return awaited;
   }
 
-  /** Whether the session still has all its locks. The members are asked only after a pause. */
+  /** Whether the session still has all its locks. The members are asked again only if this node has been paused (LK10). */
   confirm(owner: number): Promise<boolean> {
     return new Promise((resolve) => {
       if (this.#isStopped) return resolve(false);
@@ -76,7 +76,7 @@ export class LockHost {
   }
 
   heard(from: Address, message: LockMessage): void {
-    // The versions that the asker will wait for may be in a batch.
+    // Broadcast at once: the versions that the asker will wait for may be held back in a batch.
     if (message?.kind === "ask") this.#host.handle({ type: "hurry" });
     this.#carryOut(this.#machine.message(readClocks(), from, message));
   }

@@ -1,10 +1,10 @@
-/** Tells the main thread when the node loses or regains a majority (MR06), so that an answer can say so without asking. */
+/** Tells the main thread when the node loses or regains contact with a majority (MR06), so that it need not ask for each response. */
 import type { Reach } from "../../../../core/migration-lock/reach.ts";
 import { Alarm } from "../../../base/process/alarm.ts";
 
-/** Members change in bursts, and each look reads all of them. */
+/** The delay before a check, because members change in bursts and each check reads all of them. */
 const gatherMs = 100;
-/** No notice says that the replica has started, that nobody is heard, or that the electors have changed. */
+/** Polling intervals. No event reports the replica's start, total silence, or a change in which members count for a majority. */
 const lookMs = { withMajority: 2000, without: 250 };
 
 export class MajorityWatch {

@@ -116,7 +116,7 @@ export class MigrationLockHost {
     const isOther = holder !== null && holder !== membership.identity.address;
     const name = isOther ? (membership.memberOf(holder)?.name ?? holder) : null;
     const own = await this.#main.call("fence", name, names);
-    // The versions that others now wait for may be in a batch.
+    // Broadcast at once: the versions that others now wait for may be held back in a batch.
     this.#host.handle({ type: "hurry" });
     this.#carryOut(this.#machine.fenced(readClocks(), token, own));
   }

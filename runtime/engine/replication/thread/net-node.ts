@@ -44,7 +44,7 @@ import { StallHost } from "./stall-host.ts";
 export type OpenTransport = (options: TransportOptions) => Promise<Transport>;
 
 const epochAgainMs = 1000;
-/** From then on the main thread watches the store closely. With the time to the next tick, it is less than a stall. */
+/** After a wait this long, the main thread watches the store closely. Even with one more tick, this is too short to be a stall. */
 const slowStoreMs = 250;
 const damageMessage = `the database is damaged: ${afterDamage}`;
 const leftMessage = "parts of the cluster's schema cannot be applied on this node";
@@ -67,7 +67,7 @@ export class NetNode {
   readonly #ownActor: OwnActor;
   #left: (() => void) | null = null;
   #stopping = false;
-  /** The latest identity epoch taken since startup. */
+  /** The latest epoch taken since startup. The epoch lets peers tell this run of the node from earlier ones. */
   #newestEpoch = 0;
   readonly #main: MainThread = new Calls((call) => this.#reports.send(call));
   readonly #loggedMembers = new Set<string>();
@@ -172,7 +172,7 @@ export class NetNode {
     const identity: Identity = { address, nodeId, epoch, actor, name, region };
     if (movesTo !== null) this.#reports.log("warn", movingMessage, { from: region, to: movesTo });
     const doubt = doubtOf(opened, address);
-    // On another machine and at another address, the database may be an image of any age (RD12).
+    // On another machine and at another address, the database may come from a disk image of any age (RD12).
     const isImage = doubt === "moved" && opened.isComplete;
     if (isImage) void this.#parts.store?.call({ type: "markRestored" });
     this.#parts.host = this.#makeHost(identity, opened, doubt, transport);

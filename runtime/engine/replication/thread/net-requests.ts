@@ -204,7 +204,7 @@ export class NetRequests {
   async holdMigrationLock(wish: MigrationRequest): Promise<HeldMigrationLock | null> {
     const migrationLock = (await this.#migrationLock?.hold(wish)) ?? null;
     if (migrationLock === null) return null;
-    // Only the decrees tell a successor from a node that merely shares the name.
+    // Only the decrees (facts signed by the certificate authority) tell a replacement host from one that merely shares the name.
     const marked = (one: Absentee): Absentee =>
       this.#parts.decrees?.hasSuccessor(one.address) === true ? { ...one, isReplaced: true } : one;
     return {
@@ -222,7 +222,7 @@ export class NetRequests {
     this.#migrationLock?.terminate(id);
   }
 
-  /** Call when a member has come, gone or ended. */
+  /** Call when a member has joined, changed its state, or is gone for good. */
   membersChanged(): void {
     this.ranges.membersChanged();
     this.#migrationLock?.membersChanged();
@@ -259,7 +259,7 @@ export class NetRequests {
     this.agreement?.loaded?.close();
   }
 
-  /** Resolves when staying members hold what this node holds, or the time for that is over. */
+  /** Prepares to leave. Resolves when the remaining members hold all that this node holds, or on a timeout. */
   async handOver(): Promise<HandedOver> {
     // The store reports its last commits before it answers.
     this.#info = null;
@@ -267,7 +267,7 @@ export class NetRequests {
     return (await this.#parts.lifeCycleHost?.handOver()) ?? { unconfirmed: 0, abandoned: 0 };
   }
 
-  /** Goes on after a hand-over. */
+  /** Resumes normal service after `handOver`, if the node does not leave after all. */
   stay(): void {
     this.#parts.lifeCycleHost?.stay();
   }
@@ -298,7 +298,7 @@ export class NetRequests {
     return { ...(this.#parts.store?.state ?? idle), waitedMs: this.waitedMs() };
   }
 
-  /** Handles a message on the `host` channel, outside the protocol. @param name that of the sender's certificate */
+  /** Handles a message on the `host` channel, outside the protocol. @param name the name in the sender's certificate */
   hostMessage(from: Address, name: string | null, bytes: Uint8Array): void {
     let message: ReturnType<typeof decodeHost>;
     try {
@@ -486,7 +486,7 @@ export class NetRequests {
     return answer?.type === "origins" ? answer.origins : undefined;
   }
 
-  /** The store's client has passed the job's versions on by the time that this returns. */
+  /** Runs one job of a revert in the writer. By the time that this returns, the replica has been given the job's versions. */
   async revert(job: RevertJob): Promise<JobReport | { readonly failure: PlainError }> {
     const answer = await this.#parts.store?.call({ type: "revert", job });
     if (answer?.type === "reverted") return answer.result;
@@ -535,7 +535,7 @@ export class NetRequests {
   async forgetMember(wanted: string, force: boolean): Promise<Forgetting> {
     const { host, reports } = this.#parts;
     if (host === null) return { type: "forgotten", addresses: [] };
-    // The roster of sequences outlasts the list of members.
+    // Sequences keep their own list of voting nodes, which may still name members that membership has dropped.
     const away = (await this.#storeInfo())?.reserve?.away ?? [];
     const members = [
       ...withoutFormerAddresses(host.replica.membership.members()),
@@ -582,7 +582,7 @@ export class NetRequests {
     return { type: "forgotten", addresses: [...absent] };
   }
 
-  /** Whether a member runs that could learn that this node's key is void, or none needs to. */
+  /** Whether this node can declare its key invalid before it leaves: another member is up to learn of it, or there is none. */
   canVoidKey(): boolean {
     return this.#parts.decrees?.isCutOff !== true;
   }

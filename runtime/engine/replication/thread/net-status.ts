@@ -119,7 +119,7 @@ function headsToList(members: readonly string[]): (actor: ActorId) => boolean {
   return (actor) => present.has(nodePrefixOf(actor)) || ++former <= formerActorsListed;
 }
 
-/** Before this time the member list may still be on its way. After it, membership would have dropped the member. */
+/** The absences to report. Before `from`, the member list may not have arrived yet. After `to`, it would have dropped the member. */
 const unlistedMs = { from: 5000, to: 86_400_000 };
 
 function unlistedMembers(host: ReplicaHost): NonNullable<NetStatus["unlisted"]> {

@@ -1,4 +1,4 @@
-/** Changes the actor of this node's versions: at the start if the database may be a copy, and with its region. */
+/** Changes the actor (the id under which this node writes): at startup if the database may be a copy, and when the region changes. */
 import type { Address } from "../../../../core/base/ids.ts";
 import type { ActorDoubt } from "../../../../core/node/actor-watch.ts";
 import type { FreshAuthor } from "../../../../core/node/event.ts";

@@ -70,7 +70,7 @@ export class PurgeHost {
   }
 
   /**
-   * Has all purged that the members hold. Resolves when they have erased it, or cannot, or the time is over.
+   * Asks for a purge that covers all writes that the members hold now. Resolves when they are done, cannot purge, or time out.
    * @param isCurrent resolves when the replica knows of all that this node has acknowledged
    */
   async purge(timeoutMs: number, isCurrent: Promise<void>): Promise<MemberErasure[]> {
@@ -80,7 +80,7 @@ export class PurgeHost {
     const id = ++this.#lastId;
     const options = { id, replica: host.replica, schedule: this.schedule, send: this.#send };
     const inquiry = new PurgeInquiry(performance.now(), options);
-    // Then no member has answered.
+    // The report then says that no member has answered.
     if (!mayAsk) return inquiry.report(performance.now());
     this.#inquiries.set(id, inquiry);
     host.handle({ type: "hurry" });

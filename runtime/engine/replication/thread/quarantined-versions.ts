@@ -1,4 +1,4 @@
-/** Versions that the store holds but has not applied, because it lacks a table, column or merge policy that they need. */
+/** Tracks the versions that the store holds but cannot apply, because it lacks a table, column or merge policy that they need. */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { isPolicyFault } from "../../../../core/crdt/custom-policy.ts";
 import type { HeldVersion } from "../../store/merge/quarantine.ts";

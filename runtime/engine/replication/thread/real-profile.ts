@@ -1,4 +1,6 @@
-/** The protocol's settings of a real node: a profile, as the simulator runs it, and what the node's configuration sets. */
+/**
+ * Builds a real node's replica settings from a profile (a named set of timeouts, shared with the simulator) and its configuration.
+ */
 import { profileConfig, type ReplicaConfig } from "../../../../core/node/config.ts";
 import type { DetectorSetup } from "../../../../core/swim/detector.ts";
 import { maxInboxBytes } from "../../../../core/sync/inbox.ts";

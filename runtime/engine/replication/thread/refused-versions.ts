@@ -1,6 +1,6 @@
 /**
- * Versions that the store failed to write. The protocol discards them until it next asks a peer, so its version tracker alone
- * would not count them as missing.
+ * Counts the received versions that the store failed to write, so that the node's status shows them as missing. The replica does
+ * not remember them until it next asks a peer, so its version tracker alone would not count them.
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../core/node/store.ts";

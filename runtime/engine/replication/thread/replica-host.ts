@@ -71,7 +71,7 @@ export interface SnapshotNeed {
   readonly why: string;
   /** The peers that can supply a snapshot. */
   readonly peers: readonly Address[];
-  /** The era of purging that enough members report. */
+  /** The era (the number of the latest purge) that enough members report. */
   readonly era: number;
 }
 
@@ -118,7 +118,7 @@ export class ReplicaHost {
   #handling = false;
   #stopped = false;
 
-  /** `opened` lists all actors, so it is not kept. */
+  /** `opened` is not kept, to save memory: it lists all actors. */
   constructor({ opened, ...options }: ReplicaHostOptions) {
     this.#options = options;
     const { identity, config, doubt } = options;
@@ -168,7 +168,7 @@ export class ReplicaHost {
     else if (this.#arrived.push({ from, bytes }) === 1) queueMicrotask(() => this.#handleArrived());
   }
 
-  /** Pushes that were read together get one time of arrival, so that they are forwarded and stored together. */
+  /** Broadcast messages that were read together get one time of arrival, so that they are forwarded and stored together. */
   #handleArrived(): void {
     const arrived = this.#arrived.splice(0);
     const atMs = performance.now();

@@ -1,4 +1,7 @@
-/** Runs the state machine for stalls and notes (`core/stall`) with a real timer and the transport. */
+/**
+ * Runs `core/stall` with a real timer and the transport. Each member spreads a "bulletin", which says whether its store is
+ * stalled, and carries "notes": values of its own rows that some member may not have stored yet.
+ */
 import type { Address } from "../../../../core/base/ids.ts";
 import type { Notice } from "../../../../core/node/event.ts";
 import type { Replica } from "../../../../core/node/replica.ts";

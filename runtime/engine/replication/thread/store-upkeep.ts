@@ -1,4 +1,4 @@
-/** Schedules the store's upkeep in slices: back to back while there is work, and rarely when nothing is written. */
+/** Schedules the store's background maintenance in slices: back to back while there is work, and rarely when nothing is written. */
 import type { StoreNews } from "../../../../core/purge/schedule.ts";
 import type { StoreClient } from "../../writer/client/store-client.ts";
 import type { ListedIncrements } from "../../writer/messages.ts";
@@ -9,7 +9,7 @@ const everyMs = 1000;
 const pauseMs = 20;
 /** Upkeep runs this often even without writes: the store may have timed work of its own. */
 const idleMs = 60_000;
-/** The same while a purge would free much: a round that began before all members had the deletes purges none of them. */
+/** Replaces `idleMs` while a purge would free much: a purge that began before all members had the deletes must be repeated. */
 const idleBeforePurgeMs = 10_000;
 
 export interface StoreUpkeepOptions {
@@ -59,7 +59,7 @@ export class StoreUpkeep {
     this.#alarm.cancel();
   }
 
-  /** Has the store look soon which copies of old rows are left. */
+  /** Asks the store to check soon which copies of deleted and overwritten values are left. */
   review(): void {
     this.#wantsReview = true;
     this.#schedule(pauseMs);

@@ -1,4 +1,4 @@
-/** A client's question about recent writes: checks its rights, asks the members, and merges their answers. */
+/** Answers a client's request for the history of recent writes: checks its rights, asks the members, and merges their answers. */
 import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { foldCase, parseTable } from "../../../../core/schema/parse-schema.ts";

@@ -1,4 +1,4 @@
-/** Makes one list of the members' histories, with the present names of tables and columns. */
+/** Merges the members' histories of recent writes into one list for a client, with the present names of tables and columns. */
 import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type {
@@ -52,7 +52,7 @@ export function mergeAnswers(
   };
 }
 
-/** A host that was copied from another's disk has that one's history too. */
+/** Removes duplicates: a host that was copied from another's disk has that host's history too. */
 function distinct(
   replies: readonly MemberReply<MemberHistory>[],
 ): { node: string; found: FoundTransaction }[] {
@@ -66,7 +66,7 @@ function distinct(
   return [...byId.values()];
 }
 
-/** A member that has all that it ever wrote sets no limit, however late it has joined. */
+/** How far back the merged history reaches. A member that still has all that it ever wrote sets no limit, however late it joined. */
 function reachOf(answers: readonly MemberHistory[]): number {
   const limits = answers.filter(({ isFirst }) => !isFirst).map(({ fromMs }) => fromMs);
   if (limits.length > 0) return Math.max(...limits);

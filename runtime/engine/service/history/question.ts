@@ -1,4 +1,4 @@
-/** What one member asks the others of their histories, and their answers. Tables and columns go by their ids. */
+/** The request and answer with which a node searches the members' histories of recent writes. Tables and columns are named by id. */
 import type { Hlc } from "../../../../core/clock/hlc.ts";
 import { compareHlc } from "../../../../core/clock/hlc.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
@@ -9,11 +9,11 @@ import type { HistoryGap, RowCounts } from "../../store/history/records.ts";
 export interface HistoryQuestion {
   /** The replicated tables of the asking node. Any other has been dropped. */
   readonly present: readonly string[];
-  /** Those that the reader may read; null for all, dropped ones too. */
+  /** The tables that the client may read; null for all, dropped ones too. */
   readonly readable: readonly string[] | null;
-  /** Those that have no history now, whatever was recorded earlier. */
+  /** The tables that have no history now, whatever was recorded earlier. */
   readonly unrecorded: readonly string[];
-  /** The reader's token. It may see the statements that it sent itself. */
+  /** The name of the client's API token. A client may see the statements that it sent itself. */
   readonly reader: string | null;
   /** The table with this id, if any, and the dropped ones that had this name. */
   readonly table?: { readonly id: string | null; readonly name: string } | undefined;
@@ -33,9 +33,9 @@ export interface MemberHistory {
   /** The newest first. */
   readonly transactions: readonly FoundTransaction[];
   readonly hasMore: boolean;
-  /** How far back it has its history, or had the time to search it. */
+  /** How far back the member's history reaches, or how far the search got before it ran out of time. */
   readonly fromMs: number;
-  /** Whether it has written nothing before. */
+  /** Whether the member wrote nothing before `fromMs`. */
   readonly isFirst: boolean;
   readonly isComplete: boolean;
   readonly gaps: readonly HistoryGap[];
@@ -80,7 +80,10 @@ export interface FoundRow {
 
 export type Cells = readonly (readonly [column: number, value: Value])[];
 
-/** By the clock of the node that wrote: a revert's cells carry old timestamps, and a wrong clock's future ones. */
+/**
+ * Sorts by the writing node's wall clock. Timestamps would mislead: those of a revert are old, and a wrong clock gives future
+ * ones.
+ */
 export function newestFirst(a: Position, b: Position): number {
   if (a.ms !== b.ms) return b.ms - a.ms;
   if (a.actor === b.actor) return b.version - a.version;

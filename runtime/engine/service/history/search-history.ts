@@ -1,4 +1,4 @@
-/** A member's answer to a question about its history. It reads the files in slices, so it needs no writer. */
+/** Searches this node's history of recent writes for a member that asks. It reads the files itself, in slices, without the writer. */
 import { normaliseKey } from "../../../../core/crdt/key.ts";
 import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -141,7 +141,7 @@ class Search {
       !this.#isForeign(transaction) && !unrecorded.includes(id);
     const wanted = transaction.tables.filter(({ table }) => this.#isWanted(table));
     const rows = await this.#rowsOf(transaction, wanted.map(({ table }) => table).filter(isShown));
-    // One that was not recorded whole may have changed it.
+    // A transaction that was not recorded in full may have changed the row.
     const isKnown = rows !== null && wanted.every(({ isRecorded }) => isRecorded);
     if (key !== undefined && rows?.size === 0 && isKnown) return null;
     const tables = transaction.tables

@@ -1,6 +1,6 @@
 /**
- * Counts requests by what they wait for. Each kind of wait has its own limit, so that requests which wait for one table,
- * member or lock never keep out those that could be answered.
+ * Limits concurrent client requests, counting them by what they wait for. Each kind of wait has its own limit, so that requests
+ * which wait for one table, member or lock never keep out those that could be answered.
  */
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { ServiceError } from "../node-service.ts";
@@ -23,7 +23,7 @@ export const places = Object.keys(descriptions) as readonly Place[];
 
 export class RequestSlots {
   readonly of: Readonly<Record<Place, ConcurrencyLimit>>;
-  /** How many more bytes of statements may wait. Bodies share one limit, of which these must leave some. */
+  /** How many more bytes of statements may wait. All request bodies share one limit, and waiting ones may use only half of it. */
   freeBytes: number;
 
   constructor(max: number, bodyBytes = Infinity) {

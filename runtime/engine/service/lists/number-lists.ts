@@ -7,7 +7,7 @@ import { ServiceError, type Statement } from "../node-service.ts";
 import { parameterTypes, type ParameterTypes, type Place } from "./parameter-types.ts";
 import { type Relations, relationsIn } from "./relation-types.ts";
 
-/** Statements are read on the thread that serves everyone. This admits the most parameters that SQLite does. */
+/** Limited because statements are parsed on the thread that serves everyone. It suffices for SQLite's maximum of parameters. */
 const maxSqlLength = 256 * 1024;
 const maxCached = 64;
 const hint =

@@ -1,4 +1,4 @@
-/** Finds out from the places of a statement's parameters whether each is text or a BLOB. Takes linear time. */
+/** Infers from its place in a statement whether a parameter sent as a list of numbers is JSON text or a BLOB. Takes linear time. */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { callAt, columnAt } from "../../../../core/sql/outline-expression.ts";
 import { outlineQuery } from "../../../../core/sql/outline-select.ts";

@@ -1,4 +1,4 @@
-/** Which columns of a schema's tables and views hold text, and which hold bytes. */
+/** Finds which columns of tables and views hold text and which hold bytes, to tell whether a parameter like `[1,2]` is a BLOB. */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { storedObjects } from "../../../../core/schema/schema-source.ts";
 import { outlineTable } from "../../../../core/sql/outline-table.ts";

@@ -1,4 +1,4 @@
-/** Extends the locks of this node's sessions to the other members (`core/locks`). */
+/** Makes the locks of this node's PostgreSQL sessions hold across the cluster, by asking the other members (`core/locks`). */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { LockOutcome, LockWish } from "../../../../core/locks/port.ts";
 import type { Head } from "../../../../core/wire/migration-messages.ts";
@@ -10,7 +10,7 @@ import { deadlock, lockTimeout, TransactionError } from "../transaction-error.ts
 
 /** How often a waiting request reports whom it holds up on this node, for the search for deadlocks. */
 const reportMs = 500;
-/** A short timeout is meant for a lock that is held. It must not fail one that is free, but takes a round trip. */
+/** The least time allowed for asking the members. A shorter timeout must not fail a free lock that merely takes a round trip. */
 const askingMs = 1000;
 
 interface Network {
@@ -48,7 +48,7 @@ export interface Grant extends Extract<LockOutcome, { type: "granted" }> {
 export type Refusal = Extract<LockOutcome, { type: "refused" }>;
 
 export class ClusterLocks {
-  /** That of the last grant. A statement that has run since need not run again for a grant of the same. */
+  /** The generation of the last grant. A statement that has run since need not run again for another grant of that generation. */
   generation = 0;
   readonly #network: Network;
   readonly #wishes = new Map<number, ClusterWish>();

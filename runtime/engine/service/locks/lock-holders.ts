@@ -1,6 +1,6 @@
 /**
- * The open transactions that hold row locks. The writer checks locks against a copy, which each request brings up to
- * date (`writer/process/open-logs.ts`). So a release needs no message, and a restart of the writer loses no lock.
+ * Tracks the open transactions that hold row locks. The writer process checks locks against a copy, which each request brings up
+ * to date (`writer/process/open-logs.ts`). So a release needs no message, and a restart of the writer loses no lock.
  */
 import { LockOwner } from "./lock-owner.ts";
 import type { Replay } from "../node-service.ts";

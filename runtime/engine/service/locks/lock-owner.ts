@@ -1,4 +1,4 @@
-/** Who waits for whom among the sessions of one node. Rows and advisory locks share this. */
+/** The wait-for graph of one node's sessions, which detects deadlocks among both row locks and advisory locks. */
 import { cancelled, deadlock, lockTimeout, type TransactionError } from "../transaction-error.ts";
 
 let owners = 0;

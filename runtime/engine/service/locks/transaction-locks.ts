@@ -1,7 +1,7 @@
 /**
- * The locks that a transaction holds among the members: the rows of FOR UPDATE and its relatives, and, while it commits at
- * SERIALIZABLE, its tables. Only running a statement shows which rows it locks. So it runs, the members are asked for
- * those rows, and it runs again if that has brought writes. Its client sees only the last run.
+ * Takes the locks that a transaction holds across the cluster: the rows of FOR UPDATE and its relatives, and, while it commits at
+ * SERIALIZABLE, its tables. Only running a statement shows which rows it locks. So it runs, the members are asked for those rows,
+ * and it runs again if their writes have arrived meanwhile. Its client sees only the last run.
  */
 import { tableOf } from "../../../../core/locks/lock-table.ts";
 import { maxLocksAtOnce } from "../../../../core/locks/port.ts";
@@ -12,7 +12,7 @@ import type { ClusterLocks, Grant, Refusal } from "./cluster-locks.ts";
 import { limitedWait } from "./limited-wait.ts";
 import type { LockOwner } from "./lock-owner.ts";
 
-/** Tables have folded names, so these are not the locks of LOCK TABLE. */
+/** Table names are in lower case, so locks with this prefix cannot collide with those of LOCK TABLE. */
 const serializablePrefix = "SERIALIZABLE ";
 const statementTimeout = "canceling statement due to statement timeout";
 
@@ -128,7 +128,7 @@ export class TransactionLocks {
     }
   }
 
-  /** Asks for those that it lacks. @returns null if it has them all */
+  /** Asks the members for the locks that the transaction lacks. @returns null if it has them all */
   async #take(
     locks: readonly string[],
     waits: boolean,
@@ -136,7 +136,7 @@ export class TransactionLocks {
   ): Promise<Refusal | null> {
     const held = new Set(this.#grants.values().flatMap((granted) => granted));
     const missing = [...new Set(locks).difference(held)];
-    // Each grant has these, since any may be released before the others.
+    // Each request includes the table-level locks, since any grant may be released before the others.
     const ofTables = [...new Set(locks.filter(comesWithRows))];
     const room = maxLocksAtOnce - ofTables.length;
     for (let from = 0; from < missing.length; from += room) {

@@ -1,4 +1,6 @@
-/** One user of the node's migration lock: a session, or an operator's command. */
+/**
+ * A claim is one user (a session or an operator's command) of the migration lock, which lets one node at a time change the schema.
+ */
 
 /** The client's session behind a claim. */
 export interface ClaimSession {
@@ -16,7 +18,7 @@ export interface ClaimSession {
 
 /** Changes of `tables` and `isCommitting` take effect with the next `NodeMigrationLock.hold`. */
 export class Claim {
-  /** By id. */
+  /** The ids of the tables for which other clients must wait during the migration. */
   readonly tables = new Set<string>();
   /** From before a migration that needs a majority commits, until the outcome is known (TU11). */
   isCommitting = false;

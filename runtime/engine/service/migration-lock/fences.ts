@@ -1,4 +1,4 @@
-/** Makes this node's clients wait for the tables of a migration, wherever that runs. */
+/** Keeps the fence: the tables that a migration on any node is changing. This node's clients must wait for those tables. */
 import {
   ServiceError,
   type TransactRequest,
@@ -13,7 +13,7 @@ import { machineMs } from "../../../base/process/clock.ts";
 import type { Claim } from "./claim.ts";
 
 const tablePrefix = "table ";
-/** Only tells who migrates. */
+/** A name with this prefix fences no table, and only says which session is migrating. */
 const sessionPrefix = "session ";
 
 export function fenceNames({ tables, session }: Claim): string[] {
@@ -32,7 +32,7 @@ export interface OpenMigrationLock {
   readonly node: string;
   /** Null for an operator's command. */
   readonly session: number | null;
-  /** Both, in words. */
+  /** The node and the session, in words. */
   readonly who: string;
   /** The ids of the fenced tables. */
   readonly tables: readonly string[];
@@ -151,7 +151,7 @@ export class Fences {
     return `a migration is running on ${place}; try again when it has ended`;
   }
 
-  /** Runs a transaction of one request. Those over several round trips wait by themselves, since they hold locks. */
+  /** Runs a one-request transaction, waiting while it is fenced. Longer transactions wait by themselves, since they hold locks. */
   async transact(request: TransactRequest): Promise<TransactResult> {
     const { timeoutMs, atFence } = request;
     const untilMs = machineMs() + (timeoutMs ?? Infinity);

@@ -1,6 +1,6 @@
 /**
- * The tables in which tools record migrations, by their default names. Nothing else tells a migration that has no DDL from
- * an application's transaction. A tool without a lock needs that to run once, and any tool needs it to be refused in a minority.
+ * Recognizes the tables in which tools record migrations, by their default names. Nothing else tells a migration without DDL from
+ * an ordinary transaction. Such a migration must still run only once if its tool takes no lock, and be refused in a minority.
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 

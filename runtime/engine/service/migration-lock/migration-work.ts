@@ -1,4 +1,6 @@
-/** Tells a migration's own record from the rows for which it needs other members, and words the refusals (TU10). */
+/**
+ * Finds the tables for which a migration needs other members (the tool's own history table needs none), and words refusals (TU10).
+ */
 import { unreachable } from "../../../../core/base/assert.ts";
 import type { Obstacle } from "../../../../core/migration-lock/majority.ts";
 import type { HeldMigrationLock } from "../../../../core/migration-lock/port.ts";
@@ -7,7 +9,7 @@ import { TransactionError } from "../transaction-error.ts";
 import { isHistoryTable } from "./history-tables.ts";
 import { describeAbsent } from "./node-migration-lock.ts";
 
-/** What the session did before its transaction became a migration. Names are folded. */
+/** What the session did before its transaction became a migration. Names are in lower case. */
 export interface MigratingClient {
   /** The tables that it has read at any time, and those that it has read in this transaction. */
   readonly read: readonly string[];
@@ -25,7 +27,7 @@ export function tablesAtStake(uses: ReplayReport["uses"], client: MigratingClien
   return { converted: uses.converted, written: names.filter((name) => !isHistoryTable(name)) };
 }
 
-/** A history of another name shows by its use: the tool reads it, changes the schema, and writes one row to it. */
+/** Recognizes a history table of an unknown name by its use: the tool reads it, changes the schema, and writes one row to it. */
 function isOnlyRecord(
   { written: [first, second], hasChangedSchema }: NonNullable<ReplayReport["uses"]>,
   { read, owesRecord }: MigratingClient,

@@ -1,4 +1,7 @@
-/** Shares the node's migration lock (`core/migration-lock`) among its sessions and its operators' commands. */
+/**
+ * Shares the cluster's migration lock (`core/migration-lock`), which one node at a time may hold, among this node's sessions and
+ * operators' commands. Each of those has a claim, which lists the tables to fence: to block for clients on all members.
+ */
 import type { MigrationRequest } from "../../../../core/migration-lock/asker.ts";
 import type {
   Absentee,
@@ -14,7 +17,7 @@ import { ServiceError } from "../node-service.ts";
 import { cancelled } from "../transaction-error.ts";
 import { Claim } from "./claim.ts";
 
-/** How long the answer to a migration waits for the members to apply it. Their fences stand until they have. */
+/** How long the answer to a migration waits for the members to apply it. Their tables stay fenced until they have. */
 const publishMs = 5000;
 const terminateMs = 5000;
 const idleCheckMs = 250;
@@ -96,7 +99,7 @@ export class NodeMigrationLock {
     claim.tables.clear();
     claim.isCommitting = false;
     this.#published = this.#written;
-    // It keeps the migration lock for slow members after the caller has gone on.
+    // This extra claim keeps the migration lock until slow members have the versions, even after the caller has gone on.
     const delivery = new Claim();
     this.#claims.add(delivery);
     const delivered = this.#holdAll().finally(() => this.end(delivery));

@@ -1,4 +1,4 @@
-/** What members ask each other for a revert. `engine/revert` has the answers. */
+/** The requests that members send each other during a revert, which undoes bad transactions. `engine/revert` answers them. */
 import type { VersionRange } from "../../../../core/node/store.ts";
 import type { VersionName } from "../../../../core/wire/changes.ts";
 import { formatCount } from "../../../base/plural.ts";
@@ -20,7 +20,7 @@ export interface RevertQuestions {
   revertSearch: { request: HistorySearch; answer: SearchResult };
   /** The page that a result's `more` stands for. */
   revertPage: { request: number; answer: Pick<SearchResult, "page" | "more"> };
-  /** Take back increments of your own, once you have these versions. */
+  /** Asks a member to undo its own increments of counters, once it has the versions in `after`. */
   revertIncrements: {
     request: { after: readonly VersionName[]; job: Omit<IncrementsJob, "historyFromMs"> };
     answer: NamedReport;
@@ -42,7 +42,7 @@ export interface RevertRequest {
   readonly isForwarded?: boolean;
 }
 
-/** Both ends count. */
+/** A search by time. Both ends of the period are inclusive. */
 interface PeriodSearch {
   readonly type: "period";
   /** Null for all. */
@@ -81,9 +81,9 @@ export interface SearchResult {
   readonly lacks: string | null;
   /** When the history begins; null if the member keeps none. */
   readonly fromMs: number | null;
-  /** From this time on it lacks nothing; null if there is no such time. */
+  /** From this time on the history is complete; null if there is no such time. */
   readonly completeFromMs: number | null;
-  /** Those under which it has written in the searched period. */
+  /** The actors under which the member has written in the searched period. */
   readonly actors: readonly string[];
   /** How many transactions are left out, because their rows must not leave their region. */
   readonly elsewhere: number;

@@ -1,4 +1,4 @@
-/** Puts into words where the writes of a row wait on one member, and what ends each wait. */
+/** For `patina why`: explains why one member has not applied some writes of a row, and what the operator can do about it. */
 import type { Finding, RowCause } from "../../../client/wire/why.ts";
 import type { StoredRowState, UnappliedWrite, VersionName } from "../../store/merge/row-state.ts";
 import type { RowView } from "./views.ts";

@@ -1,4 +1,4 @@
-/** What one member tells of a row or a service, when another asks for `patina why`. */
+/** The questions and answers with which `patina why` finds out how each member sees a row or a service. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowCause, ServiceCause } from "../../../client/wire/why.ts";
 import type { StoredRowState, VersionName } from "../../store/merge/row-state.ts";
@@ -39,7 +39,7 @@ export interface OwnOffer {
 export interface ServiceQuestion {
   readonly service: string;
   readonly node: string | null;
-  /** Of the instances at the node that asks. A member that has the same does not send them. */
+  /** A digest of the instances that the asking node has. A member with the same digest does not send its instances. */
   readonly digest: string | null;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Asks all members for a row, and explains their differences. Each names the versions that wrote the row as far as it
- * knows; then each is asked what has become of the versions that the others named.
+ * For `patina why`: asks all members for a row, and explains their differences. Each names the versions that wrote the row as far
+ * as it knows; then each is asked what has become of the versions that the others named.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowDiagnosis } from "../../../client/wire/why.ts";
@@ -13,7 +13,7 @@ import { finding, type Naming, rowFindings } from "./row-findings.ts";
 import { unansweredIn } from "./unanswered.ts";
 import type { RowView } from "./views.ts";
 
-/** A row that is written all the time never shows the same versions twice. */
+/** The rounds of questions are limited, because a row that is written all the time shows new versions in each. */
 const maxRounds = 3;
 
 type Group = RowDiagnosis["groups"][number];
@@ -123,7 +123,7 @@ function groupsOf(seen: readonly Seen[], naming: Naming, isChanging: boolean): G
   });
 }
 
-/** Of those that both have. */
+/** The columns whose values differ, among those that both rows have. */
 function differingColumns(row: StoredRowState, model: StoredRowState): string[] {
   const digests = new Map(model.values.map(({ column, digest }) => [column, digest]));
   return row.values

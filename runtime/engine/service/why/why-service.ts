@@ -1,4 +1,4 @@
-/** Asks all members which instances of a service they offer, and puts their answers together. */
+/** For `patina why`: asks all members which instances of a service they offer, and explains why any are left out. */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { ServiceCause, ServiceDiagnosis } from "../../../client/wire/why.ts";
 import type { NodeService } from "../node-service.ts";

@@ -1,7 +1,7 @@
 /**
- * Extends the user's triggers to rows that stand aside. A table's triggers also fire for its aside rows, and a
- * trigger's UPDATE or DELETE also applies to the target's aside rows. This is done by TEMP triggers, which exist only
- * while rows stand aside.
+ * Extends the user's triggers to rows that "stand aside": rows that a merge keeps in a separate table, as after a UNIQUE conflict.
+ * A table's triggers also fire for its aside rows, and a trigger's UPDATE or DELETE also applies to the target's aside rows. This
+ * is done by TEMP triggers, which exist only while rows stand aside.
  */
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";

@@ -42,7 +42,10 @@ function columnArgOf({ keyNames, dataNames, keyAffinities, dataAffinities }: Tab
   };
 }
 
-/** The rowid argument, if the table stores clocks by rowid. The affinity given for it is only a placeholder. */
+/**
+ * The rowid argument, if the table stores clocks (its rows' merge metadata) by rowid. The affinity given for it is only a
+ * placeholder.
+ */
 function rowidArg(plan: TablePlan, side: string): Told[] {
   return plan.rowids === null ? [] : [{ sql: `${side}.${rowidName}`, affinity: "text" }];
 }
@@ -104,7 +107,10 @@ function keyChanged({ keyNames, keyAffinities }: TablePlan): string {
   return keyNames.map((name, i) => differs(name, keyAffinities[i] as Affinity)).join(" OR ");
 }
 
-/** Triggers that report aside rows as they were before a change, and its assignments. Their new state is read at commit. */
+/**
+ * Triggers for aside rows, which a merge has kept out of their table. They report each row as it was before a change, and the
+ * change's assignments. The new state is read at commit.
+ */
 export function asideTriggersOf(plan: TablePlan): string[] {
   const { schema, keyNames } = plan;
   const table = quoteName(asideNameOf(schema.name));

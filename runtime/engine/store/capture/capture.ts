@@ -70,13 +70,13 @@ export interface CapturedStream {
  * - insert, delete: the key, then the data columns;
  * - update: the data column's position, the key, the old value and the new value;
  * - rekey: the whole old row, then the whole new row;
- * - `was`: a whole row that is about to change, in reentrant tables;
+ * - `was`: a whole row that is about to change, in reentrant tables (where a statement may change a row again while changing it);
  * - `whole`: the old row of an update that writes all columns;
- * - `aside`: an aside row that is about to be updated or deleted;
+ * - `aside`: an aside row (one that a merge keeps outside its table) that is about to be updated or deleted;
  * - `assigned`: an aside row's key, the position of a data column that was assigned, its old value and its new value;
  * - `moved`: an aside row's new key, then its old key.
  *
- * If the table stores clocks by rowid, the rowid comes last.
+ * If the table stores clocks (merge metadata) by rowid, the rowid comes last.
  */
 export interface CapturedChanges {
   readonly streams: readonly CapturedStream[];
@@ -91,13 +91,13 @@ export class Capture {
   on = false;
   /** Whether the user's triggers fire in the current local transaction. */
   firesTriggers = true;
-  /** Whether the current statement asks that unique indexes fold all letters (`case-triggers.ts`). */
+  /** Whether the current statement asks that unique indexes ignore the case of all letters (`case-triggers.ts`). */
   foldsCase = false;
   /** The table of the running operation, which gives a counter's new value and cannot say that it is a reset. */
   operatesOn: string | null = null;
   /** The table in which the current statement writes whole rows, whatever the table's policy. */
   #wholeIn: TablePlan | null = null;
-  /** Likewise, the table in which it writes only the values that it changes. */
+  /** The table in which the current statement writes only the values that it changes. */
   #skipsIn: TablePlan | null = null;
   #streams: CapturedStream[] = none;
   #args: unknown[][] = none;

@@ -59,7 +59,7 @@ function checkOf(db: Db, { schema, table, keyNames }: TablePlan, index: UniqueIn
   );
   const values = terms.map(({ sql }, i) => `${sql} AS "#${i}"`).join(", ");
   const row = `SELECT ${values} FROM ${from} WHERE ${isNew} AND ${where}`;
-  // SQLite's own words, from which clients find the constraint.
+  // The error uses SQLite's own wording, which clients parse to find the constraint.
   const subject = terms.some(({ column }) => column === null)
     ? `index '${index.name}'`
     : terms.map(({ column }) => `${schema.name}.${column}`).join(", ");

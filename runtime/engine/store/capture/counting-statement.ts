@@ -1,9 +1,10 @@
 /**
- * What a statement means for the counters of its table: which of its updates are resets (CR30), and what an upsert adds.
+ * Works out what a statement means for its table's counters (columns whose concurrent increments are summed): which of its updates
+ * are resets (CR30), and what an upsert adds.
  *
- * `INSERT … VALUES ('/', 1) ON CONFLICT DO UPDATE SET n = n + 1` counts, whether it inserts or updates (CR28). So of the
- * value that it inserts into a counter, the amount that its DO UPDATE would add is an increment, and only the rest is
- * the initial value. Nodes that insert the row at once then get the sum that they would get one after the other.
+ * `INSERT … VALUES ('/', 1) ON CONFLICT DO UPDATE SET n = n + 1` counts, whether it inserts or updates (CR28). So of the value
+ * that it inserts into a counter, the amount that its DO UPDATE would add is an increment, and only the rest is the initial value.
+ * Nodes that insert the row at once then get the sum that they would get one after the other.
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
@@ -25,7 +26,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 
 /** A statement with its parameters. In a trigger, these are its `triggerValues`. */
 export interface BoundStatement {
-  /** Or an UPDATE. The name is part of a released type. */
+  /** An upsert or an UPDATE. The name cannot change, because it is part of a released type. */
   readonly upsert: CountingStatement;
   readonly parameters: readonly Value[] | Readonly<Record<string, Value>>;
 }

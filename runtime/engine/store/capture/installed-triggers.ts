@@ -1,7 +1,7 @@
 /**
- * Keeps track of which tables have their capture triggers. Creating and dropping a trigger are part of the transaction,
- * and a rollback, even SQLite's own, undoes them without notice. So triggers count as present only if they were seen
- * outside a transaction; about others, SQLite is asked each time.
+ * Keeps track of which tables have the triggers that record changes (`capture.ts`). Creating and dropping a trigger are part of
+ * the transaction, and a rollback, even SQLite's own, undoes them without notice. So triggers count as present only if they were
+ * seen outside a transaction; about others, SQLite is asked each time.
  */
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { whileSchemaWritable } from "../file/writable-schema.ts";
@@ -43,8 +43,8 @@ export class InstalledTriggers {
   }
 
   /**
-   * Outside a transaction, makes the tentative triggers permanent. Otherwise transactions that fail or are only
-   * rehearsed would create them again and again, and each of their rollbacks would make SQLite reload the schema.
+   * Outside a transaction, makes the tentative triggers permanent. Otherwise transactions that fail or are run without committing
+   * would create them again and again, and each of their rollbacks would make SQLite reload the schema.
    */
   settle(): void {
     if (this.#tentative.size === 0 || this.#db.inTransaction) return;

@@ -1,7 +1,8 @@
 /**
- * Handles INSERTs into tables that have rows standing aside. SQLite cannot see that an aside row has a new row's key,
- * so TEMP triggers check for it and apply the conflict clause. They exist only while the table has aside rows. An
- * upsert runs on the aside rows first (`aside-statement.ts`), then skips those keys in the table itself.
+ * Handles INSERTs into tables that have "aside rows", which a merge keeps in a separate table, as after a UNIQUE conflict. SQLite
+ * cannot see that an aside row has a new row's key, so TEMP triggers check for it and apply the conflict clause. They exist only
+ * while the table has aside rows. An upsert runs on the aside rows first (`aside-statement.ts`), then skips those keys in the
+ * table itself.
  */
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";

@@ -1,6 +1,6 @@
 /**
- * The values that a transaction's updates have replaced in columns with a custom policy. The commit joins all of them
- * (CR32), so they follow their row from key to key, and end only with its deletion.
+ * Collects the values that a transaction's updates have replaced in columns with a custom merge policy. The commit merges all of
+ * them (CR32), so they follow their row when its key changes, and are dropped only when it is deleted.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { RowKey } from "../clocks/clock-index.ts";

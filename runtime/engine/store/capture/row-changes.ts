@@ -1,6 +1,7 @@
 /**
- * Reduces the captured changes of a local transaction to a before and after for each row. Rows are produced
- * incrementally, in key order, so that a large transaction is not held in memory twice.
+ * Reduces the captured changes of a local transaction to a before and after for each row. Rows are produced incrementally, in key
+ * order, so that a large transaction is not held in memory twice. Below, a row's "clock" is its merge metadata, and an "aside row"
+ * is one that a merge keeps outside its table, as after a UNIQUE conflict.
  */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -40,7 +41,7 @@ export class RowChange {
   resets: Value[] | null = null;
   /** The values that updates replaced in columns with a custom policy. All of them are joined, not only the last. */
   replaced: readonly Replaced[] | null = null;
-  /** The same for the aside row with this key. */
+  /** The replaced values of the aside row with this key. */
   replacedAside: readonly Replaced[] | null = null;
   /** Whether an update writes all columns. `before` and `values` are complete then. */
   whole = false;
@@ -48,7 +49,7 @@ export class RowChange {
   rowidBefore = 0;
   /** The row's rowid after the transaction; 0 if it has none that a clock can be stored under. */
   rowid = 0;
-  /** In a reentrant table: the data columns just before the first change to this key; null if there was none. */
+  /** Only if `TablePlan.reentrant`: the data columns just before the first change to this key; null if there was none. */
   was: readonly Value[] | null = null;
   /** Whether a row with this key was deleted or given another key. */
   left = false;

@@ -1,4 +1,4 @@
-/** Tells which replicated tables a write may change: its own, and those that triggers and foreign-key actions reach. */
+/** Tells which replicated tables a write may change: its target, and those that triggers and foreign-key actions reach. */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";

@@ -30,7 +30,7 @@ export class TriggerFrames {
   /** Like `Frame.changes`, for the top-level statement. */
   #changes: string | null = null;
   #counting: BoundStatement | null = null;
-  /** Such statements in triggers, by their text. */
+  /** The statements in triggers that may assign to a counter, by their text. */
   readonly #statements = new Map<string, CountingStatement>();
   #plans: readonly TablePlan[] = [];
 

@@ -50,7 +50,10 @@ export function checkTail(engine: Engine): Problem[] {
   return problems;
 }
 
-/** Checks that the rows of buffered spans exist. @param deleted keys of rows deleted since, ascending. */
+/**
+ * Checks that the rows of unflushed spans (key ranges that share metadata) exist. @param deleted keys of rows deleted since,
+ * ascending.
+ */
 function checkSpans(
   engine: Engine,
   plan: TablePlan,
@@ -121,7 +124,7 @@ function checkDefinition({ db }: Engine, plan: TablePlan, problems: Problem[]): 
 }
 
 /**
- * Checks that every clock has its row and every row its clock, and that they match the digest.
+ * Checks that every row has its clock (merge metadata) and every clock its row, and that they match the table's digest.
  * @returns whether all rows could be read.
  */
 function checkTable(
@@ -175,7 +178,7 @@ function checkTable(
   return true;
 }
 
-/** The digest covers a row with several generations by the values in its clock, so those in the table need a check of their own. */
+/** For a row with several generations (concurrent inserts), the digest covers only the clock's values. This checks the table's. */
 function checkShown(
   engine: Engine,
   plan: TablePlan,
@@ -249,7 +252,7 @@ function* versionsAbove(engine: Engine, above: number): Generator<KnownVersion> 
   yield* rows.iterate(above) as IterableIterator<KnownVersion>;
 }
 
-/** Checks each version's reference count against the live pieces of state that refer to it. */
+/** Checks each version's reference count against the cells and rows that it wrote and that are not overwritten yet. */
 function checkLive(engine: Engine, live: ReadonlyMap<number, number>, problems: Problem[]): void {
   const where = "patina_log";
   const counts = new Map(engine.live.all());

@@ -1,5 +1,5 @@
 /**
- * Scans the log for undetected damage, a little at a time. Checks that every version still referenced exists and that
+ * Scans the log of versions for undetected damage, a little at a time. Checks that every version still referenced exists and that
  * its content is intact. Table contents need no scrub: they are compared with peers by digest. Changes nothing.
  */
 import {
@@ -27,8 +27,8 @@ export class Scrub {
   }
 
   /**
-   * Continues the pass, or starts one, for about `budgetMs`. A step is one pack or chunk, so it overruns by a few
-   * milliseconds at most.
+   * Continues the pass, or starts one, for about `budgetMs`. A step is one chunk or pack (of many small versions), so it overruns
+   * by a few milliseconds at most.
    * @returns whether the pass is done
    */
   run(budgetMs: number): boolean {

@@ -1,15 +1,17 @@
 /**
- * The blob form of a clock (`clock-cell.ts`), for a row with counters or with several slots.
+ * Encodes a row's clock (its merge metadata, see `clock-cell.ts`) as a blob, for a row with counters or with several slots. A row
+ * has a slot, living or deleted, for each actor that has inserted its key. Versions are named by their log row.
  *
- * A slot is its causal length and the log row of the change without cells. A living one goes on with runs of (length, log
- * row or 0) over the columns in the order they were added. Then for each counter come its column's rank + 1, its base, and
- * (log row, total) for each actor. A 0 ends the counters. The siblings of a cell with a custom policy have the same form, with
- * a NULL base.
+ * A slot is its causal length and the log row of the change without cells. A living one goes on with runs of (length, log row or
+ * 0) over the columns in the order they were added. Then for each counter come its column's rank + 1, its base, and (log row,
+ * total) for each actor. A 0 ends the counters. The siblings (concurrent writes) of a cell with a custom policy have the same
+ * form, with a NULL base.
  *
- * The common slot alone is just that. Any other row begins with a 0, the number of living slots and that of dead ones.
- * Each slot then comes after its inserter. If several are alive, the table has only what they merge to, so each is followed
- * by the values of its written cells. The slots are then preceded by runs over the columns that say whose writes the row shows,
- * and the main generation comes first, so that an update need not read the others (`main-generation.ts`).
+ * A row with only the common slot (for inserts that name no actor) is just that slot. Any other row begins with a 0, the number of
+ * living slots and that of dead ones. Each slot then comes after its inserter. If several are alive, the table has only what they
+ * merge to, so each is followed by the values of its written cells. The slots are then preceded by runs over the columns that say
+ * whose writes the row shows, and the main generation comes first, so that an update need not read the others
+ * (`main-generation.ts`).
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { type Value, valuesEqual } from "../../../../core/crdt/value.ts";
@@ -53,7 +55,7 @@ const listMark = 0;
 const [ownValue, valueAsBefore, valueInTable] = [0, 1, 2];
 
 /**
- * Stands for the table's value, until `takeValues` puts that in its place. It is told by its identity. Only a purge
+ * Stands for the table's value, until `takeValues` puts that in its place. It is recognized by object identity. Only a purge
  * writes it, from layout 11 on, and then for a column of all generations.
  */
 export const inTable: Value = new Uint8Array(0);

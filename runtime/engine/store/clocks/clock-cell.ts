@@ -1,7 +1,9 @@
 /**
- * A row's merge metadata, packed into the single column `c` of its clock table:
- * - an integer n > 0: log row n inserted the row, and wrote every column that the table had then (or the row itself, if
- *   the table has only key columns). `generation-names.ts` says which generation that is;
+ * Encodes and decodes a row's clock: the merge metadata that says which version wrote each column. Versions are identified by
+ * their row in `patina_log` (a "log row"). A clock has one slot for each actor that has inserted the row (CR36), which holds a
+ * generation or its tombstone. The clock is packed into the single column `c` of the clock table, as one of:
+ * - an integer n > 0: log row n inserted the row, and wrote every column that the table had then (or the row itself, if the table
+ *   has only key columns). `generation-names.ts` says which generation that is;
  * - an integer −n: log row n deleted such a row;
  * - a text for any other row with one slot and no counters (`clock-text.ts`);
  * - a blob for the rest (`clock-blob.ts`).
@@ -92,7 +94,7 @@ export function mainGenerationIn(cell: ClockCell | null): MainGeneration | null 
   return cell instanceof Uint8Array ? readMainGeneration(cell) : null;
 }
 
-/** Whether the common slot was inserted a second time. */
+/** Whether the common slot, which holds the generations that are not named after an insert (CR36), was inserted again. */
 export function wasReinserted(shape: ColumnShape, cell: ClockCell): boolean {
   if (typeof cell === "number") return false;
   return slotsIn(shape, cell).some(
@@ -104,7 +106,6 @@ function slotsIn(shape: ColumnShape, cell: string | Uint8Array): readonly PlainC
   return typeof cell === "string" ? [readClockText(shape, cell)] : readClockBlob(cell);
 }
 
-/** The generation or tombstone of a decoded slot. */
 export function generationIn(
   { whole, inserter, causalLength }: PlainClock,
   origins: Origins,
@@ -139,8 +140,8 @@ export function findSlot(
 }
 
 /**
- * Unpacks `cell` into `row`. The caller must read the values of a live row from the table, and call `takeValues`. For
- * counters with tallies the base is unpacked, since the table holds only the sum.
+ * Unpacks `cell` into `row`. The caller must read the values of a live row from the table, and call `takeValues`. For a counter
+ * with tallies (per-actor totals), its base value is unpacked, since the table holds only the sum.
  */
 export function unpackCell(shape: ClockShape, cell: ClockCell, row: Row, origins: Origins): void {
   if (typeof cell === "number") return unpackNumber(shape, cell, row, origins);
@@ -191,7 +192,7 @@ function unpackPlain(shape: ClockShape, clock: PlainClock, row: Row, origins: Or
   row.counters = shape.rules.hasCounters ? shape.rules.dataColumns.map(() => null) : null;
 }
 
-/** Unpacks one slot of a blob, with its values if it has them. */
+/** Unpacks one slot of a blob clock into `row`, with the slot's values if the blob stores them. */
 export function unpackStored(
   shape: ClockShape,
   stored: StoredSlot,

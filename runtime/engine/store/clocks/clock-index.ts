@@ -1,7 +1,7 @@
 /**
- * The buffered clocks of one table, which are newer than its clock table. Many are flushed without ever being looked up,
- * so they are appended to a list and hashed only on demand. A `Map` would work, but V8 searches its table of all known
- * strings for each new string key.
+ * An in-memory index of one table's row clocks (merge metadata) that are not flushed to its clock table yet. Many are never looked
+ * up, so they are appended to a list and hashed only on demand. A `Map` would work, but V8 searches its table of all known strings
+ * for each new string key.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { ClockCell } from "./clock-cell.ts";
@@ -21,7 +21,7 @@ export class ClockIndex {
   #slots = new Int32Array(minSlots);
   /** How many list entries are in the hash table. */
   #hashed = 0;
-  /** The buffered spans, sorted by key. A single clock in the list overrides the span for its row. */
+  /** The buffered spans (clocks of consecutive rows), sorted by key. A clock in the list overrides the span for its row. */
   #spans: ClockRange[] = [];
 
   /** Buffered clocks, including those that a later one for the same row overrides. A span counts as one. */
@@ -91,10 +91,7 @@ export class ClockIndex {
     }
   }
 
-  /**
-   * Each row's latest clock, spans excluded, sorted by key like the clock table so that few of its pages change at a
-   * time.
-   */
+  /** Each row's latest clock, without spans. They are sorted like the clock table, so that few of its pages change at a time. */
   inOrder(): BufferedClock[] {
     const sorted = isInOrder(this.#list) ? this.#list : this.#list.toSorted(byKey);
     return sorted.filter(({ rowKey }, i) => rowKey !== sorted[i + 1]?.rowKey);

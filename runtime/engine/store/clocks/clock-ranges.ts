@@ -1,8 +1,8 @@
 /**
- * Stores the clocks of consecutive rows as one row of `patina_span`. The rows have consecutive INTEGER keys, and their
- * clocks are numbers with a constant step: 0 if one version wrote them all, 1 if consecutive versions wrote one each,
- * −1 if those deleted them. A table's spans do not overlap. A clock in the clock table overrides the span for its row,
- * so changing one row splits no span.
+ * Saves space by storing the clocks (merge metadata) of consecutive rows as one "span", a row of `patina_span`. The rows have
+ * consecutive INTEGER keys, and their clocks are numbers with a constant step: 0 if one version wrote them all, 1 if consecutive
+ * versions wrote one each, −1 if those deleted them. A table's spans do not overlap. A clock in the clock table overrides the span
+ * for its row, so changing one row splits no span.
  */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import type { Affinity } from "../../../../core/crdt/schema.ts";
@@ -176,7 +176,6 @@ function keyOf([key]: ClockOfKey): number | bigint {
   return key[0] as number | bigint;
 }
 
-/** A table of clocks. */
 export interface ClockTable {
   /** The number of the table whose clocks these are, for `patina_span`. */
   readonly n: number;

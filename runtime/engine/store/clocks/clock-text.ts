@@ -1,7 +1,8 @@
 /**
- * The text form of a clock (`clock-cell.ts`), for a row with one slot and no counters: the slot's inserter unless it is
- * the common one, its causal length, the log row of the change without cells (0: none), then runs of (length, log row or 0)
- * over the columns in the order they were added. A row of which one column was updated has a shorter form.
+ * Encodes a row's clock (its merge metadata; see `clock-cell.ts`) as text, if the row has one generation or tombstone and no
+ * counters. The text holds the inserting actor if the generation is named, the causal length, the sentinel (the log row of a
+ * change without cells, such as a delete; 0 for none), then runs of (length, log row or 0) over the columns in the order they were
+ * added. A row of which one column was updated has a shorter form.
  */
 import { emptyList } from "../../../../core/base/arrays.ts";
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
@@ -31,7 +32,7 @@ const markedSlots = 8;
 
 /** A decoded slot: its generation, and the log rows of the change without cells and of each column (0: none). */
 export interface PlainClock {
-  /** In the short form, the number that was the row's clock before. It names the generation. Otherwise 0. */
+  /** In the short form, the row's integer clock from before the update, which names the generation. Otherwise 0. */
   whole: number;
   /** See `GenerationNames.codeOf`. */
   inserter: number;
@@ -157,7 +158,7 @@ function readReplaced({ slots, since }: ColumnShape, slot: number): PlainClock {
   return read;
 }
 
-/** Reads up to the causal length. */
+/** Whether the clock is that of a live row. Decodes only as far as the causal length. */
 export function isAliveText(clock: string): boolean {
   if (clock.charCodeAt(0) <= markedSlots) return true;
   text = clock;

@@ -1,6 +1,6 @@
 /**
- * A fast path for the updates of a key that many hosts have inserted. They go to its main generation (CR38), so the others
- * need not be decoded. The result is that of `mergeChange` on the whole row.
+ * A fast path for merging updates into a row that many hosts have inserted, and which therefore has many generations. Updates go
+ * to the main generation (CR38), so the others need not be decoded. The result equals that of `mergeChange` on the whole row.
  */
 import { isSameGeneration } from "../../../../core/crdt/generation.ts";
 import { isOlder, oldestWriteOf } from "../../../../core/crdt/main-generation.ts";
@@ -86,7 +86,7 @@ export class MainGenerationRow {
     return columns.every((i, k) => rules.policies[i] !== "counter" || totals?.[k] === true);
   }
 
-  /** @returns how many pieces of the change won in the main generation */
+  /** @returns how many cells of the change won in the main generation */
   merge(change: PreparedChange, origin: LogOrigin, sum: StateSum): number {
     change.columns.forEach((i, k) => {
       const value = change.values[k] as Value;

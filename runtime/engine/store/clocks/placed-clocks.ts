@@ -1,6 +1,6 @@
 /**
- * Collects clocks to write them in the order of their rowids. Rows come in the order of their keys, and with random
- * keys each clock would otherwise go to another page.
+ * Collects row clocks (merge metadata) in order to write them sorted by rowid. Rows arrive in the order of their primary keys, so
+ * with random keys each clock would otherwise be written to a different page.
  */
 import type { ClockCell } from "./clock-cell.ts";
 
@@ -30,8 +30,8 @@ export class PlacedClocks {
   }
 
   /**
-   * Sorts rowid and index as one number, which needs no comparison function. The index is the remainder by the count.
-   * Null leaves the order as it is.
+   * Packs each rowid and its list index into one number, so that sorting needs no comparison function. The index is that number
+   * modulo the count. Returns null if the list is to be written in its present order.
    */
   #order(): Float64Array | null {
     const { length } = this.#rowids;

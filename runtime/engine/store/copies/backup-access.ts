@@ -1,4 +1,4 @@
-/** Permissions of backups, snapshots and logs. They hold rows, so they are no more readable than their database. */
+/** Sets the file permissions of backups, snapshots and logs. They hold rows, so they must be no more readable than the database. */
 import { chmodSync, chownSync, lstatSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { logSuffixes } from "../file/kept-log.ts";
@@ -29,7 +29,7 @@ export function restrictFilesOf(database: string): void {
       if (one !== name && one.startsWith(name) && withRows.test(one.slice(name.length)))
         restrictTo(database, join(folder, one));
     }
-    // Whoever may read the database needs these two, and a restart does not make them anew.
+    // Whoever may read the database needs its -wal and -shm files too, and a restart does not create them again.
     for (const suffix of logSuffixes) copyMode(database, database + suffix);
   });
 }
@@ -104,7 +104,7 @@ function modeFor(database: string, gid: number): number {
   return 0o600 | (gid === own ? mode & 0o060 : (mode & 0o006) << 3) | (mode & 0o006);
 }
 
-/** Some network file systems have neither owners nor modes, and a temporary file may be gone by now. */
+/** Ignores expected failures: some network file systems have neither owners nor modes, and a temporary file may be gone. */
 function ifSupported(change: () => void): void {
   try {
     change();

@@ -1,6 +1,6 @@
 /**
- * The temporary files of backups. Each has the id of its process in its name, so that a later backup, or the next start
- * of the node, can remove those of a process that was killed.
+ * Names and cleans up the temporary files of backups. Each has the id of its process in its name, so that a later backup, or the
+ * next start of the node, can remove those of a process that was killed.
  */
 import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -8,10 +8,7 @@ import { basename, dirname, join } from "node:path";
 import { partialOf } from "./backup.ts";
 import { processExists } from "../../../base/process/exists.ts";
 
-/**
- * Temporary files older than this are removed even if a process has their id: ids are reused, and no backup takes this
- * long.
- */
+/** Older temporary files are removed even if a process has their id: ids are reused, and no backup takes this long. */
 const abandonedMs = 86_400_000;
 const noteEnding = ".note";
 let made = 0;
@@ -66,7 +63,7 @@ function removeIfAbandoned(path: string, ending: string): void {
   rmSync(path, { recursive: true, force: true });
 }
 
-/** Earlier releases stored packs under names that users also give to backups, so check the contents. */
+/** Earlier releases kept temporary backup files under names that users also give to backups, so check the contents. */
 function isFormerSpool(path: string, ending: string): boolean {
   if (!/^-backup(-\d+)?$/.test(ending)) return false;
   const names = readdirSync(path);

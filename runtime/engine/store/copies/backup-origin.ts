@@ -7,7 +7,7 @@ import { quoteName } from "../../../../core/sql/quoting.ts";
 export interface BackupOrigin {
   /** When the backup was made, as ISO 8601 in UTC. */
   readonly made: string;
-  /** The Patina version. */
+  /** The release of Patina that made the backup. */
   readonly version: string;
   readonly node: { readonly name: string; readonly id: string; readonly region: string };
   /** `name`: as in the cluster's certificates. `reseedId`: absent unless the cluster was reseeded. */

@@ -1,7 +1,7 @@
 /**
- * Gives a database other contents without replacing its file, so that a program which keeps it open reads them.
- * SQLite's backup interface (sqlite.org/backup.html) writes all pages in one transaction: readers, and a start after a
- * crash, find either the former contents or the new ones.
+ * Overwrites a database's contents without replacing its file, so that a program which keeps the file open sees the new contents.
+ * SQLite's backup interface (sqlite.org/backup.html) writes all pages in one transaction: readers, and a start after a crash, find
+ * either the former contents or the new ones.
  *
  * Only SQLite opens the file. Closing any other descriptor of it would release the locks of an embedding program.
  */
@@ -31,7 +31,7 @@ export interface OverwriteOptions {
   readonly prepare: () => void;
 }
 
-/** The former contents are copied, and the new ones pass through the write-ahead log. @throws StoreOpenError */
+/** Requires disk space for a copy of the old contents, and for the new ones in the write-ahead log. @throws StoreOpenError */
 export function requireRoomToOverwrite(path: string, source: string): void {
   try {
     requireFreeSpace(path, statSync(path).size + statSync(source).size);
@@ -75,7 +75,7 @@ export async function overwriteDatabase(
   }
 }
 
-/** @returns false if another program came between, and the database was left as it is */
+/** @returns false if another program wrote or took the lock meanwhile, and the database was left as it is */
 async function attempt(
   target: Db,
   source: string,

@@ -1,6 +1,6 @@
 /**
- * Marks a restored database that has not accepted its schema files yet. The flag of a backup is cleared at the first
- * start, but the node may be restarted before the cluster's schema has reached it.
+ * Marks a restored database that has not accepted its schema files yet. The `backup` flag cannot serve for this: it is cleared at
+ * the first start, and the node may be restarted before the cluster's schema has reached it.
  */
 import type { Db } from "../../../base/sqlite/db.ts";
 

@@ -1,6 +1,6 @@
 /**
- * `patina_began`: when the database was last empty (CT14). It is stored in the file, so that snapshots and backups have
- * the age of their data.
+ * Records in `patina_began` when the database was last empty, so that nodes which began empty cannot displace an older cluster's
+ * data (CT14). The time is stored in the file, so that snapshots and backups carry the age of their data.
  */
 import type { Db } from "../../../base/sqlite/db.ts";
 

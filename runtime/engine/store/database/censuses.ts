@@ -1,9 +1,11 @@
 /**
- * The censuses that are in force (CT25). Each keeps its version from being dropped. Its payloads are stored here as well,
- * since the log may drop those of a stable version before the census is spent.
+ * Stores the censuses that are in force (CT25). A census is a version in which a rebuilt node lists which of the rows that it
+ * knows to have been inserted are still alive, so that peers delete the rest. Its payloads are copied here, since the log may drop
+ * those of a stable version (one that all members hold) while the census still applies. A census also keeps its log row from being
+ * dropped.
  *
- * A merge only records a census. The generations that it ends are looked for afterwards (`merge/apply-census.ts`), since that reads all
- * clocks, and is done again after a crash.
+ * A merge only records a census. The generations that it ends are looked for afterwards (`merge/apply-census.ts`), since that
+ * reads all clocks, and is done again after a crash.
  */
 import { Census } from "../../../../core/crdt/census.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
@@ -72,7 +74,6 @@ export class Censuses {
     kept.isApplied = true;
   }
 
-  /** Discards the censuses that pass the test. */
   drop(isDropped: (origin: LogOrigin, census: Census) => boolean): void {
     const { db, live, origins } = this.#engine;
     const dropped = this.#kept.filter(({ id, census }) => isDropped(origins.get(id), census));

@@ -1,8 +1,8 @@
 /**
- * Buffers clocks that are not in their clock tables yet. Each small transaction writes its clocks into its own log row,
- * and they are flushed into the tables many transactions at a time. Clocks of consecutive new rows are buffered as one
- * span. A transaction that changes many clocks, or those of neighbouring existing rows, writes them to the tables
- * directly.
+ * Buffers row clocks (merge metadata) that are not in their clock tables yet. A table's buffer is its `overlay`. Each small
+ * transaction writes its clocks into its own log row, and they are flushed into the tables many transactions at a time. Clocks of
+ * consecutive new rows are buffered as one span. A transaction that changes many clocks, or those of neighbouring existing rows,
+ * writes them to the tables directly.
  */
 import { placeholders, type StatementCache } from "../../../base/sqlite/db.ts";
 import { type BufferedClock, type ClockEntry, type RowKey } from "../clocks/clock-index.ts";

@@ -1,4 +1,4 @@
-/** Reads and writes the clocks of one table in batches: most of a statement's cost is the call itself. */
+/** Reads and writes one table's row clocks (merge metadata) in batches, since most of a statement's cost is the call itself. */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { filledArray } from "../../../../core/base/arrays.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -91,7 +91,7 @@ export function readAhead(
     );
     for (let i = 0; i < some.length; i++) {
       const cell = some[i] as ClockCell | null;
-      // Neighbours mostly have equal clocks. One string for them all takes no memory to speak of.
+      // Neighbouring rows mostly have equal clocks. Let them share one string, to save memory.
       if (cell !== previous) previous = cell;
       cells[from + i] = previous;
     }
@@ -248,7 +248,7 @@ function readRange(
 }
 
 function selectSql(plan: ClockTable, count: number): string {
-  // A name that is put together must be hashed for each lookup, and most lookups are for one row.
+  // Most lookups are for one row, so that case has a constant cache key: a concatenated one must be hashed each time.
   return plan.sql(count === 1 ? "select clock" : `select clocks ${count}`, () => {
     const { clock, clockKeys, byInteger } = plan;
     if (count === 1) {

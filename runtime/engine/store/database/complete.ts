@@ -38,7 +38,7 @@ export function markCopied({ db, purges }: Engine): void {
   markRestored(db);
 }
 
-/** Call when a node opens its database. Only then is a backup a copy: snapshots are backups too. */
+/** Call when a node opens its database. The backup flag counts only then, since snapshots have the flag too. */
 export function markOpened(engine: Engine, isBackup: boolean): void {
   if (readMark(engine.db) === marks.reseeded) writeMark(engine.db, marks.complete);
   else if (isBackup) markCopied(engine);

@@ -1,7 +1,7 @@
 /**
- * The in-memory state of an open store, and its write transactions. A transaction's changes to clocks, digests and
- * bookkeeping go into memory and into its version's log row (`redo-record.ts`); in a later transaction, `flush` moves
- * them into their own tables. When a transaction fails, the in-memory state is reloaded from the file.
+ * The in-memory state of an open store, and its write transactions. A transaction's changes to row clocks (merge metadata), table
+ * digests (hashes) and other bookkeeping go into memory and into its version's log row (`redo-record.ts`); in a later transaction,
+ * `flush` moves them into their own tables. When a transaction fails, the in-memory state is reloaded from the file.
  */
 import { type RowKey } from "../clocks/clock-index.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -102,7 +102,7 @@ export class Engine {
   readonly region: StoredRegion;
   /** While this store is rebuilt from another store's versions: the origins of that store's rows. Otherwise null. */
   roots: Roots | null = null;
-  /** The retries of a merge that spans several calls (`long-merge.ts`). Otherwise null. */
+  /** During a merge that spans several calls (`long-merge.ts`), the UNIQUE conflicts left to settle at its end. Otherwise null. */
   retries: Retries | null = null;
   /** Quarantines versions whose merge fails. If null, such a failure is thrown, so that tests see it. */
   isolation: Isolation | null = null;
@@ -118,7 +118,7 @@ export class Engine {
   guardsMirror = false;
   /** Null if the store keeps no history. */
   history: HistoryRecorder | null = null;
-  /** Set it within a local transaction, to have that recorded in the history. */
+  /** Who is writing. Set this within a local transaction to have the transaction recorded in the history of writes. */
   source: WriteSource | null = null;
   readonly fence = new Fence();
   clock: HybridClock;
@@ -135,7 +135,10 @@ export class Engine {
   held: HeldTables = new Map();
   /** What the quarantined versions hold back; null until it is read from the file (`merge/quarantine.ts`). */
   heldBack: HeldBack | null = null;
-  /** The footprint of each quarantined version, by `versionKey`, so that it is not decoded again for that. */
+  /**
+   * Caches the footprint of each quarantined version (its tables and the inserts that it depends on), by `versionKey`, to avoid
+   * decoding it again.
+   */
   readonly quarantinedFootprints = new Map<string, Footprint>();
   /** The wall clock at the last merge request; 0 if there was none. */
   nowMs = 0;
@@ -170,7 +173,7 @@ export class Engine {
   /** Whether the log has had a far-future timestamp. Never reset, since the removal of the last one is not tracked. */
   #farSeen = false;
   #own: ActorLog;
-  /** Set while a transaction encloses the store's own, which are then savepoints. */
+  /** Set while an outer transaction is open (see `enclose`). The store's own transactions are then savepoints within it. */
   #enclosing: { hasInner: boolean } | null = null;
 
   constructor(
@@ -294,7 +297,7 @@ export class Engine {
     names.since = this.#nextId;
   }
 
-  /** The log is flushed up to this id. */
+  /** The last log id whose buffered changes have been flushed to their tables. */
   get flushed(): number {
     return this.#flushed;
   }
@@ -326,7 +329,7 @@ export class Engine {
     return this.#enclosing !== null;
   }
 
-  /** Begins a transaction that encloses all others until `endEnclosing`. Foreign keys stay off in it. */
+  /** Begins an outer transaction, within which all others run as savepoints until `endEnclosing`. Foreign keys stay off in it. */
   enclose(): void {
     this.hold("merge");
     this.begin();

@@ -9,19 +9,19 @@ import { OpError } from "../../../../core/crdt/op-values.ts";
 export const fencedCode = "SQLITE_FENCED";
 
 export class Fence {
-  /** By id. */
+  /** The ids of the fenced tables, which clients may not write. */
   #tables: ReadonlySet<string> = new Set();
-  /** The heads that were last reported, and how many rows each table had had written by then. */
+  /** This node's latest version numbers as `set` last returned them, and each table's count of written rows at that time. */
   #reported: { readonly heads: OwnHeads; readonly writes: Map<string, number> } | null = null;
 
-  /** Reads only memory, so a migration may be open meanwhile. */
+  /** Fences these tables, and returns this node's heads. Reads only memory, so a migration's transaction may be open meanwhile. */
   set(engine: Engine, tables: readonly string[]): OwnHeads {
     this.#tables = new Set(tables);
     const writesOf = (id: string): number => {
       const { local, peer } = engine.writes.of(id);
       return local + peer;
     };
-    // Fetching versions makes a migration run again, so it is spared those of other tables.
+    // Newer heads make the migrating node fetch versions and start again, so repeat the old ones if these tables are unchanged.
     const last = this.#reported;
     if (last && tables.length > 0 && tables.every((id) => last.writes.get(id) === writesOf(id)))
       return last.heads;
@@ -39,7 +39,7 @@ export class Fence {
     return heads;
   }
 
-  /** Runs the writes of the node that holds the turn, and for which the tables are fenced. */
+  /** Runs `work` with the fence lifted. This is for the writes of the node that holds the migration lock. */
   lifted<T>(work: () => T): T {
     const tables = this.#tables;
     this.#tables = new Set();

@@ -1,10 +1,10 @@
-/** Converts a file that a release up to 0.6.0 has had open last. Such a file has the table `patina_inserted`. */
+/** Converts a file that was last opened by release 0.6.0 or earlier. Such a file has the table `patina_inserted`. */
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { Engine } from "./engine.ts";
 
 /**
- * Any of its versions may have inserted rows without a name, so all are its baseline (CR39). That replaces its records
- * of such inserts. Two kinds of row among those named the node's former actors.
+ * Any of the file's versions may have begun unnamed generations, so all go into its baseline, the set of such versions (CR39).
+ * That replaces `patina_inserted`, except for its rows with `last <= 0`, which list the node's former actors.
  */
 export function convertReleasedFile(engine: Engine): void {
   const { db, actors, baseline } = engine;

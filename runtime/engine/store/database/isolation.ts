@@ -6,7 +6,6 @@
 import packageJson from "../../../../package.json" with { type: "json" };
 import { StoreError } from "../../../base/sqlite/store-error.ts";
 
-/** A merge in progress. */
 export interface Merging {
   /** The keys of its versions; empty if they are too many to list. */
   readonly versions: readonly string[];
@@ -25,11 +24,11 @@ export interface MergeJournal {
 export const maxExits = 3;
 const maxListed = 2048;
 
-/** How the reasons of such versions begin: in any release, and in this one. */
+/** The prefix of the quarantine reason of a version whose merge failed. `failedHere` adds this release's number. */
 export const failedPrefix = "merge failed in Patina ";
 const failedHere = `${failedPrefix}${packageJson.version}: `;
 export const exitReason = `${failedHere}the writer process exited ${maxExits} times`;
-/** The reason of versions that stay behind one whose merge failed. They have not failed themselves. */
+/** The quarantine reason of versions that wait for an earlier one whose merge failed. They have not failed themselves. */
 export const behindFailure = "an earlier version that failed to merge";
 
 export function versionKey({

@@ -13,7 +13,7 @@ CREATE TABLE IF NOT EXISTS patina_left_out_source (entry INTEGER PRIMARY KEY, wr
 CREATE TABLE IF NOT EXISTS patina_left_out_applied (n INTEGER PRIMARY KEY, record TEXT NOT NULL);`;
 
 const insertSql = `INSERT INTO ${leftOutTable} VALUES (?, ?, ?, ?, ?, ?, ?, ?)`;
-/** The id may be that of an entry which an operator has removed. */
+/** This is a REPLACE because the id may have belonged to an entry which an operator has removed. */
 const insertSourceSql = "REPLACE INTO patina_left_out_source VALUES (?, ?, ?)";
 
 /** @returns its id */
@@ -53,7 +53,7 @@ export function addLeftOut(statements: StatementCache, entries: readonly LeftOut
   for (const entry of entries) insertEntry(statements, entry);
 }
 
-/** Lists writes of a staged version that is given up. */
+/** Records as left out the writes of a staged version whose predecessors the node has given up waiting for. */
 export function addAbandoned(
   statements: StatementCache,
   { actor, version }: Pick<Chunk, "actor" | "version">,
@@ -102,7 +102,7 @@ export interface StoredEntry {
   readonly source: string | null;
 }
 
-/** An earlier release keeps the sources that came with a snapshot. They belong to another node's entries of the same ids. */
+/** Also joins on `written_at`, since an earlier release keeps a snapshot's sources, which belong to another node's entries. */
 const selectSql = `SELECT l.*, s.source FROM ${leftOutTable} AS l
   LEFT JOIN patina_left_out_source AS s ON s.entry = l.id AND s.written_at = l.written_at`;
 

@@ -1,4 +1,4 @@
-/** What the database knows of its cluster (`core/lineage`). */
+/** Stores the lineage: the marks by which a node recognizes whether a peer belongs to its cluster (`core/lineage`). */
 import type { SavedLineage } from "../../../../core/lineage/lineage.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 

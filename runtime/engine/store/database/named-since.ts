@@ -1,8 +1,8 @@
-/** Stores since when the file has named generations (`log/generation-names.ts`). */
+/** Stores the log id from which on the file's generations are named after their inserts (`log/generation-names.ts`). */
 import type { Db } from "../../../base/sqlite/db.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 
-/** Infinity if it has none. */
+/** Returns Infinity if the file has no named generations. */
 export function readNamedSince(db: Db): number {
   if (!isTable(db, "patina_named")) return Infinity;
   return db.prepare("SELECT since FROM patina_named").pluck().get() as number;

@@ -1,4 +1,4 @@
-/** Opens the file: checks that it is Patina's, sets its pragmas, and locks out other writers. */
+/** Opens a node's database file: checks that it is Patina's, sets its pragmas, and locks out other writers. */
 import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
 import { addPgFunctions } from "../../../base/sqlite/pg-values/functions.ts";
@@ -161,7 +161,10 @@ function prepare(db: Db, options: DatabaseOptions): void {
   db.exec(laterTables);
 }
 
-/** Raises an older layout, atomically. Files of release 0.1.0 also lack the column `normalised`, and the table by which `first-opening.ts` knows a released file. */
+/**
+ * Upgrades an older file format, atomically. Files of release 0.1.0 also lack the column `normalised`, and the table
+ * `patina_inserted`, by which `first-opening.ts` recognizes a file that it must convert.
+ */
 function upgrade(db: Db, { beforeUpgrade }: DatabaseOptions): void {
   const columnsOf = (table: string): unknown[] =>
     db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);

@@ -1,4 +1,4 @@
-/** Stores what the cluster has agreed about purging tombstones. The first round creates the table. */
+/** Stores what the cluster has agreed about purging tombstones. Each completed round of agreement begins a numbered "era". */
 import { Purged } from "../../../../core/crdt/purged.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
@@ -37,7 +37,6 @@ export class PurgeRecord {
     return this.purged.stable.has(actor, version);
   }
 
-  /** Reloads the purge state from the file. */
   load(): void {
     const has = this.#statements.pluck(
       "SELECT count(*) FROM pragma_table_info('patina_collection', 'main')",
@@ -69,8 +68,8 @@ export class PurgeRecord {
 }
 
 /**
- * Call on a restored backup (CT18). Its agreement would admit rows of the round's era, while it still has the tombstones
- * that the others have purged. Without it, the node is rebuilt if the round has succeeded.
+ * Call on a restored backup (CT18). Its stored agreement to a purge round would let it accept rows of that round's era, although
+ * it still has the tombstones that the others have purged. Without the agreement, the node is rebuilt if the round has succeeded.
  */
 export function dropAgreement(db: Db): void {
   if (

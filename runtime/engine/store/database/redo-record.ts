@@ -1,8 +1,8 @@
 /**
- * A transaction's changes other than rows: row clocks, table digests, reference counts of older versions, and the
- * node's clock. The record is written once, with the version in `patina_log`, and flushed into the proper tables many
- * transactions at a time; otherwise every small transaction would rewrite their pages. After a crash it is replayed
- * from the log.
+ * Encodes the redo record, which holds a transaction's changes to metadata: row clocks, table digests, reference counts of older
+ * versions, and the node's clock. The record is written once, with the version in `patina_log`, and flushed into the proper tables
+ * many transactions at a time; otherwise every small transaction would rewrite their pages. After a crash it is replayed from the
+ * log.
  */
 import { type ClockEntry } from "../clocks/clock-index.ts";
 import type { ClockState } from "../../../../core/clock/hybrid-clock.ts";

@@ -1,10 +1,10 @@
 /**
- * Bounds the work that one merge spends on unique conflicts. Many rows may conflict for a while: a row whose insert was
- * overwritten has defaults until its later versions are merged. Ranking them all whenever the value changes hands would
- * take quadratic time.
+ * Bounds the work that one merge spends on UNIQUE conflicts, whose losing rows are put aside (kept outside their table). Many rows
+ * may conflict for a while: a row whose insert was overwritten has defaults until its later versions are merged. Ranking them all
+ * whenever the value changes hands would take quadratic time.
  *
- * So a merge may handle as many conflicts in a table as the table had rows aside when it began. After that it puts rows
- * aside without ranking them, and retries each aside row once at its end, which costs no more than the work until then.
+ * So a merge may handle as many conflicts in a table as the table had rows aside when it began. After that it puts rows aside
+ * without ranking them, and retries each aside row once at its end, which costs no more than the work until then.
  */
 import type { TablePlan } from "../tables/table-plan.ts";
 
@@ -26,7 +26,7 @@ export class Retries {
     return (this.#budgets.get(id) ?? 0) < 0;
   }
 
-  /** The ids of those tables. */
+  /** The ids of the tables whose conflicts are postponed. */
   get postponed(): string[] {
     return [...this.#budgets].filter(([, budget]) => budget < 0).map(([id]) => id);
   }

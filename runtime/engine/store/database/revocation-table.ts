@@ -1,4 +1,4 @@
-/** The revoked members (`core/revoke`). The table exists once there is one. */
+/** Stores the members that have been shut out of the cluster (`core/revoke`). The first revocation creates the table. */
 import {
   decodeStatement,
   encodeStatement,

@@ -1,4 +1,4 @@
-/** `patina_stage`: the segments of staged versions (`core/order/stage.ts`), each in the form that chunks have on the wire. */
+/** Stores staged versions, which wait for an earlier write (`core/order/stage.ts`). A row is a segment: a list of chunks. */
 import { assert } from "../../../../core/base/assert.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Chunk, VersionRange } from "../../../../core/node/store.ts";

@@ -73,9 +73,7 @@ export class Statistics {
     });
   }
 
-  /**
-   * The row count of each table. The store keeps no count for local tables, so their last rowid serves as an estimate.
-   */
+  /** The row count of each table. The store keeps no count for local tables, so their last rowid is the estimate. */
   #tableSizes(): { readonly name: string; readonly rows: number }[] {
     const { db, plans, statements } = this.#engine;
     const local = statements

@@ -46,7 +46,6 @@ export class StoredRegion {
     return regionalActor(actor, this.#mark);
   }
 
-  /** Reloads the region from the file. */
   load(): void {
     const has = "SELECT count(*) FROM pragma_table_info('patina_region', 'main')";
     this.isKept = this.#statements.pluck(has).get() !== 0;

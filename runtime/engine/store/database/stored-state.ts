@@ -1,4 +1,4 @@
-/** Reads and writes the rows of `patina_state` and related tables. */
+/** Reads and writes what a store needs to resume after a restart: its ids, clock, log position and table digests. */
 import type { ActorId, NodeId } from "../../../../core/base/ids.ts";
 import type { ClockState } from "../../../../core/clock/hybrid-clock.ts";
 import type { Db, StatementCache } from "../../../base/sqlite/db.ts";

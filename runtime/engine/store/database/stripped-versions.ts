@@ -1,4 +1,4 @@
-/** Lists the versions of which only the timestamp is left. */
+/** Lists the stripped versions: those whose content is gone from the log, which keeps only their actor, number and timestamp. */
 import type { Chunk } from "../../../../core/node/store.ts";
 import type { StrippedVersion } from "../log/timestamp-log.ts";
 import type { Engine } from "./engine.ts";

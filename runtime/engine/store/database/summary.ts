@@ -1,4 +1,4 @@
-/** Combines the digests of all tables. */
+/** Combines the digests (hashes) of all tables into the state hash, by which nodes compare their data. */
 import { schemaTable } from "../../../../core/schema/schema-rows.ts";
 import { StateSum } from "../../../../core/crdt/state-hash.ts";
 import type { StoreSummary } from "../../../../core/node/store.ts";

@@ -1,4 +1,4 @@
-/** The layout of a b-tree page (sqlite.org/fileformat2.html, section 1.6): which of its bytes are in use. */
+/** Finds the unused bytes of a b-tree page (sqlite.org/fileformat2.html, section 1.6), so that a purge can zero them. */
 
 const [indexInterior, tableInterior, indexLeaf, tableLeaf] = [2, 5, 10, 13];
 const pageTypes = [indexInterior, tableInterior, indexLeaf, tableLeaf];

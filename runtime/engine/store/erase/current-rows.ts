@@ -1,4 +1,4 @@
-/** Decides whether a stored answer may outlast a purge: it may if it says nothing that the database does not. */
+/** Decides whether a transaction's stored result rows may be kept after a purge: only if the database still holds them. */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { toSqlExact } from "../../../base/sqlite/sql-value.ts";

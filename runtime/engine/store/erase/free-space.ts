@@ -16,19 +16,19 @@ import { checkpointWal, walPagesOf } from "../database/upkeep.ts";
 import { syncFile } from "../file/sync.ts";
 import { FilePages } from "./file-pages.ts";
 
-/** Work in steps. Each yields null if the next can run at once, or else what it waits for. */
+/** Erasure work, in steps. A step yields null if the next can run at once, or else a description of what it waits for. */
 export type Erasing = Generator<string | null, void, void>;
 
 const logHeaderBytes = 32;
 const frameHeaderBytes = 24;
 const saltAt = 16;
-/** Writes stop while a checkpoint waits for readers. So it waits longer only while readers keep taking turns. */
+/** Writes stop while a checkpoint waits for readers. So it waits longer only while successive short reads are in the way. */
 const waitMs = { least: 20, most: 1000 };
 
 export class FreeSpace {
   readonly #db: Db;
   readonly #inode: number | undefined;
-  /** Closing it releases all locks of this process on the file, so it stays open for as long as the connection. */
+  /** A descriptor of the database. Closing it would release this process's locks, so it stays open as long as the connection. */
   #file: number | null = null;
   #reader: Db | null = null;
 
@@ -38,7 +38,7 @@ export class FreeSpace {
     this.#inode = statSync(db.name, { throwIfNoEntry: false })?.ino;
   }
 
-  /** Whether the steps have begun. They then make all checkpoints. */
+  /** Whether `clear` is in progress. Meanwhile it runs all checkpoints itself. */
   get isClearing(): boolean {
     return this.#reader !== null;
   }

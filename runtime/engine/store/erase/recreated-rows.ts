@@ -1,6 +1,7 @@
 /**
- * A change that recreates a table or a column saves the old one for its undo, and copies the rows. Later deletes and
- * updates reach only the copies. So a purge repeats them on the saved rows, and an undo then does not discard them.
+ * Erases outdated values from the rows that are saved for undoing a schema change. A change that recreates a table or a column
+ * saves the old one, and copies the rows. Later deletes and updates reach only the copies. So a purge repeats them on the saved
+ * rows, and an undo then does not discard them.
  */
 import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import type { SchemaStep } from "../../../../core/schema/schema-history.ts";

@@ -1,6 +1,6 @@
 /**
- * Removes from what schema changes have saved the rows that were deleted since, and the values that were overwritten.
- * What a change has dropped stays for its undo.
+ * Schema changes save old data so that they can be undone. After a purge, this file erases from that data the rows that were
+ * deleted since, and the values that were overwritten. Data that the change itself dropped is kept for the undo.
  */
 import { normalise } from "../../../../core/crdt/affinity.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
@@ -51,7 +51,7 @@ export function* eraseSavedRows(engine: Engine, steps: readonly SchemaStep[]): E
   }
 }
 
-/** @param replace null keeps the row. Otherwise it gives way to a row for each of the values returned. */
+/** @param replace null keeps the row. Otherwise it is replaced by a row for each of the values returned. */
 function* rewrite(
   engine: Engine,
   table: string,
@@ -61,7 +61,7 @@ function* rewrite(
   const { db } = engine;
   if (!isTable(db, table)) return;
   for (const batch of savedRows(db, table, columns)) {
-    // A row of converted values has many, so the steps are measured in time.
+    // One saved row may hold many converted values, so a step is limited by time and not by a count of rows.
     while (batch.length > 0) {
       const endMs = machineMs() + stepMs;
       engine.inTransaction(() => {
@@ -111,7 +111,10 @@ function cellCount(changes: readonly RowChange[]): number {
   return changes.reduce((sum, { cells }) => sum + cells.length, 0);
 }
 
-/** A former table takes the writes of nodes that lacked the change. There are none once every member has it, and has sent its own. */
+/**
+ * A former table (its copy from before a schema change) takes late writes from nodes that lacked the change. It can be discarded
+ * once every member has the change, and has sent its own writes.
+ */
 export function discardFormerTables(engine: Engine, steps: readonly SchemaStep[]): void {
   const { collection, purged } = engine.purges;
   const mayBeLate = collection.hasAbsentees === true || collection.hasRetired === true;

@@ -1,4 +1,4 @@
-/** The files beside the database that have copies of its rows. */
+/** Finds the files beside the database that hold copies of its rows, so that a purge can await, remove or report them. */
 import { existsSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { removeLeftovers } from "../copies/backup-leftovers.ts";
@@ -7,13 +7,13 @@ import type { Erasing } from "./free-space.ts";
 
 /** Snapshots that are being sent or received, and backups that are being made. */
 const temporary = /^\.(snapshot|temporary-)/;
-/** The node has made these by itself, in case a rebuild or an upgrade goes wrong. */
+/** Copies that the node makes by itself, in case a rebuild or an upgrade goes wrong. */
 const ownCopy = /^\.(before-upgrade|left-behind-[\dT]+)(-wal|-shm)?$/;
 /** A voter's file that was set aside. Its name is still needed (`voter-file.ts`), so it is emptied instead. */
 const voidVote = /^\.bin\.void-/;
 /** An operator's restore or reseed has made these. They may have the only copy of a row, so they are left to the operator. */
 const operatorsCopy = /^-(before-|region$)/;
-/** As long as a schema change can be undone. */
+/** The node's own copies are kept for as long as a schema change can be undone. */
 const copyKeptMs = undoKeptMs;
 
 /** Waits until the temporary files that exist now are gone. Later ones are made from the purged database. */
@@ -40,7 +40,7 @@ export function removeOldCopies(path: string, wallMs: number): void {
   }
 }
 
-/** @returns each copy of the database, with the time at which it is removed, if it is */
+/** @returns each copy of the database, with the time at which it will be removed, or null if it is left to the operator */
 export function keptCopies(path: string): [what: string, untilMs: number | null][] {
   return [
     ...[...filesBeside(path, ownCopy), ...filesBeside(path, voidVote)]

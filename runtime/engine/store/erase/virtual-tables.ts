@@ -10,7 +10,7 @@ import { isTable } from "../tables/rowid-clocks.ts";
 import { SearchTables } from "../tables/search-tables.ts";
 import type { Erasing } from "./free-space.ts";
 
-/** A page of an index takes far longer to write than one of the file takes to clear. */
+/** The index pages handled in one step. They are few, since writing one takes far longer than zeroing a page of the file. */
 const pagesOfStep = (): number => Math.ceil(thresholds.erasedPages / 16);
 
 export function* eraseVirtualTables(engine: Engine): Erasing {

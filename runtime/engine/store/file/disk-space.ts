@@ -1,4 +1,4 @@
-/** A copy of the database must not fill the disk on which the node writes. */
+/** Checks for free space before the database is copied, since the copy must not fill the disk on which the node writes. */
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 

@@ -5,9 +5,7 @@
  */
 import { statSync } from "node:fs";
 
-/**
- * "DEVICE:INODE:BIRTH", with BIRTH in nanoseconds, or 0 if the file system does not record it; "" if there is no file.
- */
+/** "DEVICE:INODE:BIRTH", with BIRTH in nanoseconds, or 0 if the file system does not record it; "" without a file. */
 export function fileIdentity(path: string): string {
   if (path === ":memory:") return "";
   const found = statSync(path, { bigint: true, throwIfNoEntry: false });

@@ -17,14 +17,14 @@ export function closeKeepingLog(db: Db): void {
   }
   ifPossible(() => {
     if (db.inTransaction) db.exec("ROLLBACK");
-    // Closing last would have done this, so that the file alone is a complete copy.
+    // Checkpoint as SQLite does when the last connection closes, so that the file alone is a complete copy.
     db.pragma("busy_timeout = 0");
     db.pragma("wal_checkpoint(TRUNCATE)");
   });
   whileReading(db.name, () => db.close());
 }
 
-/** Creates both files if the database needs them. SQLite gives them its mode and, when run as root, its owner. */
+/** Creates the -wal and -shm files if the database needs them. SQLite gives them its mode and, when run as root, its owner. */
 export function provideLog(path: string): void {
   whileReading(path, () => {});
 }

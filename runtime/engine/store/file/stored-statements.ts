@@ -1,4 +1,4 @@
-/** A database's schema, as the statements that recreate it. */
+/** Reads the user's schema from `patina_object`, as the CREATE statements that recreate it. */
 import { takeApart } from "../../../../core/schema/schema-text.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { type SchemaObject, storedObjects } from "../../../../core/schema/schema-source.ts";
@@ -19,8 +19,8 @@ interface Watched {
 const watched = new WeakMap<Connection, Watched>();
 
 /**
- * Lets the connection that writes keep the statements until they change: one schema change asks for them dozens of
- * times. Each edit sets a stamp that is never used again. The stamp is in a table, so that a rollback restores it.
+ * Lets the writing connection cache the statements until they change: one schema change asks for them dozens of times. Each edit
+ * sets a stamp (a serial number) that is never used again. The stamp is in a table, so that a rollback restores it.
  */
 export function watchStoredSchema(db: Db): void {
   let stamps = 0;

@@ -1,7 +1,7 @@
 /**
- * The files of a node's history. Each is a *segment*: a header, and then frames that are only ever appended. A frame has
- * a length, a checksum and one record. Texts, tables and actors are defined once in a segment, and then go by their
- * number, so that a segment can be read and deleted by itself.
+ * The file format of a node's history, which records the old and new values of its transactions. Each file is a *segment*: a
+ * header, and then frames that are only ever appended. A frame has a length, a checksum and one record. Texts, tables and actors
+ * are defined once in a segment, and then go by their number, so that a segment can be read and deleted by itself.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -17,10 +17,10 @@ export const recordKinds = {
   text: 1,
   table: 2,
   actor: 3,
-  /** Its `rows` follow at once. */
+  /** A transaction's `rows` records follow it directly. */
   transaction: 4,
   rows: 5,
-  /** The history accounts for all of an actor's versions up to one, also for those that are not a client's. */
+  /** Says that none of an actor's versions up to a given one is missing, although only those of clients are recorded. */
   head: 6,
   gap: 7,
 } as const;

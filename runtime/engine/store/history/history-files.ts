@@ -1,6 +1,6 @@
 /**
- * The writer's side of the history's folder: it begins segments, and deletes them by age and by size. A write never
- * fails because of its history. What cannot be recorded becomes a gap.
+ * Manages the files (segments) of a node's history of writes: begins new ones, and deletes old ones by age and by size. A write
+ * never fails because of its history. A period that cannot be recorded is marked as a gap.
  */
 import { existsSync, mkdirSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -32,7 +32,7 @@ const segmentShare = 1 / 64;
 const maxSegmentBytes = 4 * 2 ** 20;
 /** One transaction must not displace all others. Its rows also wait in memory for the commit. */
 const transactionShare = 1 / 4;
-/** Of the space that would be free without the history. The database needs it more. */
+/** The history's largest share of the disk space that would be free without it. The database needs the space more. */
 const diskShare = 1 / 4;
 /** After a failure, the files are left alone for this long. */
 const retryMs = 1000;
@@ -49,7 +49,7 @@ export class HistoryFiles {
   /** Why nothing is recorded at the moment; null if all is well. */
   failure: string | null = null;
   readonly #options: HistoryFilesOptions;
-  /** Those before the current one, the oldest first, and their size. */
+  /** The segments before the current one, the oldest first, and their total size. */
   readonly #closed: Segment[] = [];
   #closedBytes = 0;
   /** Null after a failure. */
@@ -57,7 +57,7 @@ export class HistoryFiles {
   #number = 0;
   /** How the next segment begins. */
   #next: Beginning;
-  /** The size that the history may have, for all that is known of the disk. */
+  /** The history's size limit: the configured one, or less if the disk was short of space when the segment began. */
   #maxBytes: number;
   /** For each actor, the version up to which the current segment accounts for its versions. */
   readonly #heads = new Map<ActorId, number>();
@@ -118,7 +118,7 @@ export class HistoryFiles {
     }
   }
 
-  /** Call after a rollback. The segment ends, since its numbering counts definitions that are taken back. */
+  /** Call after a rollback. A new segment begins, since this one has numbered texts and tables in frames that are now dropped. */
   takeBack(): void {
     if (!this.#isAppended) return;
     this.#isAppended = false;
@@ -205,7 +205,7 @@ export class HistoryFiles {
     this.#current = segment;
     this.#hasGap = false;
     this.failure = null;
-    // Or each restart would leave a file.
+    // Delete the previous segment if it is empty, or each restart would leave a file.
     if (this.#closed.at(-1)?.header?.lastMs === 0) this.#delete(this.#closed.length - 1);
   }
 

@@ -1,4 +1,4 @@
-/** Reads the history of this node from its files. Any process may do so, and none has to wait for the writer. */
+/** Reads this node's history of writes from its files. Any process may do so, and none has to wait for the writer. */
 import {
   headerBytes,
   historyFolderOf,
@@ -9,7 +9,7 @@ import {
 import type { HistoryGap, RecordedTransaction } from "./records.ts";
 import { headerOf, SegmentReader } from "./segment-reader.ts";
 
-/** Both ends count. */
+/** A range of wall-clock times. Both ends are inclusive. */
 export interface Period {
   readonly sinceMs?: number | undefined;
   readonly untilMs?: number | undefined;
@@ -18,7 +18,7 @@ export interface Period {
 /** How many entries are read between two pauses. */
 const entriesPerStep = 256;
 
-/** It sees the transactions that had committed when it was made. */
+/** A reader sees the transactions that had committed when the reader was created. */
 export class HistoryReader {
   /** The node has recorded all that it wrote from this time on, apart from `gaps`. Infinity if it keeps no history. */
   readonly fromMs: number;

@@ -19,7 +19,7 @@ export interface RecorderOptions {
   readonly files: HistoryFiles;
   readonly actorOf: (actor: ActorId) => RecordedActor;
   readonly headOf: (actor: ActorId) => number;
-  /** The replicated tables. It is another object after each change of the schema. */
+  /** The replicated tables. The map is a new object after each change of the schema. */
   readonly plans: () => ReadonlyMap<string, TablePlan>;
 }
 
@@ -29,7 +29,7 @@ export class HistoryRecorder {
   readonly #filter = new StatementFilter();
   /** The transactions that the next commit makes durable. */
   #pending: PendingTransaction[] = [];
-  /** The tables of the current transaction, and the rows of the last that are in no piece yet. */
+  /** The tables of the current transaction, and the encoded rows of the last table that are not in its `pieces` yet. */
   #tables: PendingTable[] = [];
   readonly #rows = new Writer(4096);
   /** How many more bytes of rows the current transaction may record. */
@@ -130,7 +130,7 @@ export class HistoryRecorder {
   }
 }
 
-/** With the base that a reset has found, a revert can tell concurrent resets from successive ones. */
+/** For the reset of a counter, also records the former base, so that a revert can tell concurrent resets from successive ones. */
 function updated(row: RowChange, stored: Row | null): ChangedRow {
   const { key, before, values, assigned, whole } = row;
   const resets =
@@ -138,7 +138,7 @@ function updated(row: RowChange, stored: Row | null): ChangedRow {
   return { key, before, values, assigned, whole, resets: resets ?? null };
 }
 
-/** With the writes that the delete has seen, a revert can add the increments that were on their way. */
+/** Also records which writes the delete has seen, so that a revert can add the increments that were still in transit. */
 export function deleted(
   { key, before }: Pick<ChangedRow, "key" | "before">,
   stored: Row,

@@ -1,4 +1,4 @@
-/** What a node's history says of the transactions that it wrote. */
+/** The types of the records in a node's history of writes: its transactions, their statements, and the rows that they changed. */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Hlc } from "../../../../core/clock/hlc.ts";
 import type { Affinity } from "../../../../core/crdt/schema.ts";
@@ -6,7 +6,7 @@ import type { Value } from "../../../../core/crdt/value.ts";
 import type { Reset } from "../../../../core/revert/row-writes.ts";
 import type { HistoryChange, HistoryStatement } from "../../../client/wire/history.ts";
 
-/** Who asked for a transaction, and with what. A transaction without one is the store's own, and is not recorded. */
+/** Who asked for a transaction, and with which statements. A transaction without a source is the store's own, and is not recorded. */
 export interface WriteSource {
   /** The token's name; null if there was none. */
   readonly token: string | null;
@@ -17,7 +17,7 @@ export interface WriteSource {
 
 export type StatementText = Pick<HistoryStatement, "sql" | "parameters">;
 
-/** A table as it was when a transaction wrote it. Ids are those of versions, so they outlast a rename. */
+/** A table as it was when a transaction wrote it. Its ids are the ones that versions use, which a rename does not change. */
 export interface RecordedTable {
   readonly id: string;
   readonly name: string;
@@ -68,7 +68,7 @@ export interface RecordedTransaction extends RecordedActor {
   rows(): Iterable<RecordedRow>;
 }
 
-/** The net change of a row. The lists go by `table.columns`, and an update has only the columns that it wrote. */
+/** The net change of a row. The lists are parallel to `table.columns`, and an update has only the columns that it wrote. */
 export interface RecordedRow {
   readonly table: RecordedTable;
   readonly type: HistoryChange["type"];

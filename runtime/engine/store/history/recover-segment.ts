@@ -1,4 +1,4 @@
-/** Ends the segment that a writer was appending to when it stopped, perhaps in the middle of a commit. */
+/** Recovers the history file (segment) that a writer was appending to when it stopped, perhaps in the middle of a commit. */
 import { statSync } from "node:fs";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { closing } from "../../../base/closing.ts";

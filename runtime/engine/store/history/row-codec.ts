@@ -1,4 +1,4 @@
-/** Rows and statements in the history's files. */
+/** Encodes and decodes changed rows and statement parameters for the files of a node's history of writes (`format.ts`). */
 import {
   integerValue,
   isInt64,
@@ -64,7 +64,7 @@ export function writeRow(w: Writer, type: RecordedRow["type"], row: ChangedRow):
   w.u8(0);
 }
 
-/** Writes a row as it was read. */
+/** Encodes a row that was read from the history. */
 export function writeRecorded(w: Writer, { type, before, after, ...row }: RecordedRow): void {
   writeRow(w, type, {
     ...row,

@@ -1,4 +1,4 @@
-/** Encodes the frames of one segment (`format.ts`). `segment-reader.ts` is its counterpart. */
+/** Encodes the records of one file (segment) of the history of writes (`format.ts`). `segment-reader.ts` is its counterpart. */
 import { crc32 } from "node:zlib";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Hlc } from "../../../../core/clock/hlc.ts";
@@ -9,7 +9,7 @@ import { frameHeadBytes, recordKinds } from "./format.ts";
 import type { HistoryGap, RecordedActor, RowCounts, WriteSource } from "./records.ts";
 import { cut, maxSqlLength, writeParameters } from "./row-codec.ts";
 
-/** Runs of one statement count once. */
+/** The most statements recorded for a transaction. Consecutive repeats of one statement count once. */
 const maxStatements = 100;
 
 /** A transaction that is about to commit. */
@@ -35,7 +35,7 @@ export class SegmentEncoder {
   readonly #tables = new Map<TablePlan, number>();
   readonly #actors = new Map<ActorId, number>();
 
-  /** Encodes all but its rows, which must follow. */
+  /** Encodes a transaction except for its rows, which must follow. */
   transaction({ actor, version, ms, hlc, source, tables }: PendingTransaction): void {
     const w = this.out;
     // Definitions come before the frame that uses them.

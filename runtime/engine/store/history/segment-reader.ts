@@ -1,6 +1,6 @@
 /**
- * Reads one segment (`format.ts`), in any process, while the writer may be appending to it or deleting it. It keeps no
- * file open, so that an erased segment is gone at once.
+ * Reads one file (segment) of the history of writes (`format.ts`), in any process, while the writer may be appending to it or
+ * deleting it. It keeps no file open, so that an erased segment is gone at once.
  */
 import { closeSync, openSync, readSync } from "node:fs";
 import { crc32 } from "node:zlib";
@@ -29,7 +29,7 @@ import {
 } from "./records.ts";
 import { readParameters, readRow } from "./row-codec.ts";
 
-/** `end` is where it ends in the file. */
+/** A record of a segment. `end` is the file offset at which it ends. */
 export type SegmentEntry = { readonly end: number } & (
   | { readonly type: "transaction"; readonly transaction: RecordedTransaction }
   | { readonly type: "head"; readonly actor: ActorId; readonly version: number }

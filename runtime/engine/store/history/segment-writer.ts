@@ -1,4 +1,4 @@
-/** The segment that the writer appends to. Nothing is synced: after a power loss, the versions tell what is missing. */
+/** Appends to one file (segment) of the history of writes. Nothing is synced: version numbers show what a power loss took. */
 import { closeSync, ftruncateSync, openSync, writeFileSync, writeSync } from "node:fs";
 import { ownerOnly } from "../file/private-files.ts";
 import { headerBytes, pieceBytes, type SegmentHeader, writeHeader } from "./format.ts";
@@ -6,7 +6,7 @@ import { type PendingTransaction, SegmentEncoder } from "./segment-encoder.ts";
 
 export class SegmentWriter {
   readonly encoder = new SegmentEncoder();
-  /** As readers see it. */
+  /** The header as it was last confirmed, which is what readers see. */
   header: SegmentHeader;
   readonly #file: number;
   readonly #headerBytes = Buffer.alloc(headerBytes);

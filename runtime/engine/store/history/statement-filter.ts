@@ -1,9 +1,9 @@
-/** Chooses the statements that are recorded: no queries, and none with the values of a table without history. */
+/** Chooses the statements that the history of writes records: no queries, and none with values of a table without history. */
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { WriteSource } from "./records.ts";
 import type { PendingTable } from "./segment-encoder.ts";
 
-/** It has the secrets of health checks, which only an administrator may read. */
+/** This table has the secrets of health checks, which only an administrator may read. */
 const secretTable = "catalog_registrations";
 
 const query = /^\s*SELECT\b/i;
@@ -13,8 +13,8 @@ export class StatementFilter {
   #unrecorded = /(?:)/;
 
   /**
-   * Drops all statements of a transaction that changes such a table, perhaps by a trigger, or that names one. Any of
-   * them may have its values.
+   * Drops all statements of a transaction that changes a table without history, perhaps by a trigger, or that names one. Any of
+   * the statements may contain that table's values.
    */
   apply(
     source: WriteSource,

@@ -1,4 +1,4 @@
-/** Tracks aside rows through key changes, using the captured changes. */
+/** Follows aside rows (rows kept outside their table after a conflict) through the key changes that a transaction captured. */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Capture } from "../capture/capture.ts";

@@ -1,4 +1,4 @@
-/** Rewrites an UPDATE, DELETE or upsert of a table to run on that table's aside rows. */
+/** Rewrites an UPDATE, DELETE or upsert of a table to run on its aside rows, which a conflict keeps in a separate table. */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import {

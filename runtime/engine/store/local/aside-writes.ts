@@ -1,10 +1,10 @@
 /**
- * Applies local transactions to rows that stand aside. An UPDATE or DELETE of a table also runs on its aside rows, and
- * foreign-key actions reach them. SQLite itself enforces references from aside rows (`aside-schema.ts`); references to
- * aside rows are enforced here, after each statement.
+ * Applies local transactions to rows that stand aside (live rows kept in a separate table after a conflict). An UPDATE or DELETE
+ * of a table also runs on its aside rows, and foreign-key actions reach them. SQLite itself enforces references from aside rows
+ * (`aside-schema.ts`); references to aside rows are enforced here, after each statement.
  *
- * An aside row that a statement changes must meet all constraints, except the UNIQUE constraint that it has already
- * lost and anything that it violated before.
+ * An aside row that a statement changes must meet all constraints, except the UNIQUE constraint that it has already lost and
+ * anything that it violated before.
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -413,9 +413,7 @@ function takenKey(plan: TablePlan): OpError {
   return new OpError("SQLITE_CONSTRAINT_PRIMARYKEY", what, asideRowsHint);
 }
 
-/**
- * Whether a conflict clause applies to this error. Foreign keys, RAISE(ABORT) and all others undo only the statement.
- */
+/** Whether a conflict clause applies to this error. Other errors, such as a foreign key's, undo only the statement. */
 export function isConflict(error: Error): boolean {
   const { code } = error as { code?: string };
   return (

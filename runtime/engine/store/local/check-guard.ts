@@ -1,6 +1,6 @@
 /**
- * Refuses a transaction that deletes a registered health check and keeps its instance (CA03). The instance would pass
- * until its node had written the check again, which takes long if that node is cut off.
+ * Refuses a transaction that deletes a registered health check but keeps its service instance (CA03). The instance would count as
+ * healthy until its node had written the check again, which takes long if that node is cut off.
  */
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { reapedMark, removalMark } from "../../../../core/catalog/removals.ts";

@@ -1,6 +1,6 @@
 /**
- * What an update of some columns makes of the clock of a row with one generation. The rows of a large update have few
- * different clocks, so each is worked out once.
+ * Computes the new clock (merge metadata) of a row with one generation after an update of some columns. The rows of a large update
+ * have few different clocks, so the results are cached.
  */
 import { nameOfGeneration } from "../../../../core/crdt/generation.ts";
 import type { Generation } from "../../../../core/wire/changes.ts";

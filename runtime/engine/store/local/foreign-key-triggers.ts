@@ -112,7 +112,7 @@ export class ForeignKeyTriggers {
 
 const valueColumns = (length: number): string => Array.from({ length }, (_, i) => `v${i}`).join();
 
-/** No pragma tells this. SQLite numbers a table's foreign keys from the last in its own text. */
+/** No pragma tells whether a foreign key is deferred. SQLite numbers a table's foreign keys from the last in its own text. */
 function isDeferred(db: Db, { child, id }: ReferenceRow): boolean {
   return deferredKeys(wordsOf(statementOf(db, child))).at(-1 - id) === true;
 }

@@ -1,7 +1,7 @@
 /**
- * Implements OR IGNORE for tables with aside rows. SQLite cannot see that an aside row conflicts with another row, or
- * that a change to it is invalid. When this is found out afterwards, the statement is rolled back and run again with
- * triggers that skip such rows.
+ * Implements OR IGNORE for tables with aside rows (rows kept in a separate table after a conflict). SQLite cannot see that an
+ * aside row conflicts with another row, or that a change to it is invalid. When this is found out afterwards, the statement is
+ * rolled back and run again with triggers that skip such rows.
  */
 import type { Db } from "../../../base/sqlite/db.ts";
 import type { SqlValue } from "../../../base/sqlite/sql-value.ts";

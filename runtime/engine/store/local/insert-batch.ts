@@ -34,7 +34,6 @@ const room: SqlValue[] = Array.from(
 
 const none: never[] = [];
 
-/** Counts transactions as they begin. */
 interface Transactions {
   readonly begun: number;
 }

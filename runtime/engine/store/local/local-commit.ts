@@ -197,7 +197,7 @@ function uniqueValuesBefore(
 
 /** A scratch list for the origin of each column of the current row. */
 const heldColumns: (LogOrigin | null)[] = [];
-/** Another, for the columns that an update writes. */
+/** A scratch list for the columns that an update writes. */
 const writtenColumns: number[] = [];
 
 class LocalCommit {
@@ -213,11 +213,11 @@ class LocalCommit {
   readonly #history: HistoryRecorder | null;
   /** The row store of the current table. */
   stored: RowStore | null = null;
-  /** Whether the rows of the current batch are neighbours. */
+  /** Whether the rows of the current batch are close together in key order, so that their clocks share pages. */
   dense = false;
   /** The origin of the new version; null until a row with a net effect is found. */
   #origin: LogOrigin | null = null;
-  /** For the columns of the row that was updated last. */
+  /** The cache of new clocks for the set of columns that the last updated row wrote. */
   #updates: ClockUpdates | null = null;
 
   constructor(
@@ -497,7 +497,7 @@ class LocalCommit {
         "a cell has the highest possible timestamp and cannot be written again",
       );
     }
-    // Before the version has any clock, since the meaning of its log id changes.
+    // This must precede the version's first clock, since it changes what the log id means in a clock.
     engine.beginNames();
     this.#origin = engine.origins.add(engine.nextId(), this.#log.actor, hlc, this.#name.version);
     return this.#origin;
@@ -508,9 +508,7 @@ class LocalCommit {
     return own.actor === this.#name.actor ? own : actors.findOrAdd(this.#name.actor);
   }
 
-  /**
-   * The latest timestamp that the transaction overwrites. It matters only if a far-future timestamp may be ahead of the clock.
-   */
+  /** The latest timestamp that the transaction overwrites. It matters only if a stored timestamp may be ahead of the clock. */
   #latestOverwritten(): Hlc | null {
     const engine = this.#engine;
     let latest: Hlc | null = null;

@@ -104,7 +104,7 @@ export class SqlSession {
     if (!statement.readonly) this.#openSequencesOfTriggers();
   }
 
-  /** Call after it has succeeded. */
+  /** Call after the statement has succeeded. */
   closeSequences({ sequences, statement }: Prepared): CurrentValues | undefined {
     if (sequences === null) return undefined;
     return this.#engine.sequences.endStatement(statement.reader, (op) => {
@@ -171,7 +171,7 @@ export class OpenTransaction implements LocalTransaction {
     this.#lastKey = new LastKey(db, statements);
   }
 
-  /** Its changes to replicated tables, up to the last `flush`. */
+  /** The transaction's changes to replicated tables, up to the last `flush`. */
   get changes(): Pick<Capture, "length" | "at"> {
     return this.#capture;
   }
@@ -251,7 +251,7 @@ export class OpenTransaction implements LocalTransaction {
     return changes;
   }
 
-  /** Comes before the statement's own savepoint, so that its failure leaves the triggers in place. */
+  /** Installs the capture triggers that the statement needs. This precedes its savepoint, so that a failure leaves them in place. */
   #cover(prepared: Prepared): void {
     if (prepared === this.#covered || this.#doomedBy !== null) return;
     try {

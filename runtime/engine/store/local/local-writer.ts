@@ -1,7 +1,7 @@
 /**
- * Commits local transactions, singly or as a group. Each member of a group is a transaction with its own version and
- * outcome, and can be rolled back without affecting the others. One commit makes them all durable, at the cost of a
- * single transaction's.
+ * Commits local transactions, singly or as a group. Each member of a group is a transaction with its own version and outcome, and
+ * can be rolled back without affecting the others. One commit makes them all durable, and costs no more than the commit of a
+ * single transaction.
  */
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import type { CommitOutcome } from "../../../../core/node/store.ts";
@@ -70,7 +70,8 @@ export class LocalWriter {
   }
 
   /**
-   * Begins or continues a transaction that never commits. Unless `body` fails, it stays open until `endRehearsal`.
+   * Begins or continues a rehearsal: a trial transaction that is rolled back unless `keepRehearsal` is called. Unless `body`
+   * fails, it stays open until `endRehearsal`.
    * @returns null if it stays open
    */
   rehearse(body: () => void): MemberOutcome | null {
@@ -91,7 +92,7 @@ export class LocalWriter {
     }
   }
 
-  /** Commits the rehearsal into the transaction that encloses it. If this throws, that must be rolled back. */
+  /** Commits the rehearsal into the transaction that encloses it. If this throws, roll the enclosing transaction back. */
   keepRehearsal(wallMs: number): CommitOutcome {
     this.#run(() => {});
     const outcome = this.#commitChanges(wallMs);

@@ -1,4 +1,4 @@
-/** Refuses clients' writes to the rows of `catalog_keys` that mirror agreed keys, whichever statement or trigger made them. */
+/** Refuses clients' writes to the rows of `catalog_keys` that are read-only copies of agreed keys (decided by consensus). */
 import { groupKey, reservedPrefix } from "../../../../core/agreement/checkpoint.ts";
 import { claimsOf, parseGroup } from "../../../../core/agreement/mirror.ts";
 import { isAgreed } from "../../../../core/agreement/state.ts";

@@ -1,6 +1,6 @@
 /**
- * Inserts whose parameters give the whole row except its key: `INSERT INTO t (a) VALUES (?)`, or with NULL as the key.
- * Once a key is supplied, they are plain inserts (`plain-insert.ts`).
+ * A fast path for inserts whose parameters give the whole row except its key: `INSERT INTO t (a) VALUES (?)`, or with NULL as the
+ * key. Once a key is supplied, they are plain inserts (`plain-insert.ts`).
  */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";

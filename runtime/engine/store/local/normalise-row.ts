@@ -66,7 +66,7 @@ export function checkCounts({ rules }: TablePlan, values: readonly (Value | unde
   }
 }
 
-/** Replaces the written values by what their policies make of them. @returns the columns that this changes */
+/** Applies the columns' merge policies to the written values. @returns the columns that this changes */
 export function applyPolicies(
   plan: TablePlan,
   pending: RowChange,

@@ -1,6 +1,4 @@
-/**
- * Determines, for each row that a local transaction touched, whether it was in its table or aside, before and after.
- */
+/** Finds where each row that a local transaction touched was before and after: in its table, or aside after a conflict. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { type ClockCell, isAlive } from "../clocks/clock-cell.ts";
 import type { RowChange } from "../capture/row-changes.ts";

@@ -1,6 +1,6 @@
 /**
- * Inserts whose parameters give the whole row: `INSERT INTO t (a, b) VALUES (?, ?)`, with a parameter for each column.
- * SQLite need not pass such a row back to the store, which is most of the cost of capturing it; it only confirms the
+ * A fast path for inserts whose parameters give the whole row: `INSERT INTO t (a, b) VALUES (?, ?)`, with a parameter for each
+ * column. SQLite need not pass such a row back to the store, which is most of the cost of capturing it; it only confirms the
  * insert.
  */
 import { isPunctuation } from "../../../../core/sql/quoting.ts";

@@ -1,4 +1,4 @@
-/** Adds a hint to a foreign-key error if rows that stand aside are involved. */
+/** Adds a hint to a foreign-key error if it involves rows that stand aside (are kept outside their table after a conflict). */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Capture } from "../capture/capture.ts";
 import type { Engine } from "../database/engine.ts";

@@ -1,4 +1,4 @@
-/** Foreign keys, by the table that they refer to. */
+/** Looks up the foreign keys that refer to a table, for the cases in which the store must enforce them in place of SQLite. */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";

@@ -69,17 +69,17 @@ export interface Prepared {
   readonly counting: CountingStatement | null;
   /** The statement's table, if it has the comment `patina: whole rows`. */
   readonly wholeIn: TablePlan | null;
-  /** Likewise for `patina: skip unchanged`. */
+  /** The statement's table, if it has the comment `patina: skip unchanged`. */
   readonly skipsIn: TablePlan | null;
   /** Whether it asks that unique indexes ignore the case of all letters. */
   readonly foldsCase: boolean;
 }
 
-/** Sequences have their folded names. */
+/** The sequences that a statement may use, by case-folded name. */
 interface SequenceUse {
-  /** Those that the statement names. */
+  /** The sequences that the statement names. */
   readonly called: readonly string[];
-  /** Also those of the columns that it may leave to them. */
+  /** The called sequences, plus those of the serial columns for which the statement may give no value. */
   readonly used: readonly string[];
   /** Set if it uses the columns' sequences only when one of these parameters is NULL. */
   readonly givenBy: readonly Variable[] | null;
@@ -102,7 +102,7 @@ export class UserStatements {
   #lastKeys: LastKeyUses | null = null;
   /** The tables for which triggers may request generated keys. */
   #asked = none;
-  /** Likewise, the sequences. */
+  /** The sequences from which triggers may take values. */
   sequencesOfTriggers: readonly string[] = [];
 
   constructor(engine: Engine) {

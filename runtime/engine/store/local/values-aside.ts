@@ -1,7 +1,7 @@
 /**
- * Checks local writes against the unique values of rows that stand aside, which SQLite cannot see. An aside row returns
- * as soon as the row that it lost to is gone, and a row that had taken one of its values meanwhile would then stand
- * aside instead.
+ * Checks local writes against the unique values of rows that stand aside. They are kept in a separate table after a conflict, so
+ * SQLite's UNIQUE checks miss them. An aside row returns as soon as the row that it lost to is gone, and a row that had taken one
+ * of its values meanwhile would then stand aside instead.
  */
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";

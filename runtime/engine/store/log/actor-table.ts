@@ -14,7 +14,7 @@ import { Reader } from "../../../../core/wire/reader.ts";
 import { Writer } from "../../../../core/wire/writer.ts";
 import { HeldVersions, type PartialVersion } from "../../../../core/node/held-versions.ts";
 
-/** The received chunks of its partial versions are in `patina_part`. */
+/** The versions held of one actor. The received chunks of its partial versions are in `patina_part`. */
 export class ActorLog extends HeldVersions {
   readonly n: number;
   /** Whether `patina_actor` has a row for this actor. */
@@ -41,7 +41,6 @@ export class ActorLog extends HeldVersions {
     this.changed = true;
   }
 
-  /** Discards all versions of this actor. */
   discard(): void {
     this.held.clear();
     for (const version of this.partials.keys()) this.dropPartial(version);

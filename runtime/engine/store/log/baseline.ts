@@ -1,4 +1,4 @@
-/** Stores the baseline (CR39): of each actor, the last version that belongs to it. */
+/** Stores the baseline (CR39): for each actor, the last version that may have begun a generation not named after its insert. */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { VersionRange } from "../../../../core/node/store.ts";
 import type { VersionName } from "../../../../core/wire/changes.ts";

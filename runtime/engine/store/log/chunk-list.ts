@@ -1,7 +1,6 @@
 /** The chunks of one version, in order. A version may be larger than memory, so they can be read on demand. */
 import type { Chunk } from "../../../../core/node/store.ts";
 
-/** An array is such a list. */
 export interface ChunkList extends Iterable<Chunk> {
   readonly length: number;
   at(index: number): Chunk | undefined;

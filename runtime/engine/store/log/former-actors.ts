@@ -1,4 +1,4 @@
-/** The actors under which this node has written before its present one. It converts their late writes too (TU06). */
+/** Records this node's earlier actor ids. After a migration, the node converts their late writes like its own (TU06). */
 import type { StatementCache } from "../../../base/sqlite/db.ts";
 
 /** `head` is set if the file has since become another node's, as by a restore: only the versions up to there count. */
@@ -31,7 +31,7 @@ export class FormerActors {
       this.add(actor, headOf(actor));
   }
 
-  /** Discards those that were another node's. */
+  /** Discards the actors from the time when the file belonged to another node. */
   discardClosed(): void {
     this.#statements.get("DELETE FROM patina_former_actor WHERE head IS NOT NULL").run();
   }

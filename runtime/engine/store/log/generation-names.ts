@@ -1,7 +1,8 @@
 /**
- * How clocks name generations (CR36) in few bytes. Most rows were written whole by the version that inserted them, and their
- * clock is that version's log id, which thus names the generation too. Before the file had named generations, the same number meant the
- * common slot. So the file records the first log id of the new meaning, and no clock had to be rewritten.
+ * Encodes, in a row's clock (merge metadata), the name of its generation: the actor and version of its insert (CR36). Most rows
+ * were written whole by the version that inserted them, and their clock is that version's log id, which thus names the generation
+ * too. Before the file had named generations, the same number meant a generation without a name (the "common slot"). So the file
+ * records the first log id of the new meaning, and no clock had to be rewritten.
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { isSameGeneration, generationBornIn, ownEndIn } from "../../../../core/crdt/generation.ts";

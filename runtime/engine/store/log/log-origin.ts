@@ -1,7 +1,7 @@
 /**
- * The SQLite store's origins: each has an id in `patina_log`, by which clocks refer to it. Reference counts (the pieces
- * of state that refer to a version) are in `ref-counts.ts`; this file tracks only the current transaction's changes to
- * them.
+ * Loads and caches origins: the objects that say which version wrote a cell (its actor, number and timestamp). Each has an id in
+ * `patina_log`, by which row clocks refer to it. Reference counts (how many cells and tombstones refer to a version) are in
+ * `ref-counts.ts`; this file tracks only the current transaction's changes to them.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { emptyList } from "../../../../core/base/arrays.ts";

@@ -1,6 +1,6 @@
 /**
- * Versions waiting to be packed, as rows in one numeric array. Thousands wait, and as long-lived objects they would
- * cost more in garbage collection than everything else here.
+ * Holds the metadata of small versions that wait to be packed into one log row, as entries of one numeric array. Thousands wait,
+ * and as long-lived objects they would cost more in garbage collection than everything else here.
  */
 import type { Hlc } from "../../../../core/clock/hlc.ts";
 import { HeadWriter } from "./version-pack.ts";

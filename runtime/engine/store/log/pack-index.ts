@@ -1,6 +1,6 @@
 /**
- * Caches pack heads in their encoded form: a few bytes per version, of which a lookup decodes a few dozen. As objects,
- * the same versions would take ten times the memory.
+ * Caches pack heads, which list the small versions stored together in one row (`version-pack.ts`). They stay encoded: a few bytes
+ * per version, of which a lookup decodes a few dozen. As objects, the same versions would take ten times the memory.
  */
 import { countBefore } from "../../../../core/base/bisect.ts";
 import { CorruptionError } from "../../../base/sqlite/store-error.ts";

@@ -1,6 +1,6 @@
 /**
- * Stores small versions many to a row in `patina_pack`. A version is first committed as a row of `patina_log`. It moves
- * into a pack with its neighbours once there are enough of them and its effects are flushed.
+ * Stores small versions many to a row in `patina_pack`. A version is first committed as a row of `patina_log`. It moves into a
+ * pack with its neighbours once there are enough of them and its redo record is flushed.
  */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -14,7 +14,7 @@ import { encodeHead, HeadReader, type PackedVersion } from "./version-pack.ts";
 import type { Thresholds } from "../../../base/process/thresholds.ts";
 import { mark } from "../../../base/process/marks.ts";
 
-/** A pack is compacted when more than this fraction of its content belongs to dead versions. */
+/** A pack is compacted when more than this fraction of its content belongs to versions that were removed from it. */
 const wasteOfPack = 0.5;
 
 type PackRow = readonly [first: number, last: number, head: Uint8Array];
@@ -24,7 +24,7 @@ export class PackedLog {
   readonly #thresholds: Thresholds;
   /** Rows of `patina_log` that are waiting to be packed, by id. */
   readonly #waiting = new PackBuffer();
-  /** The payloads and seals of the waiting rows, concatenated. */
+  /** The payloads and seals (signatures) of the waiting rows, concatenated. */
   readonly #content: Writer;
   /** Log rows up to this id are already packed, or will never be. */
   #packed = 0;

@@ -1,6 +1,6 @@
 /**
- * The stored form of chunks. Large payloads are compressed, and each chunk has a checksum over its payload and its
- * metadata columns. Damage on disk is detected on reading, so it is never passed on.
+ * Encodes the chunks of versions for storage in the log. Large payloads are compressed, and each chunk has a checksum over its
+ * payload and its metadata columns. Damage on disk is detected on reading, so it is never passed on.
  */
 import { CorruptionError } from "../../../base/sqlite/store-error.ts";
 import { constants, crc32, inflateRawSync, zstdCompressSync, zstdDecompressSync } from "node:zlib";

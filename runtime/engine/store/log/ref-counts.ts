@@ -1,7 +1,7 @@
 /**
- * Reference counts: how many pieces of state refer to each version. At zero, its content is no longer needed. One
- * transaction overwrites pieces of many versions that are far apart in the log, so the counts are stored densely, in
- * blocks of `patina_live`, and few pages change.
+ * Reference counts: how many pieces (current cells and tombstones) each version wrote. At zero, its content is no longer needed.
+ * One transaction overwrites pieces of many versions that are far apart in the log, so the counts are stored densely, in blocks of
+ * `patina_live`, and few pages change.
  */
 import { CorruptionError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -15,7 +15,7 @@ const idsPerBlock = 256;
 /** The change buffer's capacity between flushes; a large transaction grows it temporarily. */
 const maxKept = 16_384;
 
-/** A scratch buffer for the codes of the current block. */
+/** A scratch buffer for the codes of the current block. A code is a count + 1, or 0 for a log row that is not counted. */
 const atHand = new Float64Array(idsPerBlock);
 
 /** The possible widths of a count in bytes; the first byte of a block selects one. */
@@ -141,7 +141,7 @@ export class RefCounts {
     return ids.filter((id) => id > after);
   }
 
-  /** Those of these log rows whose count is zero. @param ids ascending, with all changes flushed */
+  /** The given log rows whose count is zero. @param ids ascending, with all changes flushed */
   deadAmong(ids: readonly number[]): number[] {
     const blocks = Map.groupBy(ids, (id) => Math.floor(id / idsPerBlock));
     return [...blocks].flatMap(([block, some]) => {

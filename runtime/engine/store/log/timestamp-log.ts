@@ -1,6 +1,7 @@
 /**
- * `patina_stripped`: what is left of stripped versions while clocks refer to them. Each keeps its actor, number and timestamp,
- * in a few bytes. A row lists neighbouring log ids, in the form of a pack's head (`version-pack.ts`).
+ * Stores stripped versions: those whose content a purge has dropped, but to which row clocks still refer. Each keeps its actor,
+ * number and timestamp, in a few bytes. A row of `patina_stripped` lists neighbouring log ids, in the form of a pack's head
+ * (`version-pack.ts`).
  */
 import type { StatementCache } from "../../../base/sqlite/db.ts";
 import { mark } from "../../../base/process/marks.ts";
@@ -107,7 +108,7 @@ export class TimestampLog {
     }
   }
 
-  /** A row that has become short is joined with the one before, so that the number of rows follows that of the timestamps. */
+  /** A row that has become short is joined with the one before, so that rows stay well filled. */
   #replace(old: PackEntry | null, versions: readonly StrippedVersion[]): void {
     const most = this.#statements.thresholds.timestampsInRow;
     let all = versions;

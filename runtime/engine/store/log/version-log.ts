@@ -1,4 +1,7 @@
-/** The versions that this store holds with their content: `patina_log`, `patina_pack`, `patina_chunk` and `patina_run`. */
+/**
+ * The log of versions, from which peers' requests are served. It is in `patina_log`, `patina_pack`, `patina_chunk` and
+ * `patina_run`.
+ */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import type { Hlc } from "../../../../core/clock/hlc.ts";
@@ -77,7 +80,7 @@ export class VersionLog {
   }
 
   /**
-   * Writes a version's row. `live`: pieces of state that refer to it, null while quarantined; `effects` as in
+   * Writes a version's row. `live`: how many cells and tombstones refer to it, null while quarantined; `effects` as in
    * `redo-record.ts`, or null.
    */
   append(
@@ -163,7 +166,7 @@ export class VersionLog {
     }
   }
 
-  /** Writes the row of a stripped version, or of a timestamp that came by repair. `live`: how many pieces of state refer to it. */
+  /** Writes a log row without content, for a stripped version or a timestamp from a repair. `live`: its reference count. */
   appendTimestamp(origin: LogOrigin, log: ActorLog, live: number): void {
     assert(live > 0, "a timestamp-only log row is referenced");
     this.#statements
@@ -327,9 +330,10 @@ export class VersionLog {
   }
 
   /**
-   * Drops the content of the applied versions that pass the test, up to log row `last`, even if state still refers to
-   * them. Such a version is left in `patina_stripped`. Each batch runs in a transaction, with the log flushed.
-   * @returns a generator of the work that each batch has done, in the clocks that a purge could drop in that time
+   * Drops the content of the applied versions that pass the test, up to log row `last`, even if state still refers to them. Such a
+   * version is left in `patina_stripped`. Each batch runs in a transaction, with the log flushed.
+   * @returns a generator of the work that each batch has done, measured as the number of clocks that a purge could drop in that
+   *   time
    */
   *strip(
     last: number,

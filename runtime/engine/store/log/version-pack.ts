@@ -16,7 +16,7 @@ export interface PackedVersion {
   readonly version: number;
   readonly ms: number;
   readonly counter: number;
-  /** The payload's offset in the pack's content, its size, and the size of the seal after it (0: none). */
+  /** The payload's offset in the pack's content, its size, and the size of the seal (signature) after it (0: none). */
   readonly at: number;
   readonly size: number;
   readonly sealSize: number;

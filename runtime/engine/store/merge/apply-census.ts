@@ -1,4 +1,4 @@
-/** Ends the generations that a new census does not list (CT25). */
+/** Applies new censuses (CT25). In a census, a rebuilt node lists the surviving rows of some inserts; the others are deleted here. */
 import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { KeptCensus } from "../database/censuses.ts";

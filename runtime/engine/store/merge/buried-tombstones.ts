@@ -1,6 +1,6 @@
 /**
- * Purges the tombstones of rows that have several slots, as after a REPLACE of another node's row. Only clocks change. A
- * deleted row keeps one tombstone, which `drop-tombstones.ts` then drops like any other.
+ * Purges the tombstones of rows that several actors have inserted, as after a REPLACE of another node's row. Only the rows' clocks
+ * (merge metadata) change. A deleted row keeps one tombstone, which `drop-tombstones.ts` then drops like any other.
  */
 import { Row } from "../../../../core/crdt/row.ts";
 import { mark } from "../../../base/process/marks.ts";

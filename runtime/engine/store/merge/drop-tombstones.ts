@@ -1,6 +1,7 @@
 /**
- * Drops the stable tombstones of one table, in batches. It visits only the listed rows if the table has a complete list
- * (`tables/tombstone-keys.ts`), and otherwise scans all clocks. On the way it lists the rows with several generations.
+ * Drops one table's stable tombstones (those of deletes that all members hold), in batches. It visits only the listed rows if the
+ * table has a complete list (`tables/tombstone-keys.ts`), and otherwise scans all clocks. On the way it lists the rows with
+ * several generations.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { encodeKeyText, normaliseKey } from "../../../../core/crdt/key.ts";
@@ -42,7 +43,7 @@ const skippedPerRow = 16;
 /** Looking up a listed row, or preparing a table's statements, takes as long as dropping this many clocks in a scan. */
 const [lookupWork, tableWork] = [4, 32];
 
-/** Each batch runs in a transaction, with all clocks flushed. Yields the work that it has done, in clocks. */
+/** Each batch runs in a transaction, with all clocks flushed. Yields its work, as a number of clocks dropped. */
 export function* dropTombstones(
   engine: Engine,
   plan: TablePlan,

@@ -20,7 +20,7 @@ interface Logged {
 
 /**
  * Call inside a transaction, with everything flushed.
- * @param former the table under its losing definition, whose rows have what is left of stripped versions
+ * @param former the table under its losing definition, whose rows have the surviving values of versions whose content was purged
  * @param columns replay only these columns, and only into existing rows; null: all
  */
 export function mergeFromLog(

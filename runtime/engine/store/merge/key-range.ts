@@ -1,4 +1,4 @@
-/** Rows of a table by ranges of canonical key bytes: digests of ranges, and rows for repair. */
+/** Reads a table by ranges of encoded keys, for repairing divergence: hashes of ranges to compare, and the rows to send. */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { decodeKey, encodeKeyText, keyBytes, keyText } from "../../../../core/crdt/key.ts";
 import { addRow, Row } from "../../../../core/crdt/row.ts";

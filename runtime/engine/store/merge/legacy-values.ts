@@ -78,9 +78,7 @@ function keysWithBadCounters(
   return keys;
 }
 
-/**
- * Converts REAL keys to the equal INTEGER. Of these, only the smallest (-2^63) enters the digest in its stored form.
- */
+/** Converts REAL keys to the equal INTEGER. Of these, only the smallest (-2^63) enters the digest in its stored form. */
 function normaliseKeys(engine: Engine, plan: TablePlan): void {
   const { table, aside } = engine.rows(plan);
   const limit = "9223372036854775808.0";

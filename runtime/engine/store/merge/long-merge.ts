@@ -1,4 +1,7 @@
-/** Makes several calls of `receive` count as one merge (`retries.ts`). Nobody may see the tables between them. */
+/**
+ * Makes several calls of `receive` count as one merge, which may leave UNIQUE conflicts unsettled until its end (`retries.ts`).
+ * Nobody may read the tables between the calls.
+ */
 import type { Engine } from "../database/engine.ts";
 import { Retries } from "../database/retries.ts";
 import { settlePostponed } from "./row-places.ts";

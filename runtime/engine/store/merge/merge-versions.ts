@@ -134,7 +134,7 @@ export class VersionMerge {
   }
 
   /**
-   * @param done receives how many pieces won and lost, at the latest when `flush` returns.
+   * @param done receives how many pieces (cells, or changes without cells) won and lost, at the latest when `flush` returns.
    * @throws NotApplicableError
    */
   add(
@@ -187,7 +187,7 @@ export class VersionMerge {
   #mergeBatch(batch: readonly Gathered[], count: number): void {
     const sets = this.#loadRows(batch);
     if (sets === null) {
-      // Small changes, such as deletions, to wide rows.
+      // The rows do not fit in memory together, which happens if small changes, such as deletions, go to wide rows.
       mark("merge: batch halved");
       const singles = batch.flatMap((all) =>
         all.changes.map((one) => ({ ...all, changes: [one] })),

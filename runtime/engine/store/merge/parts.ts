@@ -1,4 +1,4 @@
-/** The chunks of versions that are not complete yet, in `patina_part`. */
+/** Keeps the received chunks ("parts") of a large version in `patina_part`, until all of its chunks have arrived. */
 import { assert } from "../../../../core/base/assert.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
 import type { Engine } from "../database/engine.ts";

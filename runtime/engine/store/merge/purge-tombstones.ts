@@ -1,6 +1,7 @@
 /**
- * A store's part of a purge, in short steps: it drops the tombstones of stable versions (`database/purge-record.ts`) table by
- * table, and then, in an era that erases, their contents.
+ * A store's part of a purge, in short steps: it drops the tombstones of stable versions (those that all members hold) table by
+ * table. Each agreed purge begins an "era" (`database/purge-record.ts`). In an era that erases, the contents of those versions are
+ * then stripped from the log.
  *
  * A pass is finished even if another era begins meanwhile. Starting again would never reach the last tables.
  */
@@ -13,7 +14,6 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import { dropTombstones, type PurgeScope } from "./drop-tombstones.ts";
 
 interface Pass {
-  /** The era in which it began. */
   readonly era: number;
   /** Yields the work of each batch, in clocks or their equivalent. Returns whether it has stripped the stable versions. */
   readonly batches: Generator<number, boolean>;

@@ -1,6 +1,6 @@
 /**
- * Quarantined versions. They wait for a schema with their tables and columns, for the release of a canary table, or, if
- * their merge failed, for a retry.
+ * Lists and releases quarantined versions, which are stored but not merged. They wait for a schema with their tables and columns,
+ * for the release of a canary table, or, if their merge failed, for a retry.
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { heldFor, heldPattern, isHeld, whyHeld } from "../../../../core/schema/canary.ts";
@@ -31,7 +31,7 @@ export interface HeldVersion {
   readonly why?: string;
 }
 
-/** In an order in which another store can receive them, and hold back the same. */
+/** The quarantined versions, in an order in which another store can receive them and hold back the same ones. */
 export function quarantinedVersions(engine: Engine): HeldVersion[] {
   const whys = new Map(reasonsById(engine));
   return originsOf(engine, [...whys.keys()]).map(({ id, actor, version }) => ({
@@ -98,13 +98,13 @@ export function countFailed(db: Db): number {
   return count.get(failedPattern) as number;
 }
 
-/** Lets the next release try the failed versions again, except those with this reason. @returns how many */
+/** Lets the next `releaseQuarantined` try the failed versions again, except those with this reason. @returns how many */
 export function retryFailed(engine: Engine, except = ""): number {
   const retry = "UPDATE patina_quarantine SET why = 'a retry' WHERE why GLOB ? AND why <> ?";
   return engine.statements.get(retry).run(failedPattern, except).changes;
 }
 
-/** The log ids of the versions that a release may try. */
+/** The log ids of the versions that `releaseQuarantined` may try. */
 function waitingIds(engine: Engine): number[] {
   const waiting = engine.statements.pluck("SELECT id FROM patina_quarantine WHERE why NOT GLOB ?");
   return waiting.all(failedPattern) as number[];
@@ -181,7 +181,7 @@ export function releaseCopies(engine: Engine): VersionOutcome[] {
   return ids.length === 0 ? [] : releaseSome(engine, null, ids);
 }
 
-/** What the quarantined versions hold back. Call before a transaction adds to them. */
+/** Tells which later versions must wait behind quarantined ones. Call before a transaction quarantines any more. */
 export function heldBackIn(engine: Engine): HeldBack {
   return engine.heldBack ?? loadHeldBack(engine, new Set());
 }

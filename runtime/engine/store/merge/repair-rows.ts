@@ -1,4 +1,4 @@
-/** Merges whole row states: repair by key range. */
+/** Repairs divergence by merging whole rows, with their timestamps, that a peer has sent for a range of keys. */
 import { formatHlc } from "../../../../core/clock/hlc.ts";
 import { decodeKey, encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";

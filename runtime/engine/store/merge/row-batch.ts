@@ -60,7 +60,7 @@ class HeldRow {
   shown: readonly Value[] | null = null;
   /** The rowid that the row got when this batch inserted it. */
   bornAs = 0;
-  /** Whether the row stands aside. */
+  /** Whether the row stands aside, that is, a conflict keeps it in the aside table. */
   aside = false;
   dirty = false;
 
@@ -163,7 +163,7 @@ export class RowBatch {
     return this.#rowOf(this.#held(key, keyText));
   }
 
-  /** Call before a slot's state is merged into an object that `row` returned. */
+  /** Call before the state of a generation or tombstone is merged into an object that `row` returned. */
   makeWay(row: Row, generation: Generation): void {
     const { purges } = this.#engine;
     if (generation.inserter !== undefined) this.#engine.beginNames();

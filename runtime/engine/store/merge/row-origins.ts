@@ -1,4 +1,4 @@
-/** Which versions wrote the current values of a row. */
+/** Looks up which versions wrote the current values of a row. */
 import { decodeKey, encodeKeyText, keyBytes, normaliseKey } from "../../../../core/crdt/key.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { Row } from "../../../../core/crdt/row.ts";

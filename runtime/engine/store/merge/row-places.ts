@@ -53,7 +53,7 @@ export class RowPlaces {
   /** Rows whose values SQLite rejected. No change to other rows can fix that. */
   readonly #refused = new Set<string>();
 
-  /** @param retries those of a merge, which must end with `settlePostponed` */
+  /** @param retries the conflict budget of the current merge, which must end with `settlePostponed` */
   constructor(engine: Engine, plan: TablePlan, known: KnownRows, retries: Retries | null = null) {
     const rows = engine.rows(plan);
     assert(rows.aside !== null, "the table has an aside table");

@@ -1,4 +1,4 @@
-/** All that a store knows of one row: what it shows, which versions wrote it, and which writes of it are not applied. */
+/** Reports on one row, for diagnosis: its values, which versions wrote it, and which writes to it are not applied. */
 import { hash } from "node:crypto";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { isPolicyFault } from "../../../../core/crdt/custom-policy.ts";
@@ -44,11 +44,11 @@ export interface ShownValue {
 
 export interface StoredRowState {
   readonly state: "present" | "missing" | "deleted" | "aside" | "no table";
-  /** Of the columns outside the key, if the row is present. */
+  /** The values of the columns outside the key, if the row is present. */
   readonly values: readonly ShownValue[];
   /** Why it stands aside. */
   readonly aside: "unique" | "refused" | null;
-  /** The versions that made it so, tombstones included, with their timestamps in ms since 1970. */
+  /** The versions that wrote its current state, tombstones included, with their timestamps in ms since 1970. */
   readonly origins: readonly (VersionName & { readonly ms: number })[];
   readonly unapplied: readonly UnappliedWrite[];
   readonly leftOut: readonly { readonly id: number; readonly reason: string }[];
@@ -56,7 +56,7 @@ export interface StoredRowState {
   readonly isSearched: boolean;
 }
 
-/** Writes wait while the store searches. */
+/** The search is limited because writes wait while it runs. */
 const maxSearchedBytes = 8 * 2 ** 20;
 const maxLeftOutSearched = 20_000;
 const maxListed = 100;
@@ -73,7 +73,7 @@ export function shownValue(column: string, value: Value): ShownValue {
 }
 
 /**
- * @param versions those that are known to write the row
+ * @param versions the versions that are known to write the row
  * @param waiting what the staged versions wait for
  */
 export function rowState(
@@ -158,7 +158,7 @@ function keyTest(plan: TablePlan, key: readonly Value[]): (other: readonly Value
   return (other) => text !== null && textOf(other) === text;
 }
 
-/** By position if a key column has been renamed since. */
+/** Parses the key of a left-out write. Columns are matched by name, or by position if they have been renamed since. */
 function keyIn(json: string, plan: TablePlan | undefined): Value[] {
   const named = valuesIn(json);
   const inOrder = [...named.values()];

@@ -35,7 +35,7 @@ export class SentValues {
   /** The value that `origin` wrote to this cell; undefined if the log no longer has it. */
   of(origin: Origin, keyText: string, column: string): Value | undefined {
     if (!(origin instanceof LogOrigin) || origin.version === 0) return undefined;
-    // Nodes strip their versions at different times, so from the start of the era none reads them.
+    // Nodes drop the content of stable versions at different times. So that all agree, none reads it once the purge has begun.
     const { purges } = this.#engine;
     if (purges.collection.erases === true && purges.isStable(origin)) return undefined;
     let page =

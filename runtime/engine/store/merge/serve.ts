@@ -1,4 +1,4 @@
-/** Reads the versions that are served from the log, and from `patina_part`. */
+/** Reads the versions that a peer has requested: complete ones from the log, and chunks of partial ones from `patina_part`. */
 import { serveFrom, type VersionSource } from "../../../../core/node/serve-versions.ts";
 import type { Served, Want } from "../../../../core/node/store.ts";
 import type { Engine } from "../database/engine.ts";

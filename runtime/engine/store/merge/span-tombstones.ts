@@ -1,4 +1,4 @@
-/** Purges the tombstones that are in spans (`clocks/clock-ranges.ts`). */
+/** Purges the tombstones that are stored in spans, which hold the clocks of many consecutive rows (`clocks/clock-ranges.ts`). */
 import { assert } from "../../../../core/base/assert.ts";
 import { mark } from "../../../base/process/marks.ts";
 import type { StatementCache } from "../../../base/sqlite/db.ts";
@@ -69,7 +69,7 @@ function dropWhole(engine: Engine, plan: TablePlan, span: ClockRange, scope: Pur
   plan.dead -= count;
 }
 
-/** A span of many versions may be only partly stable. */
+/** For a span that many versions wrote, of which only some may be stable (held by all members). */
 function dropPart(engine: Engine, plan: TablePlan, part: ClockRange, scope: PurgeScope): void {
   const { statements, live, origins } = engine;
   const { first, last } = part;

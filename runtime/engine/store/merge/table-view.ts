@@ -1,4 +1,4 @@
-/** The replicated tables, as the rules of order look at them. */
+/** Gives `core/order`, which decides when a received version may be applied, read access to the replicated tables. */
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Value } from "../../../../core/crdt/value.ts";

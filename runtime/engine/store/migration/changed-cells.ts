@@ -1,6 +1,6 @@
 /**
- * After SQLite has copied a table, brings its digest, clocks and reference counts up to date with the columns that are
- * dropped or converted. Only those columns are read.
+ * After SQLite has copied a table for a schema change, brings its digest, clocks and reference counts up to date with the columns
+ * that are dropped or converted. Only those columns are read.
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { ColumnChange } from "../../../../core/crdt/column-change.ts";

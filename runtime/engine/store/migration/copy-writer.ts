@@ -55,7 +55,10 @@ export class CopyWriter {
     this.#wallMs = wallMs;
   }
 
-  /** Peers are to apply the next versions together, up to `endWhole`. Without copies that needs no brackets. */
+  /**
+   * Peers are to apply the next versions together, up to `endWhole`. If rows are copied, two delimiting versions (brackets)
+   * enclose them.
+   */
   beginWhole(): void {
     this.#brackets = "wanted";
   }

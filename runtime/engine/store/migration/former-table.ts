@@ -1,6 +1,7 @@
 /**
- * The rows of a table as they were when this node rebuilt it, with their merge state (`late-rows.ts`). Late writes from
- * other nodes are merged into them, and the resulting changes are written to the successor table.
+ * Keeps the rows of a table as they were when this node's schema change recreated ("rebuilt") it, with their merge state
+ * (`late-rows.ts`). Late writes, which other nodes made before they had the change, are merged into them, and the resulting
+ * changes are written to the successor table.
  */
 import { decodeKey, keyText } from "../../../../core/crdt/key.ts";
 import { Origin } from "../../../../core/crdt/origin.ts";
@@ -36,15 +37,15 @@ import { hasHad } from "./late-generations.ts";
 import { strandedChanges } from "./stranded-rows.ts";
 
 /**
- * The table of rows that are still to be sent to the node that made a schema change. `generation` is the causal length,
- * negated for `LateState.hadUnnamed`.
+ * The table of rows that are still to be sent to the node that made a schema change. `life` is the causal length, negated for
+ * `LateState.hadUnnamed`.
  */
 export const lateTable =
   "CREATE TABLE IF NOT EXISTS patina_late (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, key BLOB NOT NULL, life INTEGER NOT NULL, cells BLOB NOT NULL)";
 
 /** A late row as it is sent. */
 export interface LateState extends RowState {
-  /** Whether the sender knows that the maker has had the row's generation without a name. */
+  /** Whether the sender knows that the node which made the change has had the row's unnamed generation. */
   readonly hadUnnamed: boolean;
 }
 
@@ -322,7 +323,7 @@ export class FormerTable {
 
   #merge(row: Row, state: RowState, admits?: (row: Row, slot: SlotState) => boolean): boolean {
     const rules = this.#rules;
-    // The row's actor may have had extra columns from its own schema files.
+    // The node that wrote the row may have had extra columns from its own schema files.
     const cells = decodeSlots(state).flatMap((slot) => slot.cells);
     rules.gone = new Set(
       cells.flatMap(({ column }) => (rules.position(column) === undefined ? [column] : [])),
@@ -376,7 +377,7 @@ export function queueLate(
     .run(change, table, key, hadUnnamed ? -causalLength : causalLength, cells);
 }
 
-/** Whether the saved row lacks a generation that the maker has had. Its tombstone had then been purged (CT23). */
+/** Whether the saved row lacks a generation that the change's maker has had. Its tombstone had then been purged (CT23). */
 function isPurged(saved: Row, slot: SlotState, held: Versions, state: LateState): boolean {
   const length = slotOf(saved, slot.inserter)?.causalLength ?? 0;
   return slot.causalLength % 2 === 1 && length < slot.causalLength && wasHad(slot, held, state);
@@ -440,9 +441,7 @@ function follow(names: Map<string, string>, { from, to, columns }: Successor): v
     names.set(was, next.get(is) ?? (from === to ? is : adoptedId(from, is)));
 }
 
-/**
- * The id, in the successor, of a column that another node added to the predecessor before it learned of the rebuild.
- */
+/** The id, in the successor, of a column that another node added to the old table before it learned of the rebuild. */
 function adoptedId(predecessor: string, column: string): string {
   return `${column}~${predecessor}`;
 }

@@ -1,4 +1,4 @@
-/** Tells which of a node's writes are late for a schema change, and which generations the change's actor had. */
+/** Tells which of a node's writes a schema change did not see ("late" writes), and which generations its maker had. */
 import { originsOf, type Row } from "../../../../core/crdt/row.ts";
 import { includesInsert, type Versions } from "../../../../core/schema/schema-undo.ts";
 import type { Engine } from "../database/engine.ts";

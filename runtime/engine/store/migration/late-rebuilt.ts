@@ -1,6 +1,7 @@
 /**
- * The late rows of a node that is rebuilt (CT27). It never applies the schema changes that it has missed, since they are
- * part of the snapshot. So the rows that it would have saved on the way are read from its former database.
+ * Handles the late rows (writes that a schema change did not see) of a node that is rebuilt (CT27). The node never applies the
+ * schema changes that it has missed, since they are part of the snapshot. So the rows that it would have saved on the way are read
+ * from its former database.
  */
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
@@ -43,7 +44,7 @@ export function carryLateRows(
   return left;
 }
 
-/** The snapshot's source goes on copying its late rows and those that are sent to it. Two nodes would each miss some. */
+/** Drops the late rows that came with the snapshot. Its source goes on handling them; two nodes would each miss some. */
 function discardThoseOfSource(engine: Engine): void {
   FormerTable.discardBut(engine, new Set());
   const saved = new UndoRecords(engine).lateParts().map(({ savedIn }) => savedIn);
@@ -103,7 +104,8 @@ class RebuiltLateRows {
     if (target === null) return entries;
     engine.db.exec(lateTable);
     const actors = lateActors(this.#former, step.held);
-    // By then the maker has freed the former table, and a node that adopts a row does not count its increments.
+    // By then the node that made the change has freed the former table, and a node that adopts a row does not count its
+    // increments.
     const isTooLate = this.#wallMs - step.atMs > undoKeptMs;
     /** For each queued row, whether its increments will count. */
     const queued = new Map<string, boolean>();
@@ -130,8 +132,8 @@ class RebuiltLateRows {
   }
 
   /**
-   * A generation without a name might be one that the maker has deleted and purged. So the maker must be told that it has had
-   * the generation, which a node of 0.6.0 does not understand. No member runs that release in an era that erases.
+   * A generation without a name might be one that the change's maker has deleted and purged. So the maker must be told that it has
+   * had the generation, which a node of 0.6.0 does not understand. No member runs that release in an era that erases.
    */
   #maySend(row: Row, { held }: SchemaStep): boolean {
     const understands = this.#engine.purges.collection.erases === true;

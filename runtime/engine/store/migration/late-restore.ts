@@ -1,4 +1,4 @@
-/** After an undo, copies back the late writes that this node has saved (`late-undone.ts`). */
+/** After a schema change is undone, copies back this node's saved writes that the change did not see (`late-undone.ts`). */
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
 import { restoredBy } from "../../../../core/schema/schema-undo.ts";
 import type { CommitOutcome, VersionRange } from "../../../../core/node/store.ts";

@@ -90,7 +90,7 @@ export class LateRows {
     this.#mayCarry = true;
   }
 
-  /** Whether `take` has a use for the rows of this table. */
+  /** Whether `take` needs the rows of this table. */
   takes(steps: readonly SchemaStep[], { rules }: TablePlan): boolean {
     return steps.some((step) => lateRowsFor(step, rules, [], []) !== null);
   }

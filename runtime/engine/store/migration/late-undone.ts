@@ -1,6 +1,7 @@
 /**
- * One node may drop a table or column before it has received another node's writes to it. The writing node saves those
- * writes with its undo data. If the node that undoes the change lacks them too, the writing node copies them back.
+ * Restores writes that were concurrent with a drop, once the drop is undone. One node may drop a table or column before it has
+ * received another node's writes to it. The writing node saves those writes with its undo data. If the node that undoes the change
+ * lacks them too, the writing node copies them back.
  */
 import { originsOf, type Row, siblingsOf } from "../../../../core/crdt/row.ts";
 import { isCopyTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
@@ -30,7 +31,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import { changeOf, insertInto, intoGenerations, newGeneration, readRows } from "./copy-writer.ts";
 import { hasHad, lateActors } from "./late-generations.ts";
 
-/** In place of `LateRow.generation`: the row's generation has no name, and the change's actor had it. */
+/** A special value of `LateRow.life`: the row's generation has no name, and the node that made the change had it. */
 const hadUnnamed = -1;
 
 export interface LateRow {
@@ -69,9 +70,9 @@ export function* savedLateRows(engine: Engine, from: string): Generator<LateRow[
 }
 
 /**
- * Those of the rows that this node wrote, and the change's actor lacked.
+ * Selects the rows that this node wrote, and that the node which made the change lacked.
  * @param columns the ids of the dropped columns; null if the table is dropped
- * @param held what the change's actor had
+ * @param held the versions that the node which made the change had
  */
 export function lateRowsIn(
   engine: Engine,

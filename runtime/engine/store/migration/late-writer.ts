@@ -1,4 +1,4 @@
-/** Turns what late writes changed in a former table (`former-table.ts`) into copies for the table that took its place. */
+/** Turns writes that arrived for a table after it was recreated (`former-table.ts`) into copies for its successor. */
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import { type ColumnSchema, idOf } from "../../../../core/crdt/schema.ts";
 import { valuesEqual } from "../../../../core/crdt/value.ts";
@@ -22,9 +22,7 @@ import {
 /** The table that now holds the rows of a former table. */
 export interface Target {
   readonly plan: TablePlan;
-  /**
-   * Maps former column ids to current ones. If the table itself was not rebuilt: only the rebuilt columns and the key.
-   */
+  /** Maps former column ids to current ones. If only columns were rebuilt, it has just those and the key. */
   readonly columns: ReadonlyMap<string, string>;
   /** The current ids of the former key columns. */
   readonly formerKey: readonly string[];

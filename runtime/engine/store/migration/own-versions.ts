@@ -44,7 +44,7 @@ export class OwnVersions {
       [...engine.freed],
       this.#isUnfinished,
     ];
-    // Positions outlive a rollback.
+    // The positions of sequences outlive a rollback, so their table is created outside the transaction.
     engine.db.exec(positionTableSql);
     engine.enclose();
     return (commits) => {
@@ -114,7 +114,7 @@ export class OwnVersions {
     }
   }
 
-  /** Writes a bracket: peers apply the versions between two of them together (OR03). Call within `enclose`. */
+  /** Writes a bracket, a delimiting version: peers apply the versions between two brackets together (OR03). Call within `enclose`. */
   writeBracket(wallMs: number): CommitOutcome {
     const writer = new CopyWriter(this.#engine, wallMs);
     writer.addBracket();

@@ -102,9 +102,7 @@ export class RemadeTables {
     this.#tables = changes.map(({ name, next: to }, i) => setAside(db, name, to, i));
   }
 
-  /**
-   * Whether `finish` has work to do. A region's versions must be discarded even if their tables were already dropped.
-   */
+  /** Whether `finish` has work to do. A region's versions must be discarded even if their tables are already gone. */
   get any(): boolean {
     return this.#tables.length > 0 || this.#emptied !== null;
   }

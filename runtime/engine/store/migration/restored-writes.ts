@@ -1,4 +1,4 @@
-/** Takes out of the list of left-out writes what an undo has restored, since applying that would write it twice (CT31). */
+/** Removes the left-out writes that the undo of a schema change has restored, so that they are not applied twice (CT31). */
 import { isCopyTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Row } from "../../../../core/crdt/row.ts";

@@ -1,6 +1,6 @@
 /**
- * Ties the saved values of a local table's dropped column to the rows they came from. SQLite reuses keys and rowids, and
- * a local table has no tombstones. So triggers delete the saved row with its row, and give it the row's new key.
+ * Ties the values of a local table's dropped column, which are saved for an undo, to the rows they came from. SQLite reuses keys
+ * and rowids, and a local table has no tombstones. So triggers delete the saved row with its row, and give it the row's new key.
  */
 import type { SchemaStep } from "../../../../core/schema/schema-history.ts";
 import type { Declared } from "../../../../core/schema/schema-rows.ts";

@@ -75,7 +75,8 @@ export class SchemaChanges {
     const corrected = this.lateWrites.settle(wallMs);
     if (corrected?.type === "failed") return;
     if (corrected !== null) yield corrected;
-    // If a new key was undone, its maker copies the same rows. It merges them by their timestamps, so its copy must be the later.
+    // Order matters: if a change of key was undone, `late.carry` on the node that made it copies the same rows. It merges them by
+    // their timestamps, so its copy must be the later one.
     if (this.lateRestore.isDue) yield* this.lateRestore.restore(wallMs);
     yield* this.late.carry(wallMs, () => this.#cluster.rows());
   }

@@ -1,5 +1,5 @@
 /**
- * Applies the node's files and the cluster's schema rows to the database, and saves what an undo will need. Versions that
+ * Applies the node's schema files and the cluster's schema rows to the database, and saves what an undo will need. Versions that
  * waited for a table or column are applied as soon as it exists.
  */
 import {
@@ -48,7 +48,7 @@ export class SchemaFollower {
   readonly #wake: () => void;
   /** Counts changes that came from the cluster. */
   followed = 0;
-  /** Copies that the last `apply` has applied with their tables. */
+  /** The versions of copied rows that the last `apply` has merged when it created their tables. */
   #filled: readonly VersionOutcome[] = [];
 
   constructor(parts: Parts) {

@@ -95,7 +95,7 @@ interface DroppedPart extends Omit<Dropped, "digest"> {
   readonly regional: boolean;
 }
 
-/** This node's writes to a dropped table, or to dropped columns, that the change's actor lacked (`late-undone.ts`). */
+/** This node's writes to a dropped table, or to dropped columns, that the changing node lacked (`late-undone.ts`). */
 export interface LatePart extends DroppedPart {
   readonly change: string;
   /** The table that keeps them. */
@@ -259,7 +259,7 @@ export class UndoRecords {
     this.#write({ ...record, carried: [...carried, { table, columns, regional }] });
   }
 
-  /** For `ApplyOptions.leaving`: saves what this node wrote and the change's actor lacked, and values that are converted. */
+  /** For `ApplyOptions.leaving`: saves this node's writes that the changing node lacked, and values that are converted. */
   rowKeeper(steps: readonly SchemaStep[], next: readonly SchemaSource[]): KeepRows {
     // Most changes rebuild and drop no table.
     let keep: KeepRows | undefined;

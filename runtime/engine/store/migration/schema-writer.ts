@@ -130,7 +130,7 @@ export class SchemaWriter {
     });
   }
 
-  /** Writes one slice of a backfill. @returns also what is left, or null */
+  /** Writes one slice of a backfill. @returns the outcome, and what is left to fill or null */
   backfill(wallMs: number, work: Backfill): [CommitOutcome, Backfill | null] {
     const engine = this.#engine;
     const writer = new CopyWriter(engine, wallMs);
@@ -215,7 +215,7 @@ export class SchemaWriter {
     const writer = new CopyWriter(this.#engine, wallMs);
     this.#store.guard(() => {
       writer.recordSchema(found);
-      // A migration has brackets of its own.
+      // A migration already writes the brackets that make peers apply its versions together.
       if (!this.#engine.isEnclosed) writer.beginWhole();
       copy(writer);
     });

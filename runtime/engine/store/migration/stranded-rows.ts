@@ -1,8 +1,8 @@
 /**
- * Late rows (`late-rows.ts`) for a node that rebuilt a table and is gone, along with its copy of the former table. Any
- * node can take them over when an operator asks. It cannot merge them with that node's rows, so it compares them with
- * the new table instead: a row that is missing there is copied in full, and an existing one gets the cells that the
- * sender wrote.
+ * Handles stranded rows: writes that a schema change did not see (`late-rows.ts`), and that wait for the node which made the
+ * change, although it is gone along with its copy of the former table. Any node can take them over when an operator asks. It
+ * cannot merge them with that node's rows, so it compares them with the new table instead: a row that is missing there is copied
+ * in full, and an existing one gets the cells that the sender wrote.
  */
 import type { Row } from "../../../../core/crdt/row.ts";
 import { schemaFromRows, type SchemaRow } from "../../../../core/schema/schema-rows.ts";
@@ -55,7 +55,8 @@ export function strandedChanges(
     const [there] = key === null ? [] : readRows(engine, plan, [key]);
     if (there?.alive !== true || keys[i] === null) {
       const after = row.alive ? values : null;
-      // A node of 0.6.0 does not say whether the other had a generation without a name, but sends one only if it missed no purge.
+      // A node of 0.6.0 does not say whether the changing node had an unnamed generation, but sends one only if it missed no
+      // purge.
       const isDeleted =
         row.inserter === undefined && there?.alive === false && there.causalLength > 0;
       return { before: after, after, isReborn: false, wasCopied: wasHad || isDeleted };

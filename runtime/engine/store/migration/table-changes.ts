@@ -57,7 +57,7 @@ export class TableChanges {
   ): boolean {
     const engine = this.#engine;
     const before = engine.plans;
-    // Only then does SQLite parse them all again. After other changes, creating them again would be the greater cost.
+    // Altering a table makes SQLite parse all triggers again. For other changes, recreating the triggers would cost more.
     if (sources !== null && altersTable(storedSchema(engine.db), sources))
       this.#capture.dropTriggers();
     const changed = this.reshape(() => {

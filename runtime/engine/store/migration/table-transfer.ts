@@ -1,6 +1,7 @@
 /**
- * Fills a rewritten table without passing its rows through JavaScript. SQLite copies the rows and their clocks, and the
- * digest is taken over. Only the columns that are dropped or converted are then read, by `changed-cells.ts`.
+ * Fills a table that a schema change rewrites, without passing its rows through JavaScript. SQLite copies the rows and their
+ * clocks (merge metadata), and the table's digest (hash) is taken over. Only the columns that are dropped or converted are then
+ * read, by `changed-cells.ts`.
  */
 import { haveSameKey } from "../schema/rebuilt.ts";
 import { type ColumnSchema, idOf, mergeAlike } from "../../../../core/crdt/schema.ts";

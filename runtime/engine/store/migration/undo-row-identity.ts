@@ -1,8 +1,8 @@
 /**
- * Ties the saved values of a dropped column (`schema-undo.ts`) to the rows they came from. The key is not enough, since
- * the row may be deleted and another inserted with it. A named generation had the value if this node held its insert when
- * it saved the values, or if an undo has restored the row's table since. For the common slot, each saved row also stores
- * the causal length.
+ * Ties the saved values of a dropped column (`schema-undo.ts`) to the rows they came from. The key is not enough, since the row
+ * may be deleted and another inserted with it. A named generation had the value if this node held its insert when it saved the
+ * values, or if an undo has restored the row's table since. For unnamed generations (the "common slot"), each saved row also
+ * stores the causal length.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Row } from "../../../../core/crdt/row.ts";

@@ -1,6 +1,6 @@
 /**
- * Records which versions this node holds when it saves undo data, and uses that to decide whether it can undo a change
- * completely.
+ * Records which versions this node holds when it saves undo data for a schema change, and uses that to decide whether it can undo
+ * the change completely.
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Dropped, SchemaStep } from "../../../../core/schema/schema-history.ts";
@@ -136,7 +136,7 @@ export class UndoSources {
     );
   }
 
-  /** Null if the actor is this node. */
+  /** The node that made the schema change; null if that is this node. */
   actorOf({ id, by }: SchemaStep): OtherNode | null {
     const [actor = ""] = id.split("/");
     return actor === this.#engine.identity.actor ? null : { actor, name: by };

@@ -1,4 +1,4 @@
-/** Tries an undo before it is committed, to count the values it must fill in and to refuse what it cannot finish. */
+/** Dry-runs the undo of a schema change, to count the values it must fill in and to refuse what it cannot finish. */
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";

@@ -1,4 +1,4 @@
-/** Undoes changes of the cluster's schema, tries an undo for its plan, and frees the saved data once it is of no use. */
+/** Undoes changes of the cluster's schema, dry-runs an undo to show its plan, and frees the saved data once it is of no use. */
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
 import type { CommitOutcome, VersionRange } from "../../../../core/node/store.ts";
 import type { Engine } from "../database/engine.ts";

@@ -1,4 +1,4 @@
-/** What a schema change does to this node's rows, as counts and as text. */
+/** Describes what a schema change would do to this node's rows, as counts and as text, for the plan that an operator sees. */
 import { takeApart } from "../../../../core/schema/schema-text.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";

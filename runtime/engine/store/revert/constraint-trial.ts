@@ -1,7 +1,7 @@
 /**
- * A revert is merged like a peer's version, with constraints off. So its rows are first written in a transaction that is rolled
- * back, and those that would break a constraint are left alone. Otherwise a restored row could take a UNIQUE value from a later
- * one, or a deleted parent leave its later children behind.
+ * Checks a revert (the undoing of past transactions) against the constraints, which are off when it is merged. Its rows are first
+ * written in a transaction that is rolled back, and those that would break a constraint are not reverted. Otherwise a restored row
+ * could take a UNIQUE value from a later one, or a deleted parent leave its later children behind.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -15,7 +15,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import { fromBackup, RevertRefusedError } from "./jobs.ts";
 import type { RowRevert } from "./row-revert.ts";
 
-/** A row that is left alone may stand in the way of another, as a parent does of its children. */
+/** The trial is repeated, since a row that is not reverted may block another, as a parent blocks its children. */
 const maxRounds = 64;
 
 interface ForeignKey {
@@ -76,7 +76,7 @@ class Trial {
   run(rows: readonly RowRevert[]): void {
     const orphans = new Set(rows.filter((row) => row.row.alive && this.#missingParent(row)));
     const referred = rows.flatMap((row) => this.#referredValues(row));
-    // All go first, so that two rows can exchange their UNIQUE values. One that stands aside is in no constraint.
+    // Remove all rows first, so that two can exchange their UNIQUE values. No constraint applies to a row that stands aside.
     const placed = rows.filter((row) => this.#remove(row) || !row.row.alive);
     for (const row of placed) this.#insert(row);
     if (!rows.every((row) => row.writes)) return;

@@ -1,4 +1,7 @@
-/** What a revert asks of a store, and what it gets back. All of it passes between processes, and most between members. */
+/**
+ * The requests that a revert (the undoing of past transactions) makes of a store, and their results. All of them pass between
+ * processes, and most between members.
+ */
 import type { Hlc } from "../../../../core/clock/hlc.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { VersionRange } from "../../../../core/node/store.ts";
@@ -35,7 +38,7 @@ export interface RevertNote extends RevertedRanges {
 
 /** An increment that only its actor may take back, or add again (UN06). */
 export interface ActorsIncrement extends VersionName {
-  /** The ids. */
+  /** The ids of the table and the column. */
   readonly table: string;
   readonly column: string;
   readonly key: readonly Value[];
@@ -53,7 +56,7 @@ export interface JobOptions {
   readonly historyFromMs: number;
 }
 
-/** The actors whose writes since some time the members have told of. */
+/** The actors whose writes since `sinceMs` the members have reported from their histories. */
 export interface AccountedPeriod {
   readonly sinceMs: number;
   readonly actors: readonly string[];
@@ -65,7 +68,7 @@ export interface RowsJob extends JobOptions {
   readonly asked: RevertedRanges;
   /** The asked transactions, and all others that are known to have written their rows. */
   readonly pages: readonly HistoryPage[];
-  /** From this time on, every member has told of all its writes to those rows. Null if there is no such time. */
+  /** From this time on, every member has reported all its writes to those rows. Null if there is no such time. */
   readonly completeFromMs: number | null;
   readonly allowsIncomplete: boolean;
   /** If given, the job is refused when another actor has written since. */
@@ -82,11 +85,11 @@ export interface IncrementsJob extends JobOptions {
 
 export type RevertJob = RowsJob | IncrementsJob;
 
-/** What is added to one counter, under today's names. */
+/** What is added to one counter, under the current table and column names. */
 export type Addition = RevertAnswer["increments"][number];
 
 export interface JobReport extends Pick<RevertAnswer, "tables" | "changes"> {
-  /** All of them. `tables` does not count them, since several actors may add to one counter. */
+  /** All additions to counters. `tables` does not count them, since several actors may add to one counter. */
   readonly added: readonly Addition[];
   readonly kept: readonly (Omit<RevertKept, "by"> & { readonly by: VersionName | null })[];
   /** The increments of other actors. */

@@ -1,6 +1,6 @@
 /**
- * A change of a key is recorded as a delete and an insert. If only one of them were reverted, the row would be there twice,
- * or not at all.
+ * Makes a revert treat a change of a primary key as a unit. The history records it as a delete and an insert, and if only one of
+ * them were reverted, the row would be there twice, or not at all.
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";

@@ -1,4 +1,7 @@
-/** Notices writes whose history has gone with their host or its disk. No member can tell of those, but every store has their timestamps. */
+/**
+ * Refuses a revert if the history of some writes in its period was lost with their host or its disk. No member can report those
+ * writes, but every store has their timestamps.
+ */
 import { nodePrefixOf } from "../../../../core/node/region.ts";
 import type { Engine } from "../database/engine.ts";
 import { type AccountedPeriod, RevertRefusedError } from "./jobs.ts";

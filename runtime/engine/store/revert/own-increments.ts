@@ -1,6 +1,6 @@
 /**
- * Takes back increments that this node has made (UN06). `patina_reverted` marks each in the same transaction, so however many
- * operators ask, it happens once.
+ * For a revert, takes back counter increments that this node has made (UN06). `patina_reverted` marks each in the same
+ * transaction, so however many operators ask, it happens once.
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { hashText } from "../../../../core/base/hash.ts";
@@ -18,7 +18,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import { type ActorsIncrement, RevertRefusedError } from "./jobs.ts";
 import type { RevertVersions, RowPart } from "./revert-versions.ts";
 
-/** `cell` is a hash, since a key must not outlast a purge. */
+/** `cell` is a hash, since a deleted row's key must not stay in the file after a purge. */
 const tableSql = `CREATE TABLE IF NOT EXISTS patina_reverted (actor TEXT, version INTEGER, cell INTEGER, at_ms INTEGER NOT NULL,
   PRIMARY KEY (actor, version, cell)) WITHOUT ROWID`;
 const isMark = "actor = ? AND version = ? AND cell = ?";

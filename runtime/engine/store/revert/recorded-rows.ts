@@ -1,4 +1,4 @@
-/** Sorts recorded writes by row, under today's schema. It refuses those that no longer fit their table. */
+/** Groups the history's writes by row for a revert, under the current schema. Refuses those that no longer fit their table. */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import { idOf } from "../../../../core/crdt/schema.ts";
@@ -90,7 +90,7 @@ function earlierRevert({ reverts, ms }: FoundTransaction): EarlierRevert | undef
   return { ...reversalOf(note), adds: note.adds, atMs: ms };
 }
 
-/** For each of today's data columns, its position in the record; −1 if it is new, or has another type. */
+/** For each current data column, its position in the record; −1 if it is new, or has another type. */
 function placesIn({ rules }: TablePlan, { columns }: RecordedTable): number[] {
   return rules.dataColumns.map((column) =>
     columns.findIndex(({ id, affinity }) => id === idOf(column) && affinity === column.affinity),
@@ -106,7 +106,7 @@ function conversionsOf(engine: Engine) {
   });
 }
 
-/** A column that was only dropped has nothing to get back. @throws RevertRefusedError */
+/** Refuses a row that no longer fits its table. A column that was merely dropped is no obstacle. @throws RevertRefusedError */
 function checkFit(
   { rules, schema }: TablePlan,
   { table, type, before, after }: RecordedRow,

@@ -1,4 +1,4 @@
-/** Says what a revert does, under today's names. */
+/** Builds the operator's report of what a revert changes and what it keeps, under the current table and column names. */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
 import { integerValue, isInt64, type Value, valuesEqual } from "../../../../core/crdt/value.ts";

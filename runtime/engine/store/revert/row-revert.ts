@@ -1,4 +1,4 @@
-/** A row with its plan, for as long as later steps may still decide to leave it alone. */
+/** One row of a revert, with the plan for restoring it. Later checks may still refuse the plan, and leave the row unchanged. */
 import { generationsOf } from "../../../../core/crdt/slots.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import type { Value } from "../../../../core/crdt/value.ts";

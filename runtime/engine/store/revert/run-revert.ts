@@ -1,4 +1,4 @@
-/** Plans a revert against this store's rows, and writes it in one transaction. */
+/** Plans a revert (the undoing of past transactions) against this store's rows, and writes it in one transaction. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { isClosed, leavingRegion } from "../../../../core/node/region.ts";
 import type { Chunk, CommitOutcome } from "../../../../core/node/store.ts";
@@ -35,7 +35,7 @@ export interface Reverted {
   readonly outcome: CommitOutcome | null;
 }
 
-/** Hosts write these from what they declare, and would write them again. */
+/** These catalog tables are not reverted: hosts write them from their registered services, and would write them again. */
 const declaredTables = /^catalog_(?:nodes|instances|checks|removals|absences)$/;
 
 /** @throws RevertRefusedError */

@@ -126,7 +126,7 @@ export interface ApplyOptions {
 }
 
 /**
- * Call inside a transaction, with everything folded.
+ * Call inside a transaction, with everything flushed.
  * @returns true if anything changed; the plans must then be reloaded.
  * @throws SchemaRefusedError
  */
@@ -166,7 +166,7 @@ class Applying {
   readonly #objects: readonly SchemaObject[];
   readonly #named: ReadonlyMap<string, SchemaObject>;
   readonly #stored: ReadonlyMap<string, StoredObject>;
-  /** Folded names of new tables, and of tables with new columns or indexes. */
+  /** Case-folded names of new tables, and of tables with new columns or indexes. */
   readonly #changedTables = new Set<string>();
   readonly #search: SearchTables;
   readonly #triggers: VirtualTriggers;

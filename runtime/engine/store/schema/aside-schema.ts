@@ -1,7 +1,7 @@
 /**
- * Defines the aside tables. Rows that merges put there are subject to no constraint. But local transactions reach these
- * rows just like those in the main table, so they use the same collations, are indexed by the same columns, and follow
- * the same foreign-key actions.
+ * Defines the aside tables, which hold the live rows that a conflict keeps out of their own table. Rows that merges put there are
+ * subject to no constraint. But local transactions reach these rows just like those in the main table, so they use the same
+ * collations, are indexed by the same columns, and follow the same foreign-key actions.
  */
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import { isPunctuation, quoteName } from "../../../../core/sql/quoting.ts";

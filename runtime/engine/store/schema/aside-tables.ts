@@ -108,7 +108,7 @@ export function leaveReentrantRowids(engine: Engine, schemas: readonly TableSche
   return leaving.length > 0;
 }
 
-/** Creates the aside table for rows that SQLite rejects. Call inside a transaction, with everything folded. */
+/** Creates the aside table for rows that SQLite rejects. Call inside a transaction, with everything flushed. */
 export function makeAside(engine: Engine, table: string): void {
   const schema = engine.plans.get(table)?.schema;
   assert(schema !== undefined, "a table in the schema has an aside table");

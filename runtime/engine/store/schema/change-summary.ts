@@ -68,7 +68,7 @@ export function describeSchemaChange(
   ];
 }
 
-/** Rows that the change has put aside, or brought back, by table. */
+/** One line for each table in which the change has moved rows aside (out of the table, because of a conflict) or back. */
 export function describeAsideChange(
   before: ReadonlyMap<string, number>,
   after: ReadonlyMap<string, number>,
@@ -117,9 +117,7 @@ class Names {
   }
 }
 
-/**
- * Keyed by kind and id, so an object that changes kind counts as dropped and added. So does a table that becomes local.
- */
+/** The objects by kind and id. An object that changes kind, or a table that becomes local, counts as dropped and added. */
 function byName(objects: readonly SchemaObject[]): Map<string, SchemaObject> {
   return new Map(
     objects.map((object) => {
@@ -151,7 +149,7 @@ interface Column {
   readonly sql: string;
 }
 
-/** The columns by id, the name that versions use. */
+/** The columns by id. A column's id is the name by which versions refer to it, and a rename does not change it. */
 function columnsOf({ sql }: SchemaObject): Map<string, Column> {
   return new Map(
     takeApart(sql).parts.flatMap(({ column, was, sql: definition }) => {

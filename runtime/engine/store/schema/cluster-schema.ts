@@ -1,6 +1,6 @@
 /**
- * Keeps a database on the cluster's schema, which is itself replicated data (`core/schema/schema-rows.ts`). Its rows
- * arrive by merge like any others, and are applied right after that merge, before anything else.
+ * Keeps a node's database in line with the cluster's schema, which is itself replicated data (`core/schema/schema-rows.ts`). Its
+ * rows arrive by merge like any others, and are applied right after that merge, before anything else.
  */
 import { type Canary, heldBy, type HeldTables } from "../../../../core/schema/canary.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -52,7 +52,7 @@ export class ClusterSchema {
   /** The content of the node's schema files; null if there are none. */
   #files: readonly SchemaObject[] | null = null;
   #builtIn: readonly SchemaObject[] = [];
-  /** Today's built-in statements, by those that they supersede. */
+  /** Maps each superseded built-in statement to the statement that replaces it in this release. */
   #successors: ReadonlyMap<string, string> = new Map();
   /** The parts of the cluster's schema that this database lacks, and why; one line each. */
   left: readonly string[] = [];
@@ -73,7 +73,7 @@ export class ClusterSchema {
     return this.#read.rows;
   }
 
-  /** Tables whose versions some nodes apply first. */
+  /** The canary tables, whose versions a few chosen nodes apply before the others do. */
   canaries(): readonly Canary[] {
     return this.#engine.plans.has(schemaTable) ? readCanaries(this.#engine.db) : [];
   }
@@ -88,7 +88,7 @@ export class ClusterSchema {
     return this.#engine.plans.has(schemaTable) && this.#digest !== this.#applied;
   }
 
-  /** @returns a function that discards what has been applied since, after a rollback */
+  /** @returns a function to call after a rollback. It resets the record of what has been applied to its present state. */
   mark(): () => void {
     const state = [this.#applied, this.left, this.unlike] as const;
     return () => void ([this.#applied, this.left, this.unlike] = state);
@@ -152,7 +152,7 @@ export class ClusterSchema {
     const mayDrop = (id: string): boolean => gone.tables.has(id) || gone.local.has(id);
     const left = [...said.left];
     const unfit = (why: SchemaRefusedError): void => void left.push(why.refusal.why);
-    // What the cluster has decided is applied whatever the rows are.
+    // The cluster's objects are applied even if existing rows violate them. Only those of the node's own files may be refused.
     const own = new Set(said.sources.flatMap(({ name, isOwn }) => (isOwn ? name : [])));
     const keepsRows = (object: SchemaObject): boolean =>
       own.has(object.source) && options.keepsRows?.(object) === true;
@@ -218,7 +218,8 @@ export class ClusterSchema {
     isOld: boolean,
   ): SchemaWrites {
     const rows = this.rows();
-    // The cluster's stored schema leaves out a table that yields its name, until an object refers to it.
+    // The cluster's stored schema leaves out a built-in table whose name users may take (`yieldsName`), until an object refers to
+    // it.
     const isShared = ({ name, sql }: SchemaObject): boolean =>
       !yieldsName({ sql }) ||
       before.some((other) => foldCase(other.name) === name && !yieldsName(other)) ||

@@ -38,7 +38,7 @@ import {
 } from "../../../../core/schema/schema-source.ts";
 import { yieldsTo } from "./yielding-tables.ts";
 
-/** The table with the types that its readers expect, since a peer can write any. A key that is not text names nothing. */
+/** The schema table, cast to the expected types, since a peer can write any type. Rows whose key is not text are ignored. */
 export const typedSchemaTable = `(SELECT kind, owner, id, CAST(name AS TEXT) AS name, CAST(sql AS TEXT) AS sql,
     CAST(place AS REAL) AS place, gone, dropped
   FROM ${schemaTable} WHERE typeof(kind) = 'text' AND typeof(owner) = 'text' AND typeof(id) = 'text')`;
@@ -167,13 +167,13 @@ function keyOf(
   return knownKey(kind, ids.get(foldCase(name)) ?? takeApart(sql).was ?? name);
 }
 
-/** The ids of the cluster's tables, by folded name. */
+/** The ids of the cluster's tables, by case-folded name. */
 function idsOf({ objects }: ClusterSchema): ReadonlyMap<string, string> {
   const tables = objects.filter(({ kind }) => kind === "table");
   return new Map(tables.map(({ name, sql }) => [foldCase(name), takeApart(sql).was ?? name]));
 }
 
-/** Whether the object holds data, and so is never dropped by being left out. */
+/** Whether the object holds data. Such an object is not dropped merely because a schema omits it. */
 function holdsRows({ kind, local }: Declared): boolean {
   return kind === "table" || (kind === "virtual" && local);
 }

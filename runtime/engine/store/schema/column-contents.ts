@@ -1,4 +1,4 @@
-/** What a column holds, as far as that decides whether its definition can change without a rewrite. */
+/** Examines a column's stored values, to decide whether its definition can change without rewriting the table. */
 import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
@@ -9,7 +9,10 @@ import type { ClockTable } from "../clocks/clock-ranges.ts";
 import { hasNoKeyedClockSql, hasRowids, rowidName } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
-/** Whether a clock outside the spans passes `test`. @param also a further condition on its row `k`, as SQL */
+/**
+ * Whether some row's clock (the record of which versions wrote its cells) passes `test`. Spans, the clocks that a range of rows
+ * shares, are not searched. @param also a further SQL condition on the clock table's row `k`
+ */
 export function hasClock(
   db: Db,
   { clock }: ClockTable,
@@ -25,8 +28,8 @@ export function hasClock(
 }
 
 /**
- * Whether some live row has no value of its own in the column, and so would follow a change of the default. Reads
- * clocks rather than rows, which must all be folded.
+ * Whether some live row has no value of its own in the column, and so would follow a change of the default. Reads clocks rather
+ * than rows, so all buffered clocks must be flushed first.
  */
 export function hasUnwritten(db: Db, plan: TablePlan, column: ColumnSchema): boolean {
   const i = plan.rules.dataColumns.indexOf(column);

@@ -1,7 +1,7 @@
 /**
- * Finds violations of CHECK constraints and foreign keys, which a merge may cause because it is never refused. They are
- * searched for on demand, so they cost nothing otherwise and the list is always current. The view `patina_conflicts`
- * lists them for any SQLite tool, along with the rows that stand aside.
+ * Finds violations of CHECK constraints and foreign keys, which a merge may cause because it is never refused. They are searched
+ * for on demand, so they cost nothing otherwise and the list is always current. The view `patina_conflicts` lists them for any
+ * SQLite tool, along with the rows that stand aside (that are kept outside their table because it cannot accept them).
  */
 import { allColumnNames, foreignKeysOf, keyOf, rowidOf } from "../../../base/sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
@@ -191,9 +191,9 @@ function hasColumns(db: Db, table: string, columns: readonly string[]): boolean 
   return columns.every((name) => there.has(foldCase(name)));
 }
 
-/** A table's terms in the view. */
+/** The SELECTs that one table contributes to the view `patina_conflicts`. */
 interface Selects {
-  /** The shapes of the table, its aside table and its parents. */
+  /** The definitions (`ShapeOf`) of the table, its aside table and its parents. The SELECTs are reused until these change. */
   readonly shapes: readonly string[];
   readonly broken: readonly string[];
   readonly aside: readonly string[];
@@ -225,7 +225,7 @@ function asideSelect(schema: TableSchema, uniques: readonly UniqueIndex[]): stri
   );
 }
 
-/** The SQL of the view `patina_conflicts`. Keys, including the rival's, are shown as SQL literals. */
+/** The SQL of the view `patina_conflicts`. Keys, including that of the conflicting row, are shown as SQL literals. */
 export function conflictsView(db: Db, schemas: readonly TableSchema[]): string {
   const shapeOf = tableShapes(db);
   const tables = schemas

@@ -1,7 +1,7 @@
 /**
- * Emulates two Corrosion tables that its clients read to check a node's progress: each actor's last version, and the
- * gaps before it. They are TEMP views on reading connections, and are in the file only if a user's view or trigger reads
- * them. Held versions come from two places, since unfolded ones are only in the log (`database/layout.ts`).
+ * Emulates two tables of Corrosion (another replicated SQLite) that its clients read to check a node's progress: each actor's last
+ * version, and the gaps before it. They are TEMP views on reading connections, and are in the file only if a user's view or
+ * trigger reads them. Held versions come from two places, since those not yet flushed are only in the log (`database/layout.ts`).
  */
 import { IntervalSet } from "../../../../core/base/interval-set.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
@@ -59,7 +59,7 @@ export function keepCorrosionViews(db: Db, names: ReadonlySet<string>): void {
   }
 }
 
-/** @param log and parts: JSON lists of the unfolded versions and of the partly received ones. */
+/** @param log and parts: JSON lists of the versions that are not yet flushed, and of the partly received ones. */
 function holdingsOf(held: unknown, log: unknown, parts: unknown): string {
   const whole = decodeRanges(held as Uint8Array);
   for (const version of versionsOf(log)) whole.add(version);

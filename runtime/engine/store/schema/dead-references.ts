@@ -10,7 +10,7 @@ import { closing } from "../../../base/closing.ts";
 import { parentsIn } from "./table-shapes.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 
-/** The problems that a change brings. */
+/** The foreign keys without a target that `after` has and `before` did not. */
 export function newDeadReferences(
   before: readonly SchemaObject[],
   after: readonly SchemaObject[],

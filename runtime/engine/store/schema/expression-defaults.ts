@@ -1,7 +1,7 @@
 /**
- * Defaults that are expressions. SQLite evaluates one for each row inserted without the column, and the result
- * replicates like any other value. Some rows never got a value for the column, such as rows older than it. So that all
- * nodes agree, these show the expression's result if it is constant, as for `json_array()`, and otherwise NULL.
+ * Handles column defaults that are expressions. SQLite evaluates one for each row inserted without the column, and the result
+ * replicates like any other value. Some rows never got a value for the column, such as rows older than it. So that all nodes
+ * agree, these show the expression's result if it is constant, as for `json_array()`, and otherwise NULL.
  */
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import Database from "better-sqlite3";

@@ -1,4 +1,4 @@
-/** Suggests alternatives to expressions that SQLite refuses, or accepts and then fails on for every row. */
+/** Error messages with advice, for expressions in indexes, CHECKs and generated columns that SQLite cannot use there. */
 import type { Token } from "../../../../core/sql/sql-tokens.ts";
 import { listAt, unwrapped } from "../../../../core/sql/token-lists.ts";
 import { tableClauses } from "../../../../core/sql/outline-table.ts";

@@ -1,7 +1,7 @@
 /**
- * A table or column added by mistake stays in the database when the schema files are reverted: the reload is refused
- * and the node keeps running. Weeks later it must still be able to start. So if the files ask for no new table or
- * column, startup keeps all existing ones.
+ * Lets a node start although its schema files lack tables or columns that its database has. This happens when an addition is
+ * reverted in the files: the reload is refused, the node keeps running, and weeks later it must still be able to start. So if the
+ * files ask for no new table or column, startup keeps all existing ones.
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { type TableDiff, tableDiff } from "./schema-diff.ts";

@@ -1,6 +1,6 @@
 /**
- * A primary key column with a default is never NULL (`parse-schema.ts`). SQLite allows NULL there unless the statement
- * says NOT NULL, so the database's statement adds it if the schema file's does not.
+ * Adds NOT NULL to primary key columns where the schema file omits it. Patina assumes that a key column with a default is never
+ * NULL (`parse-schema.ts`), but SQLite allows NULL there unless the statement says otherwise.
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";

@@ -1,5 +1,5 @@
 /**
- * The parts of a table's definition that can change in place, because they do not affect how rows are stored: CHECK
+ * Identifies the parts of a table's definition that can change in place, because they do not affect how rows are stored: CHECK
  * constraints, NOT NULL, the default, foreign keys, and a type with the same affinity.
  */
 import { spellingOf } from "../../../../core/schema/schema-text.ts";
@@ -24,7 +24,7 @@ export function essenceOf(sql: string, keeps: Kept): string {
     const { kind } = clause;
     if (kind === "CHECK" || (kind === "REFERENCES" && !keeps.references)) return [];
     if (kind !== "DEFAULT" && (kind !== "NOT NULL" || keeps.notNull)) return clause.tokens;
-    // The name may be that of the column's sequence.
+    // The constraint's name is kept, because it may name the column's sequence.
     return clause.name === undefined ? [] : clause.tokens.slice(0, 2);
   });
   return spellingOf(sql, [...(keeps.type ? type : []), ...kept]);
@@ -45,7 +45,7 @@ export function isForeignKey(sql: string): boolean {
   return hasOnly(sql, "FOREIGN");
 }
 
-/** Table constraints need no comma between them. */
+/** Checks every clause, because SQLite needs no comma between table constraints, so one definition may hold several. */
 function hasOnly(sql: string, kind: ClauseKind): boolean {
   const { column, clauses } = outlineDefinition(wordsOf(sql));
   return column === null && clauses.every((clause) => clause.kind === kind);

@@ -1,6 +1,6 @@
 /**
- * Provides the node's own tables and views that a user's views read. A node otherwise creates these late,
- * or only when it needs them, and whether a schema is valid must not depend on the node's past.
+ * Creates Patina's internal tables and views, such as `patina_conflicts`, if a user's views or triggers read them. A node
+ * otherwise creates these late or on demand, and whether a schema is valid must not depend on the node's past.
  */
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -11,7 +11,7 @@ import { uniqueIndexesOf } from "../tables/unique-index.ts";
 import { keepAside } from "./aside-schema.ts";
 import { hasAside, leaveRowids, makeConflictsView } from "./aside-tables.ts";
 
-/** The folded names that views and triggers mention, and that the schema itself does not define. */
+/** The case-folded names that views and triggers mention, and that the schema itself does not define. */
 export function undeclaredNames(objects: readonly SchemaObject[]): Set<string> {
   const names = new Set<string>();
   for (const { kind, tokens } of objects) {

@@ -1,5 +1,5 @@
 /**
- * Schema changes that existing rows cannot be merged across: a new primary key, or a new merge policy for a column.
+ * Finds and checks the schema changes after which old and new writes cannot be merged: a new primary key, or a new merge policy.
  * Such a table or column is rebuilt under a new identity, and the node that made the change fills it from its own rows.
  */
 import { hashText } from "../../../../core/base/hash.ts";

@@ -40,7 +40,7 @@ interface Renaming {
   readonly to: TableText;
 }
 
-/** Call inside a transaction, with everything folded. @returns whether the plans must be reloaded. @throws SchemaRefusedError */
+/** Call in a transaction, after a flush. @returns whether the `TablePlan`s must be reloaded. @throws SchemaRefusedError */
 export function renameStored({ db }: Engine, sources: readonly SchemaSource[]): boolean {
   const split = splitSchema(sources);
   // The error is reported when the schema is applied.
@@ -173,7 +173,7 @@ export function dropReaders(
 }
 
 /**
- * Renames tables together with their clock tables, aside tables and guards.
+ * Renames tables together with their clock tables, aside tables and guard triggers (which block writes by other programs).
  * @param keepsReferences leaves the foreign keys of other tables as they are
  */
 export function renameTables(db: Db, tables: readonly NamePair[], keepsReferences = false): void {

@@ -47,7 +47,7 @@ export function renewTriggers(db: Db): boolean {
   return renewed;
 }
 
-/** The SQL that each trigger should have, as SQLite stores it, by folded name. */
+/** The SQL that each trigger should have, as SQLite stores it, by case-folded name. */
 function wantedTriggers(db: Db, objects: readonly SchemaObject[]): ReadonlyMap<string, string> {
   const tables = replicatedIn(objects);
   const find = keyedTables(db, tables);

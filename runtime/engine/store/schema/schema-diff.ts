@@ -49,7 +49,7 @@ export interface Redefined {
   /** The column's old definition; the next field has the new one. */
   readonly was: string;
   readonly sql: string;
-  /** The error to report if rows depend on the default. */
+  /** The error to report if the change is refused because existing rows depend on the old default. */
   readonly obstacle: Obstacle;
 }
 

@@ -1,4 +1,4 @@
-/** Edits SQLite's own text of the schema, as it documents (sqlite.org/lang_altertable.html, section 7). */
+/** Changes the schema by editing `sqlite_schema` directly, as described in sqlite.org/lang_altertable.html, section 7. */
 import Database from "better-sqlite3";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
@@ -36,9 +36,9 @@ function entriesWhere(db: Db, condition: string): Entry[] {
 }
 
 /**
- * For each ALTER TABLE … RENAME, SQLite parses the whole schema several times, with the triggers of every column. So
- * the statements run on a copy of what may name the tables, and its text is written back. Call inside a transaction,
- * after `dropReaders`.
+ * Renames tables or columns quickly. For each ALTER TABLE … RENAME, SQLite parses the whole schema several times, including all
+ * triggers. So `rename` runs on an empty copy of only the objects that may mention the tables, and their new SQL is written back.
+ * Call inside a transaction, after `dropReaders`.
  */
 export function renameOnCopy(db: Db, tables: readonly string[], rename: (copy: Db) => void): void {
   const entries = entriesAround(db, tables);
@@ -56,7 +56,7 @@ export function renameOnCopy(db: Db, tables: readonly string[], rename: (copy: D
   );
 }
 
-/** The tables, whatever may name them, and the tables which that needs in order to be created. */
+/** The given tables, every object that may mention them, and the further tables without which those cannot be created. */
 function entriesAround(db: Db, tables: readonly string[]): Entry[] {
   // However a name is quoted, its longest word stands alone in the text.
   const words = tables.map((name) =>

@@ -1,4 +1,4 @@
-/** The applied schema as stored in the database, and the plans of its replicated tables. */
+/** Reads the applied schema from the database, and builds the plan (`TablePlan`, the metadata) of each replicated table. */
 import { foldCase, parseTable } from "../../../../core/schema/parse-schema.ts";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { schemaTable, schemaTableSql } from "../../../../core/schema/schema-rows.ts";

@@ -1,11 +1,11 @@
-/** Tells cheaply which tables have changed, so that SQLite is asked about those only. */
+/** Tells cheaply which table definitions a schema change has altered, so that only those tables are inspected again. */
 import { memoize } from "../../../../core/base/memoize.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { isWord } from "../../../../core/sql/quoting.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { wordsOf } from "../../../../core/sql/token-lists.ts";
 
-/** For any table but one of clocks by key: SQLite's text of it and of its UNIQUE indexes. Empty if there is no such table. */
+/** A table's *shape*: the SQL of the table and its UNIQUE indexes. Empty for a missing table, and for `patina_clock_*`. */
 export type ShapeOf = (table: string) => string;
 
 export function tableShapes(db: Db): ShapeOf {
@@ -19,7 +19,7 @@ export function tableShapes(db: Db): ShapeOf {
   return (table) => shapes.get(foldCase(table)) ?? "";
 }
 
-/** The folded names of the tables that a CREATE TABLE refers to. */
+/** The case-folded names of the tables that a CREATE TABLE refers to. */
 export const parentsIn = memoize((sql): readonly string[] => {
   const words = wordsOf(sql);
   return words.flatMap((token, i) =>

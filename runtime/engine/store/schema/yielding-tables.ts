@@ -1,4 +1,4 @@
-/** Lets a user's object take the name of a built-in table that `yieldsName`. */
+/** Lets a user's object take the name of a built-in table, if that table is marked as replaceable (`yieldsName`). */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import {
   type SchemaObject,
@@ -17,7 +17,7 @@ export function yieldsTo(table: SchemaObject, others: readonly SchemaObject[]): 
   );
 }
 
-/** Drops the stored tables that yield to these sources. Call in the transaction that applies them. */
+/** Drops the built-in tables whose names these sources take. Call in the transaction that applies them. */
 export function dropYielding(db: Db, sources: readonly SchemaSource[]): void {
   for (const table of storedSchema(db).filter(yieldsName)) {
     const split = splitSchema(sources);

@@ -1,11 +1,11 @@
-/** The numbers that this node's sequences may give (`core/sequence`), stored in `patina_ranges`. */
+/** The ranges of numbers that this node owns and its SQL sequences may hand out (`core/sequence`), kept in `patina_ranges`. */
 import type { ActorId, Address } from "../../../../core/base/ids.ts";
 import type { Interval } from "../../../../core/base/interval-set.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { type Need, Ranges, type SavedRanges } from "../../../../core/sequence/ranges.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 
-/** The codes of a statement that finds no number. `awaited` and `taken` may succeed once other nodes have answered. */
+/** Error codes for a statement that finds no number. `awaited` and `taken` may succeed once other nodes have answered. */
 export const shortageCodes = {
   awaited: "SQLITE_SEQUENCE_AWAITED",
   taken: "SQLITE_SEQUENCE_TAKEN",
@@ -16,14 +16,14 @@ export const shortageCodes = {
 export interface NumberSource {
   /** A range that the node may have without asking anybody; null if there is none. */
   claimAlone(ranges: Ranges, need: Need): Interval | null;
-  /** Begins to ask other nodes, and returns the statement's error; null if there are none. */
+  /** Begins to ask other nodes, and returns the statement's error; null if there are no other nodes. */
   ask?(need: Need): OpError | null;
 }
 
 export class NumberPool {
   /** By default the store is a cluster of its own. */
   source: NumberSource = { claimAlone: (ranges, need) => ranges.free(need, 1) };
-  /** Set when the reserve may have become too small. The source clears it. */
+  /** Set when the reserve (the numbers that this node owns but has not used) may be too small. The source clears it. */
   mayBeLow = false;
   readonly #db: Db;
   readonly #actor: () => ActorId;
@@ -82,7 +82,7 @@ export class NumberPool {
     return this.#ranges?.isUnsaved === true;
   }
 
-  /** Call at the end of a transaction's statements. It may yet roll back, so only a call outside one is final. */
+  /** Call at the end of a transaction's statements. It may yet roll back, so only a call outside a transaction is final. */
   save(): void {
     this.#advanced = 0;
     if (!this.isUnsaved) return;
@@ -109,7 +109,7 @@ export class NumberPool {
     this.save();
   }
 
-  /** Keeps the votes and the roster of the file that this one replaces. */
+  /** Keeps the votes and the member list of the file that this one replaces. */
   inherit({ ranges: former }: NumberPool): void {
     this.ranges.inherit(former);
     this.save();

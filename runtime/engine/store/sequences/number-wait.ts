@@ -1,4 +1,4 @@
-/** Lets a transaction that has found no sequence number wait, outside the writer, while the node asks its peers. */
+/** Delays the retry of a transaction that ran out of sequence numbers, outside the writer, while the node asks peers for more. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { shortageCodes } from "./number-pool.ts";
 

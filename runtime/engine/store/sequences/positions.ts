@@ -1,9 +1,9 @@
 /**
- * How far this node has counted in each sequence. A position does not go back with a rollback, so it lives in memory, and
- * the file has a bound ahead of it.
+ * Tracks this node's *position* in each SQL sequence: how far it has counted. A position does not go back with a rollback, so it
+ * lives in memory, and the file has a bound ahead of it.
  *
- * Setting a sequence back must be undone by a rollback, though. So that begins a new *era* with a position of its own, and
- * the transaction only records which era is current.
+ * Setting a sequence back must be undone by a rollback, though. So that begins a new *era* with a position of its own, and the
+ * transaction only records which era is current.
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { StatementCache } from "../../../base/sqlite/db.ts";
@@ -23,13 +23,13 @@ export interface Position {
 const selectRows = "SELECT id, era, next, is_current FROM patina_position";
 type Row = { id: string; era: number; next: number; is_current: number };
 
-/** Positions of earlier eras stay in memory for this many more, since a rollback may return to them. */
+/** The position of an earlier era stays in memory for this many further eras, since a rollback may return to it. */
 const erasKept = 1000;
 
 export class Positions {
   readonly #statements: StatementCache;
   readonly #known = new Map<string, Position>();
-  /** Those that the file may lack, each with how far ahead to save it. */
+  /** The positions that the file may lack, each with how far ahead to save it. */
   readonly #unsaved = new Map<Position, number>();
   /** Where the positions stood when a client could last have seen a number. */
   readonly #shown = new Map<Position, number>();

@@ -1,8 +1,8 @@
 /**
- * The SQL functions on sequences. The next value is the least number of the sequence that this node owns
- * (`number-pool.ts`), at or above both its own position and the cluster's *floor*, which `setval` sets.
+ * Implements `nextval`, `setval` and the other SQL functions on sequences. The next value is the least number of the sequence that
+ * this node owns (`number-pool.ts`), at or above both its own position and the cluster's *floor*, which `setval` sets.
  *
- * A floor is a row of the cluster's schema table. It has no name, so no release takes it for a part of the schema.
+ * A floor is a row of the cluster's schema table. Its `name` is NULL, so no release mistakes it for a schema object.
  */
 import type { Op } from "../../../../core/node/store.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -102,7 +102,7 @@ export class Sequences {
     this.#pool.want();
   }
 
-  /** The numbers that each sequence has yet to pass, by its name. A running statement must not call it. */
+  /** The range of numbers that still lies ahead of each sequence, by the sequence's name. A running statement must not call it. */
   windows(): Map<string, Interval> {
     if (this.declared.size === 0) return new Map();
     const sql = `SELECT id, place FROM ${schemaTable} WHERE kind = @kind AND owner = @owner`;
@@ -161,7 +161,7 @@ export class Sequences {
     return values;
   }
 
-  /** A node without peers claims further numbers while a statement runs. */
+  /** The numbers that this node owns, plus the unclaimed ones, which a node without peers may claim while a statement runs. */
   #mayOwn(from: number, max: number): Interval[] {
     if (from > max) return [];
     const { granted, used, spare } = this.#pool.ranges;

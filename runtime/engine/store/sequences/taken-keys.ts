@@ -1,6 +1,6 @@
 /**
- * Finds the numbers that a sequence must skip, because rows were given them by hand. They are looked up beforehand: a SQL
- * function cannot query the connection that calls it.
+ * Finds the numbers that a sequence must skip, because users have inserted rows with those keys. They are looked up beforehand: a
+ * SQL function cannot query the connection that calls it.
  */
 import { type Sequence, ownerOf } from "../../../../core/schema/sequences.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -11,7 +11,7 @@ import { fullIndexesOf } from "../../../base/sqlite/table-info.ts";
 const maxKeys = 100_000;
 
 export interface Taken {
-  /** All of this node's numbers below it are taken. */
+  /** Where the sequence should continue: all of this node's lower numbers are already in use as keys. */
   readonly from: number;
   readonly keys: ReadonlySet<number>;
 }

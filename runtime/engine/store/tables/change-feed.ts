@@ -22,7 +22,7 @@ export interface TableChange {
   readonly table: string;
   /** Primary keys of the rows. Null if any row may have changed, as for large transactions. */
   readonly keys: readonly (readonly Value[])[] | null;
-  /** What happened to each row. Only for tables that are watched exactly. */
+  /** What happened to each row. Only for the tables in the `exact` argument of `listen`. */
   readonly fates?: readonly RowFate[];
   /** What the rows held before the commit. Only for tables whose former values are wanted, and if they are known. */
   readonly former?: FormerValues;
@@ -157,7 +157,7 @@ export class ChangeFeed {
     if (this.#tables.has(table)) return;
     if (this.#localRows.push({ table, key }) < 16 * this.#maxKeys) return;
     for (const row of this.#localRows.splice(0)) this.#tables.add(row.table);
-    // These tables now stand for rows of earlier members too.
+    // These tables now also cover rows of the group's earlier transactions, so `undoMember` must keep them.
     this.#tablesBefore = this.#tables.size;
     this.#localRowsBefore = 0;
   }
@@ -239,7 +239,7 @@ export class ChangeFeed {
     this.#enclosed = this.shapes();
   }
 
-  /** Rows can be reported one by one only for a table that has kept its form throughout. */
+  /** Ends a transaction with several schema changes. Only tables whose definition never changed are reported row by row. */
   endEnclosing(commits: boolean): void {
     for (const table of commits ? this.#exact.tables : []) {
       if (this.#enclosed?.has(table) === true && !this.#tables.has(table)) continue;
@@ -259,7 +259,7 @@ export class ChangeFeed {
     this.#rows = this.#rows.filter(({ plan }) => !this.#tables.has(plan.schema.name));
   }
 
-  /** Call before a member of a group, which may be rolled back alone. */
+  /** Call before each member (transaction) of a group commit. A member may be rolled back alone. */
   beginMember(): void {
     this.#tablesBefore = this.#tables.size;
     this.#localRowsBefore = this.#localRows.length;
@@ -329,7 +329,7 @@ export class ChangeFeed {
     return { ...change, former };
   }
 
-  /** The changes of the tables that are not watched exactly. */
+  /** The changes of the tables that are not in `#wantedExactly`. */
   #changes(): TableChange[] {
     const tables = new Map<string, Map<RowKey, readonly Value[]> | null>();
     for (const table of this.#tables) tables.set(table, null);

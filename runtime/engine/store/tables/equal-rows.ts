@@ -1,4 +1,4 @@
-/** Rows that have the same values as another one in a plain UNIQUE index. */
+/** Finds the rows that conflict with a given row in a UNIQUE index on plain columns. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { StatementCache } from "../../../base/sqlite/db.ts";
 import { fromSqlExact, type SqlValue, toSql } from "../../../base/sqlite/sql-value.ts";

@@ -26,7 +26,7 @@ export class ExactRows {
   readonly #db: Db;
   readonly #former: FormerRows;
   readonly #rows = new Map<string, Map<string, Row>>();
-  /** How many rows each table had in `#rows` when the current member of a group began. */
+  /** How many rows each table had in `#rows` when the current member (transaction) of a group commit began. */
   readonly #sizesBefore = new Map<string, number>();
   /** A lookup by key for each table. */
   readonly #lookups = new Map<string, Statement>();

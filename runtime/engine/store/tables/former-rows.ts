@@ -7,7 +7,7 @@ import type { Db, Statement } from "../../../base/sqlite/db.ts";
 import { fromSqlExact, type SqlValue, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { keyOf } from "../../../base/sqlite/table-info.ts";
 
-/** Each commit empties the cache of another connection, so it needs only the pages of one lookup. */
+/** The second connection's cache is small, because each commit empties it anyway. It need only hold the pages of one lookup. */
 const cacheKiB = 256;
 
 type Keys = readonly (readonly Value[])[];

@@ -1,8 +1,7 @@
 /**
- * Unlike an index, a virtual table must never keep a merged row out of its table: each node has its own, and one that
- * was written to by hand may reject a row that other nodes accept. If a write succeeds only without the triggers that
- * feed virtual tables, they are dropped. Before the transaction ends they are restored, and their virtual tables are
- * rebuilt from the current rows.
+ * Keeps virtual tables, such as full-text indexes, from blocking a merge. Each node has its own, and one that was written to by
+ * hand may reject a row that other nodes accept. If a write succeeds only without the triggers that feed virtual tables, those
+ * triggers are dropped. Before the transaction ends they are restored, and their virtual tables are rebuilt from the current rows.
  */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -107,7 +106,7 @@ export class KeptTable extends RowTable {
   }
 }
 
-/** The triggers that feed virtual tables, by the folded name of the table they are on. */
+/** The triggers that feed virtual tables, by the case-folded name of the table they are on. */
 export function indexTriggersOf(db: Db): ReadonlyMap<string, readonly IndexTrigger[]> {
   const objects = storedSchema(db);
   if (!objects.some(({ kind }) => kind === "virtual")) return new Map();

@@ -1,9 +1,8 @@
 /**
- * Generates the keys that an INSERT omits, in tables with an INTEGER PRIMARY KEY. SQLite would take the largest key
- * plus one, and so would every other node at the same moment. Instead each node starts each table at a random key and
- * counts up, so its keys rise as people expect. Two nodes collide only if one starts inside a run that the other has
- * not sent yet. If a thousand nodes each insert a thousand rows into an empty table at once, the chance is one in two
- * million.
+ * Generates the keys that an INSERT omits, in tables with an INTEGER PRIMARY KEY. SQLite would take the largest key plus one, and
+ * so would every other node at the same moment. Instead each node starts each table at a random key and counts up, so its keys
+ * rise as people expect. Two nodes collide only if one starts inside a *run* (range of consecutive keys) that the other has not
+ * sent yet. If a thousand nodes each insert a thousand rows into an empty table at once, the chance is one in two million.
  *
  * A copy of the file would continue at the same key, so each open skips ahead by a random distance.
  */
@@ -80,7 +79,7 @@ export class KeyRuns {
   readonly #runs = new Map<string, Run>();
   /** Runs saved in a transaction that has not committed yet. */
   readonly #uncommitted = new Set<Run>();
-  /** For each table, a key above all that tapes hold. Their transactions are open, so the file may not show them. */
+  /** For each table, a key above all keys in `KeyTape`s. Their transactions are open, so the file may not show them. */
   readonly #taped = new Map<string, number>();
   /** The tape of the running statement; null if its keys need not repeat. */
   tape: KeyTape | null = null;

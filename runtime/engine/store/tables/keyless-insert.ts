@@ -1,8 +1,8 @@
 /**
  * Rewrites INSERTs that leave the key to SQLite, in a replicated table with an INTEGER PRIMARY KEY, to get the key from
- * `key-runs.ts`. The key may be missing from the column list, be a NULL literal, or be NULL from a parameter or a
- * SELECT. Columns with a sequence are added to a list that lacks them. One that cannot hold NULL takes the next value
- * for NULL too. Everything else is left as written.
+ * `key-runs.ts`. The key may be missing from the column list, be a NULL literal, or be NULL from a parameter or a SELECT. Columns
+ * with a sequence are added to a column list that lacks them. If such a column cannot hold NULL, a NULL is also replaced by the
+ * next value. Everything else is left as written.
  */
 import { columnsOf, rowidNames } from "../../../base/sqlite/table-info.ts";
 import { isPunctuation, isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
@@ -27,7 +27,7 @@ import { memoizeWeakly } from "../../../../core/base/memoize.ts";
 /** A column with a sequence. */
 export interface Serial {
   readonly column: string;
-  /** The sequence's folded name. */
+  /** The sequence's case-folded name. */
   readonly sequence: string;
   /** Whether the column belongs to the primary key. */
   readonly isKey: boolean;
@@ -47,7 +47,7 @@ export interface KeyedTable {
 /** Finds a table by name, ignoring case. Null if its keys are not generated here. */
 export type FindTable = (name: string) => KeyedTable | null;
 
-/** The SQL expression for the next value of a sequence, by its folded name. */
+/** The SQL expression for the next value of a sequence, by its case-folded name. */
 export const nextValueSql = (name: string): string => `patina_next_value(${quoteText(name)})`;
 
 /** A lookup of the tables whose keys are generated here. @param schemas the replicated tables */
@@ -77,7 +77,7 @@ export function keyedTables(db: Db, schemas: Iterable<TableSchema>): FindTable {
 export interface AskingStatement {
   readonly sql: string;
   readonly table: KeyedTable;
-  /** The values that it gives for serial columns, if it takes from their sequences only where these are NULL. */
+  /** The statement's values for serial columns, if it uses their sequences only where these values are NULL; otherwise null. */
   readonly givenSerials: readonly Tokens[] | null;
 }
 
@@ -100,7 +100,7 @@ export function askInTrigger(sql: string, find: FindTable): string {
   return edited(sql, edits);
 }
 
-/** Position of the INTEGER PRIMARY KEY among these folded names; −1 if it is not listed. */
+/** Position of the INTEGER PRIMARY KEY among these case-folded names; −1 if it is not listed. */
 function placeOfKey({ key, columns }: KeyedTable, listed: readonly string[]): number {
   if (key === null) return -1;
   const named = new Set(columns.map(foldCase));

@@ -1,7 +1,7 @@
 /**
- * Makes `last_insert_rowid()` give a serial key, as it gives an INTEGER PRIMARY KEY. The row's rowid differs from node
- * to node, so a row that stored it would refer to another parent. Statements stay as they are written: the connection's
- * value is set before one that reads it. Nothing can run between the statements of a trigger, so those are rewritten.
+ * Makes `last_insert_rowid()` return a serial key (one from a sequence), as it returns an INTEGER PRIMARY KEY. The row's rowid
+ * differs from node to node, so a row that stored it would refer to another parent. Statements stay as they are written: the
+ * connection's value is set before one that reads it. Nothing can run between the statements of a trigger, so those are rewritten.
  */
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { type LastInsertCall, lastInsertCalls } from "../../../../core/sql/last-insert-calls.ts";
@@ -19,7 +19,7 @@ import type { Db, StatementCache } from "../../../base/sqlite/db.ts";
 import { rowidOf } from "../../../base/sqlite/table-info.ts";
 import type { FindTable } from "./keyless-insert.ts";
 
-/** What a statement has to do with `last_insert_rowid()`. */
+/** How a statement reads or changes `last_insert_rowid()`. */
 export interface LastKeyUse {
   readonly calls: readonly Pick<LastInsertCall, "meansRowid">[];
   /** Null unless it inserts into a table that has rowids. */
@@ -50,7 +50,7 @@ function insertTarget(db: Db, find: FindTable, name: string): InsertTarget | nul
   };
 }
 
-/** Describes the statements on one schema. */
+/** Computes the `LastKeyUse` of statements. An instance is valid for one schema. */
 export class LastKeyUses {
   readonly #db: Db;
   readonly #find: FindTable;

@@ -1,6 +1,6 @@
 /**
- * `patina_reason` records why SQLite rejected a row that stands aside. A row that stands aside without an entry there
- * lost a UNIQUE conflict.
+ * `patina_reason` records why SQLite rejected a merged row, which then *stands aside* (is kept outside its table). A row that
+ * stands aside without an entry there lost a UNIQUE conflict.
  */
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import type { SqlValue } from "../../../base/sqlite/sql-value.ts";

@@ -8,10 +8,10 @@ import { nameOf, wordsOf } from "../../../../core/sql/token-lists.ts";
 import { outlineTrigger } from "../../../../core/sql/outline-create.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 
-/** For each table, the tables that a change to it may change in turn; by folded name. */
+/** For each table, the tables that a change to it may change in turn; by case-folded name. */
 type Effects = Map<string, Set<string>>;
 
-/** The folded names of the reentrant tables. */
+/** The case-folded names of the reentrant tables. */
 export function reentrantTables(db: Db): ReadonlySet<string> {
   const within: Effects = new Map();
   const all: Effects = new Map();
@@ -35,9 +35,7 @@ export function reentrantTables(db: Db): ReadonlySet<string> {
   return reentrant;
 }
 
-/**
- * Folded names of the tables and views whose changes may fire schema triggers, directly or through foreign-key actions.
- */
+/** Case-folded names of the tables and views whose changes may fire schema triggers, directly or through foreign-key actions. */
 export function tablesFiringTriggers(db: Db): ReadonlySet<string> {
   const stirring = new Set(triggersOf(db).map(({ table }) => table));
   const actions = actionsOf(db);

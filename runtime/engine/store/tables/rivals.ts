@@ -1,6 +1,6 @@
 /**
- * `patina_rival` records which row each aside row is waiting for. It is used only for tables where only SQLite can
- * detect unique conflicts. In other tables, waiting rows are found by their values.
+ * A row that loses a UNIQUE conflict waits in an *aside* table until the winner, its *rival*, frees the value. `patina_rival`
+ * records the rival in tables where only SQLite can detect such conflicts. Elsewhere, waiting rows are found by their values.
  */
 import { decodeKey, encodeKey } from "../../../../core/crdt/key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";

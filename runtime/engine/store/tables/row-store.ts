@@ -1,4 +1,4 @@
-/** The live rows of one replicated table, stored either in the table itself or aside (`row-places.ts`). */
+/** Accesses a replicated table's live rows: those in the table, and those kept *aside* after a conflict (`row-places.ts`). */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -34,7 +34,6 @@ export class RowStore {
   readonly aside: RowTable | null;
   readonly #statements: StatementCache;
   readonly #changes: ChangeFeed;
-  /** How many rows stand aside. */
   asideCount = 0;
 
   constructor(

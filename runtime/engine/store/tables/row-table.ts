@@ -1,6 +1,6 @@
 /**
- * Reads and writes rows of one replicated table for merges, bypassing capture. Values go in normalised and come out
- * exact.
+ * Reads and writes rows of one replicated table for merges, without capturing them as local changes. Values must be normalised
+ * before they are written, and are read back exactly.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";

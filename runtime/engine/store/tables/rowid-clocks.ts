@@ -1,13 +1,13 @@
 /**
- * Stores the clocks of live rows by rowid, in tables whose key is not the rowid. A rowid takes three bytes where a key
- * takes twenty, and rows inserted together have consecutive rowids, so they share one span. `patina_clock_TABLE` then
- * holds the tombstones, which have no rowid, and the clocks of rows inserted or changed by a merge. An entry there
- * overrides the one under the row's rowid. Every insert gives the row a clock, by key or by rowid, so a stale entry
- * from an earlier row with the same rowid is never mistaken for its clock.
+ * Stores the clocks of live rows (the records of which version wrote each cell) by rowid, in tables whose key is not the rowid. A
+ * rowid takes three bytes where a key takes twenty, and rows inserted together have consecutive rowids, so they share one span (a
+ * clock for a range). `patina_clock_TABLE` then holds the tombstones, which have no rowid, and the clocks of rows inserted or
+ * changed by a merge. An entry there overrides the one under the row's rowid. Every insert gives the row a clock, by key or by
+ * rowid, so a stale entry from an earlier row with the same rowid is never mistaken for its clock.
  *
- * A row's rowid never changes. An UPDATE that sets one is refused. VACUUM renumbers only tables without any index,
- * though its documentation promises less: it copies indexes unchanged, and they point to rowids. A table whose key is
- * not the rowid always has an index.
+ * A row's rowid never changes. An UPDATE that sets one is refused. VACUUM renumbers only tables without any index, though its
+ * documentation promises less: it copies indexes unchanged, and they point to rowids. A table whose key is not the rowid always
+ * has an index.
  */
 import { rowidNames } from "../../../base/sqlite/table-info.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -93,7 +93,7 @@ export function dropEmptySpans(db: Db, { n, table }: TablePlan): void {
   if (drop.run(n).changes > 0) mark("purge: empty span dropped");
 }
 
-/** Statements that move all clocks from rowids to keys. All buffered clocks must be folded first. */
+/** Statements that move all clocks from rowids to keys. All buffered clocks must be flushed first. */
 export function leaveRowidsSql(plan: TablePlan): string[] {
   const keys = plan.keyNames.map((name) => `t.${name}`).join(", ");
   return [

@@ -1,6 +1,7 @@
 /**
- * Keeps virtual tables (`virtual-table.ts`) in sync with their source rows. Triggers see only changes. So a virtual
- * table that is new, or has a new trigger, is filled by replaying every existing row through its triggers as an insert.
+ * Keeps virtual tables, such as full-text indexes (`virtual-table.ts`), in sync with their source rows. Triggers see only changes.
+ * So a virtual table that is new, or has a new trigger, is filled by replaying every existing row through its triggers as an
+ * insert.
  */
 import {
   allColumnNames,

@@ -1,4 +1,4 @@
-/** What the store needs to know about one replicated table, computed once from its schema. */
+/** A table's *plan*: what the store needs to know about one replicated table, computed once from its schema. */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { type ClockTable } from "../clocks/clock-ranges.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -26,9 +26,7 @@ import type { IndexTrigger } from "../../../base/sqlite/text/virtual-triggers.ts
 import type { Thresholds } from "../../../base/process/thresholds.ts";
 import type { TombstoneKeys } from "./tombstone-keys.ts";
 
-/**
- * When a column was added: its position among the table's columns in order of creation, and the last log id before it.
- */
+/** When a column was added: its position in order of creation (`slot`), and the last `patina_log` id before it (`since`). */
 export interface ColumnBirth {
   readonly slot: number;
   readonly since: number;
@@ -53,7 +51,7 @@ export class TablePlan implements ClockShape, ClockTable {
   readonly lastSince: number;
   /** The quoted table name. */
   readonly table: string;
-  /** Quoted name of the clock table. */
+  /** Quoted name of the clock table, which holds each row's *clock*: the record of which versions wrote its cells. */
   readonly clock: string;
   /** The quoted key column names, in the order of the PRIMARY KEY clause. */
   readonly keyNames: readonly string[];
@@ -75,7 +73,7 @@ export class TablePlan implements ClockShape, ClockTable {
   readonly uniqueColumns: readonly number[];
   /** Whether `uniques` has an index in which only SQLite can detect conflicts. */
   readonly worksOut: boolean;
-  /** Whether the table has an aside table. */
+  /** Whether the table has an aside table, for the rows that a conflict keeps out of it. */
   readonly hasAside: boolean;
   /** CHECK conditions that SQLite fails to evaluate for some values. */
   readonly checks: readonly string[];
@@ -108,7 +106,7 @@ export class TablePlan implements ClockShape, ClockTable {
   buried = 0;
   /** Null while the rows with tombstones are not listed. */
   tombstones: TombstoneKeys | null = null;
-  /** Clocks that are newer than the clock table's and not yet folded into it. */
+  /** Clocks that are newer than the clock table's and not yet flushed to it. */
   readonly overlay = new ClockIndex();
 
   constructor(

@@ -1,4 +1,4 @@
-/** Finds the tables whose rows a schema change may alter without writing them one by one. */
+/** Finds the tables that a schema change has altered as a whole, so that the change feed can report all their rows. */
 import type { Db } from "../../../base/sqlite/db.ts";
 
 /** By table name, one text per column. A recreated table gets a new number, and therefore different texts. */

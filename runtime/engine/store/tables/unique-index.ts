@@ -78,7 +78,7 @@ function columnsRead(db: Db, schema: TableSchema, names: readonly string[]): str
   return schema.columns.map(({ name }) => name).filter((name) => read.has(foldCase(name)));
 }
 
-/** The names in each column's generating expression, by folded column name. */
+/** The names in each column's generating expression, by case-folded column name. */
 function generatedColumns(db: Db, table: string): ReadonlyMap<string, readonly string[]> {
   const sql = statementOf(db, "table", table);
   return new Map(

@@ -1,7 +1,7 @@
 /**
- * Delayed acknowledgements (RFC 9000, section 13.2.1). quiche acknowledges in the next packet that it is asked to
- * build. After small packets we wait briefly before asking, so that one acknowledgement covers several or rides along
- * with outgoing data. The cost is per packet more than per byte.
+ * Delayed acknowledgements (RFC 9000, section 13.2.1). quiche, the QUIC library, acknowledges in the next packet that it is asked
+ * to build. After small packets we wait briefly before asking, so that one acknowledgement covers several or rides along with
+ * outgoing data. The cost is per packet more than per byte.
  */
 import type { Contention } from "../contention.ts";
 import { basePacketBytes } from "./packets.ts";
@@ -38,7 +38,7 @@ export class AckDelay {
 
   /**
    * Records that a message or datagram was read. After a pause no second one is likely to share its acknowledgement, and a delay
-   * would only wake this thread once more. That is the usual case where every actor has a connection of its own.
+   * would only wake this thread once more. That is the usual case where every writing node has a connection of its own.
    */
   readMessage(nowMs: number): void {
     if (nowMs - this.#messageMs > announcedDelayMs) this.wrote();

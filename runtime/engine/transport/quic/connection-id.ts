@@ -1,12 +1,11 @@
 /**
- * Connection ids. They are random, except that two bits of the dialling node's id hint at its packet size.
+ * Makes QUIC connection ids. They are random, except that two bits of the dialling node's id hint at its packet size.
  *
- * The dialled node has to configure quiche before it knows anything else about the peer, and must not configure larger
- * packets than will be used. quiche sets its send quantum (one burst) to ten such packets. While the quantum exceeds
- * the congestion window, quiche dates packets too early. The inflated round-trip times then delay the next packets
- * further, until it estimates minutes for a 1 ms round trip and detects no loss in that time. (quiche 0.18:
- * `Pacer::send` reuses the previous packet's time for `send quantum / pacing rate`; later versions do not measure by
- * it.)
+ * The dialled node has to configure quiche (the QUIC library) before it knows anything else about the peer, and must not configure
+ * larger packets than will be used. quiche sets its send quantum (one burst) to ten such packets. While the quantum exceeds the
+ * congestion window, quiche dates packets too early. The inflated round-trip times then delay the next packets further, until it
+ * estimates minutes for a 1 ms round trip and detects no loss in that time. (quiche 0.18: `Pacer::send` reuses the previous
+ * packet's time for `send quantum / pacing rate`; later versions do not measure by it.)
  */
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";

@@ -1,4 +1,4 @@
-/** One alarm for all connections of a carrier, set for the earliest deadline. */
+/** Runs the timeouts of all QUIC connections on one timer, which is set for the earliest deadline. */
 import { performance } from "node:perf_hooks";
 import { Alarm } from "../../../base/process/alarm.ts";
 import type { Contention } from "../contention.ts";

@@ -1,7 +1,7 @@
 /**
- * Reads a connection's incoming data. Datagrams and the control lane are read first and in full, because membership
- * traffic travels there and its replies must not be late. Message lanes are read only up to the carrier's budget per
- * turn. The rest stays in quiche, whose flow control holds back the sender.
+ * Reads a QUIC connection's datagrams and lanes (byte streams). Datagrams and the control lane are read first and in full, because
+ * membership traffic travels there and its replies must not be late. Message lanes are read only up to the carrier's budget per
+ * event loop turn. The rest stays in quiche, whose flow control holds back the sender.
  */
 import { controlLane, laneCount } from "../pipe.ts";
 import type { UnaccountedBytes } from "./unaccounted-bytes.ts";

@@ -1,6 +1,7 @@
 /**
- * The packet size of one direction of a connection (RFC 8899). It is QUIC's minimum until a probe of the size agreed in
- * the handshake has been answered, and again whenever the losses suggest a black hole. So data never tests a size.
+ * Chooses the packet size for one direction of a QUIC connection (RFC 8899). It is QUIC's minimum until a probe of the size agreed
+ * in the handshake has been answered, and again whenever the losses suggest a black hole. So only probes, never data, are put at
+ * risk to try a larger size.
  */
 import { Backoff } from "../../../../core/base/backoff.ts";
 import { stalledMs } from "../limits.ts";
@@ -17,8 +18,8 @@ export const suspiciousBytes = 2 * minInitialBytes;
 const firstRetryMs = 1000;
 const lastRetryMs = 600_000;
 /**
- * How long a size must hold before probes become frequent again. A full link can look like a black hole, and still let
- * probes through. If each of them reset the interval, probes and resent packets would take a third of that link.
+ * How long a size must hold before probes become frequent again. A full link can look like a black hole, and still let probes
+ * through. If each answered probe reset the interval, probes and resent packets would take a third of that link.
  */
 const heldMs = 60_000;
 

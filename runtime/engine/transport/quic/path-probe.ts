@@ -19,7 +19,7 @@ const answerBytes = headBytes + 2;
 
 /** How long to wait for answers. Paths that allow large packets are short, so a longer wait is not worth it. */
 const waitMs = 50;
-/** Nothing waits for a confirmation, so it may take the longest round trip. */
+/** How long `confirm` waits for its answer. That delays nothing else, so it can allow for the longest round trip. */
 const confirmMs = 3000;
 const rememberedMs = 600_000;
 /** A shorter cache time if no probe was answered: the peer may not have been running. */

@@ -57,7 +57,7 @@ export class QuicCarrier implements RotatingCarrier, QuicPipeOwner {
   readonly #handshakeLimits = new HandshakeLimits();
   readonly #probes: PathProbes;
   readonly #maxBytes: number;
-  /** The pipes, keyed by each of their connection ids. */
+  /** The pipes (connections), keyed by each of their connection ids. */
   readonly #pipes = new Map<string, QuicPipe>();
   /** The pipes by remote address, for stateless resets. */
   readonly #byRemote = new Map<string, Set<QuicPipe>>();

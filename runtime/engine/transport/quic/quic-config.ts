@@ -1,4 +1,4 @@
-/** Configures quiche: mutual TLS 1.3, and limits on what a peer can make us buffer. */
+/** Configures quiche, the QUIC library: mutual TLS 1.3, and limits on what a peer can make us buffer. */
 import { Buffer } from "node:buffer";
 // The package's main entry point would load a hundred files besides quiche.
 import { quiche } from "@matrixai/quic/native/index.js";

@@ -28,8 +28,8 @@ const alerts: Readonly<Partial<Record<number, string>>> = {
 const abandoned = 0x0c;
 
 /**
- * Whether quiche could not decrypt an accepted connection's first packet. It throws for no later one. Initial packets
- * have keys that derive from the first one's id, so only a node that saw the handshake begin can read the others.
+ * Whether quiche could not decrypt an accepted connection's first packet. It never throws for later packets. Initial packets have
+ * keys that derive from the first one's id, so only a node that saw the handshake begin can read the others.
  */
 export function isUndecryptable(thrown: unknown): boolean {
   return thrown instanceof Error && thrown.message === "CryptoFail";

@@ -1,6 +1,6 @@
 /**
- * One QUIC connection as a pipe. It wraps quiche's state machine, which the carrier feeds with packets and timeouts,
- * and maps lanes to QUIC streams.
+ * Implements `Pipe`, the transport's interface to one connection, for QUIC. It wraps the state machine of the library quiche,
+ * which `QuicCarrier` feeds with packets and timeouts, and maps the pipe's lanes (byte streams) to QUIC streams.
  */
 import { Buffer } from "node:buffer";
 import type { X509Certificate } from "node:crypto";
@@ -471,7 +471,7 @@ export class QuicPipe implements Pipe {
 
   #finish(code: number | null, reason: string, cause?: Cause): void {
     if (this.over) return;
-    // To a host that has founded a second cluster by mistake, this is the only sign of the first.
+    // Report the refusal: on a host that has founded a second cluster by mistake, it is the only sign of the first cluster.
     if (!this.dialled && !this.opened && cause === "refusedByPeer")
       this.#owner.handshakeFailed(this, reason);
     this.#end();

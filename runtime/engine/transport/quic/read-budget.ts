@@ -16,7 +16,6 @@ export class ReadBudget {
   #packets = 0;
   #paused = 0;
 
-  /** Counts a received packet. */
   packet(): void {
     this.#packets++;
   }

@@ -1,4 +1,4 @@
-/** Maps the lanes of a pipe to QUIC streams, and reads from them. */
+/** Maps a connection's lanes (its five byte streams, see `pipe.ts`) to QUIC streams, and reads from them. */
 import { Buffer } from "node:buffer";
 import type { QuicheConnection } from "./quic-config.ts";
 

@@ -1,4 +1,4 @@
-/** The UDP socket of a carrier. */
+/** Opens the UDP socket that all of a node's QUIC connections share, and sends packets on it. */
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 

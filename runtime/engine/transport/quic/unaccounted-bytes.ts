@@ -1,8 +1,8 @@
 /**
- * Limits the bytes that a peer sends which never show up as lane data or datagrams. quiche 0.18 buffers some frames
- * without bound: out-of-order handshake fragments, which anyone can send (CVE-2024-1765), and a member's path
- * challenges and retired ids (CVE-2023-6193, CVE-2024-1410). It does not report how much it holds, but the unaccounted
- * bytes are a good enough measure.
+ * Limits the bytes that a peer sends which never show up as stream data or datagrams. The QUIC library, quiche 0.18, buffers some
+ * frames without bound: out-of-order handshake fragments, which anyone can send (CVE-2024-1765), and a member's path challenges
+ * and retired ids (CVE-2023-6193, CVE-2024-1410). It does not report how much it holds, but the unaccounted bytes are a good
+ * enough measure.
  */
 
 /** A handshake with its certificates takes less than 10 KiB, and some of it is retransmitted. */

@@ -1,6 +1,6 @@
 /**
- * Message data that was read from a socket but not delivered yet. Datagrams and control frames share the socket and are
- * delivered at once. Messages take longer to process, so only a limited amount is delivered per turn.
+ * Message data that was read from a socket but not delivered yet. Datagrams and control frames share the socket and are delivered
+ * at once. Messages take longer to process, so only a limited amount is delivered per event loop turn.
  */
 interface Part {
   readonly lane: number;
@@ -41,7 +41,7 @@ export class Backlog {
   }
 
   #next(): void {
-    // A thousand delivered parts would hold tens of megabytes.
+    // Release the part now: the array is compacted only after a thousand parts, which could hold tens of megabytes.
     this.#parts[this.#head++] = null;
     if (this.#head === this.#parts.length) {
       this.#parts.length = 0;

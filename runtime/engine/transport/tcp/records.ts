@@ -1,6 +1,6 @@
 /**
- * Records on a TCP connection: the five lanes and the datagrams of a pipe share one stream of bytes,
- * cut in pieces so that no long message holds the others up.
+ * Multiplexes a connection's five lanes (logical streams) and its datagrams onto one TCP stream. The data is cut into records, so
+ * that no long message holds the others up.
  *
  *     1 byte   lane 0 to 4, or 15 for a datagram
  *     3 bytes  length, big-endian

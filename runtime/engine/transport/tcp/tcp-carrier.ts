@@ -1,4 +1,4 @@
-/** Connections over TCP: with mutual TLS 1.3, or in plaintext for development on one machine. */
+/** Accepts and dials connections to peers over TCP: with mutual TLS 1.3, or in plaintext for development on one machine. */
 import { once } from "node:events";
 import { createServer as createPlainServer, connect as connectPlain } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
@@ -200,7 +200,7 @@ export class TcpCarrier implements RotatingCarrier {
 
   #secured(socket: TLSSocket): void {
     if (socket.alpnProtocol === visitProtocol) {
-      // A visit counts as a handshake until it ends, so their limits on number and time apply.
+      // A visit (a request for a certificate) counts as a handshake until it ends, so the limits on handshakes apply to it.
       serveVisit(socket, async (visit) => (await this.#owner.visited?.(visit)) ?? "").catch(() =>
         socket.destroy(),
       );
@@ -252,7 +252,7 @@ function serverOptions(credentials: Credentials): TlsOptions {
     cert,
     key,
     requestCert: true,
-    // `#secured` rejects them, unless they only visit.
+    // `#secured` rejects clients without a valid certificate, unless they only come to ask for one (`visits.ts`).
     rejectUnauthorized: false,
     minVersion: "TLSv1.3",
     ALPNProtocols: [protocolName, visitProtocol],

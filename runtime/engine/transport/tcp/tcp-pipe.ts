@@ -1,4 +1,4 @@
-/** One TCP connection, with or without TLS, as a pipe. */
+/** Implements `Pipe`, the transport's interface to one connection, for TCP with or without TLS. */
 import type { Buffer } from "node:buffer";
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
@@ -23,11 +23,9 @@ import {
 } from "./records.ts";
 import type { Cause } from "../transport.ts";
 
-/** Bytes that a socket buffers before lanes must wait: enough to fill the path, few enough not to delay datagrams. */
+/** Bytes that a socket buffers before messages must wait: enough to fill the path, few enough not to delay datagrams. */
 const highWaterBytes = 256 * 1024;
-/**
- * A datagram is dropped if more than this is buffered. Above the lanes' limit, so that they cannot starve datagrams.
- */
+/** A datagram is dropped if more than this is buffered. It exceeds `highWaterBytes`, so messages cannot starve datagrams. */
 const datagramWaterBytes = 384 * 1024;
 
 /** A pipe's callbacks to its carrier. */

@@ -15,7 +15,7 @@ export const visitProtocol = "patina-join/1";
 const maxRequestBytes = 1024;
 /** An answer may hold the whole schema. */
 const maxAnswerBytes = 16 * 2 ** 20;
-/** Renewal mends these. Node.js reports only the last error, so the issuer repeats the checks that come before them. */
+/** Tolerated, since renewal mends them. Node.js reports only the last error, so the issuer repeats the earlier checks. */
 const dateErrors = ["CERT_HAS_EXPIRED", "CERT_NOT_YET_VALID"];
 
 /** The caller limits how long the socket stays open. */

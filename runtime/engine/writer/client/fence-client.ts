@@ -1,4 +1,4 @@
-/** Keeps the writer's fence as the node wants it, also through a restart of the process. */
+/** Sets the writer's *fence* (the tables that only a migration may write), and sets it again when the process restarts. */
 import type { Fenced, TransactCommand } from "../messages.ts";
 
 export class FenceClient {

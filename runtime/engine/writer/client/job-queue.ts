@@ -1,6 +1,6 @@
 /**
- * The queue of the node's own commands to the store. Protocol requests go before upkeep, but upkeep waits only for a
- * bounded time.
+ * Queues the commands that the network thread sends to the writer process. Requests of the replication protocol go before upkeep
+ * (maintenance of the file), but upkeep waits only for a bounded time.
  */
 import type { StoreAnswer, StoreCommand } from "../messages.ts";
 import { handlingOf } from "../../service/operator-command.ts";
@@ -39,7 +39,7 @@ export function afterBug(command: StoreCommand): "continue" | "restart" | "end" 
 
 /** Whether the command is safe to resend after a crash of the writer process, which may already have run it. */
 export function mayRepeat(sent: StoreCommand): boolean {
-  // Its plan would not know of the first run's versions.
+  // A revert was planned in advance, and its plan would not account for the versions that the first run wrote.
   if (sent.type === "revert") return false;
   return sent.type !== "operate" || handlingOf[sent.command.type].isRepeatable;
 }

@@ -1,7 +1,7 @@
 /**
- * The parent's side of the writer process: starts it, sends it the node's own commands, and restarts it when it dies or
- * must be killed. Client transactions reach it from the main thread (`transaction-client.ts`), but the versions that
- * they create are reported here.
+ * The network thread's client of the writer process: starts it, sends it the node's own commands, and restarts it when it dies or
+ * must be killed. Client transactions reach it from the main thread (`transaction-client.ts`), but the versions that they create
+ * are reported here.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import type { StoreRequest, StoreResponse } from "../../../../core/node/event.ts";
@@ -41,7 +41,7 @@ export interface StoreClientOptions {
   readonly clientSocket: SocketKey | null;
   /** Reports the versions of client transactions, in the order in which the store committed them. */
   committed(chunks: readonly Chunk[], summary: StoreSummary): void;
-  /** Called when the cluster's schema has changed and this node has followed. */
+  /** Called when the cluster's schema has changed and this node has applied the change. */
   followed(news: Extract<StoreAnswer, { type: "followed" }>): void;
   wantsRanges?(): void;
   /** Called when the disk or a lock has kept a new writer process from opening the file. Another will try. */
@@ -72,7 +72,7 @@ const maxRestarts = 5;
 const restartWindowMs = 60_000;
 /** How long to wait at startup for another process to release the file lock. */
 const lockWaitMs = 10_000;
-/** The same for a restart of the writer process. After that the node says that it cannot store, and goes on trying. */
+/** The wait for that lock when the writer process restarts. The node then reports that it cannot store, and keeps trying. */
 const lockWaitAgainMs = 2000;
 const reopenAfterMs = 3000;
 const mayPass = ({ code, sqlite }: FailedAnswer): boolean =>
@@ -399,7 +399,7 @@ export class StoreClient {
     void this.#reopen();
   }
 
-  /** Whether the process ended in a merge, so that the next one comes closer to the version at fault. */
+  /** Whether the process died in a merge, so that the next process can narrow down which version causes the crash. */
   #isIsolating(): boolean {
     const merging = readMerging(this.#progressPath);
     const before = this.#interrupted;

@@ -51,8 +51,8 @@ export interface TransactionClientOptions {
 /** A transaction that has run for less than this is not blamed for a memory shortage. */
 const longMs = 50;
 /**
- * With this many waiting, they are sent before the group in flight is answered, so that the store need not wait for this
- * thread. Fewer keep gathering: sharing a commit makes each cheaper.
+ * Once this many transactions wait, they are sent before the group in flight is answered, so that the store need not wait for this
+ * thread. With fewer, more are gathered first, since sharing a commit makes each cheaper.
  */
 const worthSendingAhead = 8;
 
@@ -68,7 +68,7 @@ export class TransactionClient {
   /** When the store last answered, or was given work while it had none. */
   #movedMs = machineMs();
   #killed = false;
-  /** The rehearsal that the writer keeps open, as far as is known here. */
+  /** The rehearsal (uncommitted run of an open transaction) that the writer keeps open, as far as this thread knows. */
   #kept: (KeptRehearsal & { readonly id: number }) | null = null;
   #keptTimer: NodeJS.Timeout | undefined;
   #closing = false;
@@ -122,19 +122,19 @@ export class TransactionClient {
     return this.#inFlight.length + this.#queue.size > 0;
   }
 
-  /** How long transactions or a fence have gone without an answer. The network thread times a restart. */
+  /** How long transactions or a fence command have gone unanswered. It is 0 during a restart, which the network thread times. */
   get silentMs(): number {
     const isWaiting = this.#ready && (this.isAsked || this.fence.isAwaited);
     return isWaiting ? machineMs() - this.#movedMs : 0;
   }
 
-  /** How long the oldest of them has waited, however many others were answered meanwhile. */
+  /** How long the oldest unanswered transaction has waited, however many others were answered meanwhile. */
   get waitedMs(): number {
     const oldest = this.#inFlight[0]?.members[0] ?? this.#queue.first;
     return Math.max(this.silentMs, oldest && this.#ready ? machineMs() - oldest.queuedMs : 0);
   }
 
-  /** The clients' work that the writer has begun; null if there is none. A kept migration waits for its next statement. */
+  /** The clients' work that the writer has begun, or null. A "kept migration" is open and waits for its next statement. */
   get activity(): "transaction" | "migration" | "kept migration" | null {
     if (!this.#ready) return null;
     const at = readProgress(this.#options.progressPath);
@@ -414,7 +414,7 @@ export class TransactionClient {
   }
 
   /**
-   * Refuses overdue members that have not started: the store will skip them.
+   * Refuses the overdue members (transactions) of the groups in flight that have not started: the store will skip them.
    * @returns whether an overdue member has started
    */
   #expireInFlight(nowMs: number): boolean {

@@ -12,7 +12,7 @@ export interface Waiting {
   transaction: GroupTransaction;
   /** The approximate size of the statements. */
   readonly bytes: number;
-  /** By `machineMs`. */
+  /** When the transaction was queued, by `machineMs`. */
   readonly queuedMs: number;
   readonly withdrawal: Withdrawal | null;
   /** Called once, with the transaction's result. */
@@ -24,7 +24,7 @@ export interface Waiting {
   /** Whether the writer process was killed because this transaction used too much memory. It is then not retried. */
   isTooLarge?: boolean;
   answered: boolean;
-  /** When it first gave way to a kept rehearsal, by `machineMs`. */
+  /** When it was first delayed so that another client's transaction could stay open (`precedence.ts`), by `machineMs`. */
   deferredMs?: number;
 }
 
@@ -136,13 +136,12 @@ export class TransactionQueue {
     return all;
   }
 
-  /** The earliest deadline in the queue. */
   earliestMs(): number {
     return earliestOf(this.#waiting);
   }
 }
 
-/** The rehearsal that the writer will keep open after this request; null if none. */
+/** The rehearsal (uncommitted run of an open transaction) that the writer will keep open after this request; null if none. */
 export function keptBy({
   transaction,
 }: Waiting): { id: number; costMs: number; isMigration?: true } | null {

@@ -1,6 +1,7 @@
 /**
  * Removes the values that a purge covers from the node's files, once the store has dropped them from its tables
- * (docs/reference/erasure.md). Other copies in the database go first, since removing them leaves free space to clear.
+ * (docs/reference/erasure.md). Other copies in the database go first, since removing them leaves free space that must be cleared
+ * too. An *era* is the period that a purge round begins.
  */
 import { backoffMs } from "../../../../core/base/backoff.ts";
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";
@@ -39,9 +40,9 @@ export class FileErasure {
   #advancedMs: number | null = null;
   #failure: { readonly why: string; readonly untilMs: number; readonly pauseMs: number } | null =
     null;
-  /** The copies that the database had when its free space was last cleared. One that is dropped leaves its bytes there. */
+  /** The copies of old rows that existed when free space was last cleared. Dropping one later leaves its bytes in free space. */
   #spared: readonly string[] = [];
-  /** The era that the node's other processes are asked to erase from their files, and the last that they have. */
+  /** The era that the node's other processes are asked to erase from their files, and the last era that they have erased. */
   askedEra = 0;
   othersErasedEra = 0;
   /** See `ErasureStatus`. */
@@ -75,12 +76,12 @@ export class FileErasure {
     }
   }
 
-  /** Under load, upkeep gets few slices. So each takes a share of the time since the last, and a large file still ends. */
+  /** Runs one time slice. Under load slices are rare, so each grows with the time since the last, and erasure still finishes. */
   #advance(steps: Erasing): IteratorResult<string | null> {
     const nowMs = machineMs();
     const endMs = nowMs + Math.min(maxSliceMs, (nowMs - (this.#advancedMs ?? nowMs)) * sliceShare);
     let step = steps.next();
-    // Versions are written between two slices.
+    // The slice ends early if hidden cells must be overwritten, because versions can be written only between slices.
     while (step.value === null && !this.hiddenCells.isDue && machineMs() < endMs)
       step = steps.next();
     this.#advancedMs = step.value === null ? machineMs() : null;
@@ -114,7 +115,7 @@ export class FileErasure {
     yield* awaitTemporaryFiles(db.name);
     while (this.othersErasedEra < era)
       yield "the log of live queries, which waits for slow clients, or the voter's file is not cleared yet";
-    // The next start cannot tell whether one of them was dropped.
+    // Do not record the era as erased while copies remain: the next start could not tell whether one was dropped since.
     if (this.#spared.length > 0) return;
     engine.inTransaction(() => {
       db.exec("CREATE TABLE IF NOT EXISTS patina_erased (one INTEGER PRIMARY KEY, actor, era)");

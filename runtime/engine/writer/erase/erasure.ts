@@ -1,6 +1,6 @@
 /**
- * Tracks which era this node has erased. The store first drops the era's tombstones and contents. What that leaves of
- * their values in the node's files is removed afterwards, in steps.
+ * Tracks up to which *era* (numbered purge round) this node has erased deleted and overwritten values. The store first drops the
+ * tombstones and version contents that the era covers. Their remains in the node's files are removed afterwards, in steps.
  */
 import type { SqliteStore } from "../../store/sqlite-store.ts";
 
@@ -38,7 +38,7 @@ export class Erasure {
     return this.#store.purgedEra > this.#erasedEra;
   }
 
-  /** Call when the files have got covered values again. */
+  /** Call when the files may contain purged values again, so that the erasure is repeated. */
   repeat(): void {
     this.#erasedEra = 0;
   }

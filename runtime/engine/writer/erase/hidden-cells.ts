@@ -1,6 +1,6 @@
 /**
- * Erases the cells that rows with several generations do not show (CR41). The state hash covers them, so one member overwrites
- * them by ordinary versions, and the others wait for those (CT46).
+ * Erases the losing values that a concurrently inserted row (one with several generations) stores but does not show (CR41). The
+ * state hash covers them, so one member overwrites them by ordinary versions, and the others wait for those versions (CT46).
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { stemOf } from "../../../../core/base/ids.ts";
@@ -21,11 +21,11 @@ import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { Erasing } from "../../store/erase/free-space.ts";
 
 const batchRows = 256;
-/** The round's first member may be gone, so twice as many members write after each such wait. */
+/** The purge round's first member writes, but it may be gone. So after each wait of this length, twice as many members do. */
 const turnMs = 5000;
 const task = "overwrite the older values of concurrently inserted rows";
 
-/** Some rows of a table, by its id, and the era in which they are erased. */
+/** Some rows of a table, by its id, and the purge for which they are erased. */
 interface Batch {
   readonly table: string;
   readonly keys: readonly (readonly Value[])[];
@@ -48,7 +48,7 @@ export class HiddenCells {
     return this.#due !== null;
   }
 
-  /** Keeps to the era in which it begins, so that later writes cannot hold it up. */
+  /** Erases only what the purge covers at the time of the call, so that later writes cannot hold it up. */
   *erase(): Erasing {
     const { purges, severalGenerations, byId } = this.#store.engine;
     const [{ collection }, { stable }] = [purges, purges.purged];
@@ -112,7 +112,7 @@ export class HiddenCells {
     );
   }
 
-  /** A row without hidden cells needs no look until it is written again. */
+  /** Removes the rows without hidden cells from the list. They need not be checked until they are written again. */
   #unlist(batch: Batch): void {
     const listed = this.#store.engine.severalGenerations.get(batch.table);
     const left = this.#read({ ...batch, isStable: () => true });

@@ -1,7 +1,7 @@
 /**
- * Spares the main thread and the live query process a wake-up for each merge that changes nothing they listen to. They
- * need the number of such a commit only while they re-run a query, which follows a report with rows. So after a quiet
- * time, reports without rows are combined.
+ * Combines the writer's reports of commits that changed no watched rows, so that the main thread and the live query process are
+ * not woken for each. They need such a commit's number only while they re-run a query, which follows a report with rows. So
+ * reports are combined only after a quiet time without such rows.
  */
 import type { ReportChanges, TableChanges, Versions } from "../change-listeners.ts";
 

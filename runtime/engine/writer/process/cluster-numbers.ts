@@ -1,6 +1,6 @@
 /**
- * Runs `core/sequence` for the store's pool. It is in the writer process because statements take numbers while they
- * run, and each step must be stored first. The network thread carries its messages (`range-relay.ts`).
+ * Obtains sequence numbers for the store from the cluster (`core/sequence`). This runs in the writer process because statements
+ * take numbers while they run, and each step must be stored first. The network thread carries its messages (`range-relay.ts`).
  */
 import type { Address } from "../../../../core/base/ids.ts";
 import { type Interval, IntervalSet } from "../../../../core/base/interval-set.ts";
@@ -49,7 +49,7 @@ export class ClusterNumbers implements NumberSource {
     return { ...output, mandate: this.#allocator.mandate };
   }
 
-  /** Without sequences nothing would keep the roster current, so it is left empty. */
+  /** Without sequences nothing would keep the allocator's member list current, so it is left empty. */
   yieldTo(peer: Address): void {
     if (this.#sequences.windows().size > 0 || !this.#pool.ranges.granted.isEmpty)
       this.#pool.yieldTo(peer);

@@ -39,7 +39,7 @@ export function destructiveChange(
   return new CommandRefusedError("destructive", [messages[by], ...hints].join("; "));
 }
 
-/** @param change its name, with which the operator is sure to undo the change that was described */
+/** @param change the change's name. By passing it, the operator is sure to undo the change that was described. */
 export function destructiveUndo(loses: readonly string[], change: string): CommandRefusedError {
   const message = `undoing the change would drop or change data: ${loses.join("; ")}; other nodes may have more that has not arrived here; to go ahead, add --allow-destructive --change ${change}`;
   return new CommandRefusedError("destructive", message);

@@ -1,9 +1,9 @@
-/** The number of conflicts for a node's status. Counting reads whole tables, while writes wait. */
+/** Caches the number of constraint conflicts for a node's status, because counting reads whole tables while writes wait. */
 import { beginWork } from "../../../base/process/clock.ts";
 
-/** A shorter count is repeated for each status. */
+/** A count that takes less time than this is not cached. */
 const cheapMs = 20;
-/** A longer one serves for this many times its own duration, so that monitoring takes at most 2 % of the writer. */
+/** A slower count is cached for this many times its duration, so that monitoring takes at most 2 % of the writer's time. */
 const keptFactor = 50;
 
 export class ConflictCount {

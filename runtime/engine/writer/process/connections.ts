@@ -1,4 +1,4 @@
-/** The writer process's two connections: gives each command its turn, and sends what has come of it. */
+/** Serves the writer process's connections to the network and main threads: schedules each command, and sends its results. */
 import type { SocketKey } from "../../../base/process/private-socket.ts";
 import { installMergeModules } from "../../config/merge-modules.ts";
 import {

@@ -1,6 +1,6 @@
 /**
- * Runs client transactions in groups, with one commit per group. Each transaction's outcome is written in the same
- * commit, so a transaction that was running when the process was killed is neither lost nor run twice.
+ * Runs client transactions as the *members* of groups, with one commit per group. Each transaction's outcome is written in the
+ * same commit, so a transaction that was running when the process was killed is neither lost nor run twice.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
@@ -50,7 +50,7 @@ interface Attempt {
   result: PlainResult | null;
   /** Whether the body did nothing: it was answered from an earlier run, or never started. */
   idle: boolean;
-  /** Set if the transaction has a log, or is rehearsed. */
+  /** Set if the transaction has a log (statements of earlier requests to run again), or is rehearsed (run without a commit). */
   replay?: ReplayRun;
   locks?: RowLocks | undefined;
   uses?: ReplayReport["uses"];
@@ -60,7 +60,7 @@ interface Attempt {
 interface Kept extends KeptRehearsal {
   readonly transaction: OpenTransaction;
   readonly locks: RowLocks;
-  /** That of its last statement, which no other statement has. */
+  /** The random seed of its last statement. It is unique, so it shows whether a request continues this rehearsal. */
   readonly seed: string | undefined;
 }
 
@@ -169,7 +169,7 @@ export class GroupRunner {
     return answer;
   }
 
-  /** A client may keep a sequence's value from a transaction that has not committed, so a crash must not discard it. */
+  /** A client may keep a sequence's value from a transaction that has not committed, so a crash must not reuse it. */
   #withPositionsSaved(
     wallMs: number,
     outcomes: readonly MemberOutcome[],
@@ -184,7 +184,7 @@ export class GroupRunner {
     return outcomes.map((one) => (one.type === "committed" ? one : { type: "threw", error }));
   }
 
-  /** A client may keep a number of a transaction that has not committed, so it must never be lent after a crash. */
+  /** A client may keep a sequence number from an uncommitted transaction, so no other node may get it after a crash. */
   #saveNumbers(): void {
     const { numbers } = this.#store.engine;
     if (numbers.isUnsaved) this.endRehearsal();

@@ -1,6 +1,7 @@
 /**
- * Follows the database's history, which decides whether the node may yield to another cluster (LN07). A row counts from
- * its arrival: one that waits in quarantine or on the stage would be applied in the other cluster, and overwrite its keys.
+ * Tracks what kind of data the database holds (its `History`), which decides whether the node may give up its cluster for another
+ * (LN07). A row counts from its arrival: even a quarantined or staged one would be applied in the other cluster, and overwrite
+ * keys.
  */
 import { type History, historyWith } from "../../../../core/lineage/greeting.ts";
 import type { Chunk } from "../../../../core/node/store.ts";

@@ -1,7 +1,7 @@
 /**
- * Stores answers under idempotency keys, in about 40 bytes each. Only a hash of the key is kept, and most of it forms
- * the rowid, so no index is needed. Rows are grouped by time into ages. Each age has its own rowid range and is deleted
- * once all its rows have expired.
+ * Stores the answers of transactions under their idempotency keys, in about 40 bytes each. Only a hash of the key is kept, and
+ * most of it forms the rowid, so no index is needed. Rows are grouped into time buckets, called *ages*. Each age has its own rowid
+ * range and is deleted once all its rows have expired.
  */
 import { createHash } from "node:crypto";
 import { isInFuture } from "../../../../core/clock/stored-time.ts";

@@ -1,4 +1,4 @@
-/** Names what a write of a row must lock: the row, its unique values, and the rows that it refers to. */
+/** Computes the names of the locks that a write of a row needs: on the row, its unique values, and the rows it refers to. */
 import { hash } from "node:crypto";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -9,7 +9,7 @@ import { indexedBy } from "../../store/tables/unique-index.ts";
 
 export type Key = readonly unknown[];
 
-/** The same for an integer as a number and as a bigint. Long values are hashed, to bound a lock's memory. */
+/** The values as text for a lock's name. A number equals its bigint. Long values are hashed, to bound a lock's memory. */
 export function textOf(values: Key): string {
   const text = values
     .map((value) => {
@@ -85,7 +85,7 @@ function declaredOrder({ schema: { keyColumns } }: TablePlan): number[] {
 type Finder = (table: string) => LockedTable | undefined;
 const ofSchema = new WeakMap<Engine["plans"], Finder>();
 
-/** Finds the replicated tables of the current schema by their folded names. */
+/** Finds the replicated tables of the current schema by their case-folded names. */
 export function lockedTables({ db, plans }: Engine): Finder {
   const known = ofSchema.get(plans);
   if (known !== undefined) return known;

@@ -23,7 +23,7 @@ const finishEveryMs = 10_000;
 /** A purge round needs tombstones for at least this fraction of all rows. */
 const deadShare = 1 / 20;
 
-/** So does growth of the file by this fraction since the last purge. */
+/** A purge round is also worthwhile once the file has grown by this fraction since the last purge. */
 const growthShare = 1 / 2;
 
 /** A purge gets a step of a few milliseconds for each such time that it has waited, up to a limit. */
@@ -58,7 +58,7 @@ export class Maintenance {
   readonly #pageBytes: number;
   /** The last measurement of the file. */
   #measured: LogMark = { atMs: -Infinity, versions: 0, bytes: 0 };
-  /** The least that the file has held in an era. */
+  /** The smallest used size of the file in the current era (since the last purge round). */
   #smallest: { readonly era: number; readonly bytes: number };
   #unsaved = false;
   #savedMs = machineMs();
@@ -150,7 +150,7 @@ export class Maintenance {
     const { lateError } = this.#store.engine;
     this.#store.engine.lateError = null;
     if (lateError !== null) throw lateError;
-    // Deleting late would break a promise, so this does not wait for the clock to have been steady.
+    // The write history must not outlive its retention time, so unlike other expiry this does not wait for a steady clock.
     if (!isClockOff) this.#store.engine.history?.files.expire();
     if (dirty) this.#store.unlistApplied();
     if (isCutOff !== undefined) this.#retain(nowMs, isCutOff);
@@ -192,14 +192,14 @@ export class Maintenance {
     if (free >= thresholds.vacuumAtPages && this.#store.file.vacuumSome(thresholds.vacuumPages) > 0)
       return "now";
     if (this.#scrubIfDue(wallMs, nowMs)) return "later";
-    // Idempotency keys expire in the round that even an idle node gets every minute.
+    // Idempotency keys need no "later": they expire in the slice that even an idle node runs every minute.
     const waits = this.#store.engine.held.size > 0 || this.#erasure.isDue;
     return this.#unsaved || waits || schemaChanges.own.isUnfinished ? "later" : "no";
   }
 
   /**
-   * Looks which copies of old rows are left, and has the traces of the others erased.
-   * @param wallMs by the time 0 nothing is old, so only what is of no more use is freed
+   * Checks which copies of purged rows are left, and schedules the erasure of what the dropped copies left in the file.
+   * @param wallMs the current time; with 0 nothing expires, and only what is of no more use is freed
    */
   review(wallMs = 0): void {
     this.#store.schemaChanges.undoing.discardOldUndo(wallMs);

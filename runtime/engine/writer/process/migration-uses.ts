@@ -1,4 +1,4 @@
-/** Follows what a migration does to the tables that existed before it, which other nodes may be writing. */
+/** Tracks how a migration reads and changes the tables that existed before it, since other nodes may be writing to those. */
 import type { Engine } from "../../store/database/engine.ts";
 import {
   type ConversionStep,
@@ -32,7 +32,7 @@ const catalogTables = [
   "catalog_absences",
 ];
 
-/** A program that sends more statements for one table computes the values itself. */
+/** If a client sends more statements than this for one table, it is assumed to compute the values itself. */
 const maxRepeated = 32;
 const maxStepChars = 64 * 1024;
 
@@ -65,7 +65,7 @@ export class MigrationUses {
   readonly #shownBefore: ReadonlySet<string>;
   #hasChangedSchema = false;
 
-  /** @param shown the folded names of the tables that the client has read before */
+  /** @param shown the case-folded names of the tables that the client has read before */
   constructor(engine: Engine, shown: readonly string[]) {
     this.#engine = engine;
     const names = new Set(shown);
@@ -77,12 +77,12 @@ export class MigrationUses {
   }
 
   get report(): NonNullable<ReplayReport["uses"]> {
-    // Tools keep their version in one row of a table of their own. Changing that converts nothing.
+    // Migration tools keep their version in one row of a table of their own. Changing that converts nothing.
     const converted = [...this.#uses.values()].filter(
       (use) => use.isCopied || (use.isChanged && (use.isRedefined || use.changedRows > 1)),
     );
     const names = new Set(converted.map(({ name }) => name));
-    // A look at the catalog must not keep every host's checks out of the files.
+    // Leave out service catalog tables that were only read: blocking writes to them would hold up every host's health checks.
     const tables = [...this.#uses].filter(
       ([, use]) => use.isRedefined || use.isCopied || use.isChanged || !this.#isOfCatalog(use.name),
     );
@@ -216,7 +216,7 @@ export class MigrationUses {
     return use;
   }
 
-  /** The earlier tables among those that it opens, by id. */
+  /** The ids of the tables that the statement opens and that existed before the migration. */
   #explain({ sql, parameters }: Statement): TablesUsed {
     const { db, plans } = this.#engine;
     const idsOf = (names: ReadonlySet<string>): Set<string> =>

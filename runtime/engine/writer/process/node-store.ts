@@ -394,7 +394,7 @@ export class NodeStore {
     return { ...rest, news: [...report, ...schemaChanges.late.waiting()], versions };
   }
 
-  /** Writes entries of `patina_left_out` again. The news are the failures. */
+  /** Writes entries of `patina_left_out` again. The result's `news` lists the failures. */
   applyLeftOut(ids: readonly number[], options: LeftOutOptions): Operated {
     const { versions, failures } = this.#leftOut.apply(ids, options);
     return { ...this.#runAndReport(() => {}), news: failures, versions };
@@ -446,7 +446,7 @@ export class NodeStore {
     if (followed === this.#followed && converted.length + carried.length === 0) return null;
     const before = this.#schema;
     const { news, ...rest } = this.#newsSince(before.objects, before.aside);
-    // A sequence's floor arrives like a schema change, but is not why rows stand aside.
+    // A `setval` of a sequence arrives like a schema change, but must not be reported as the reason why rows stand aside.
     const isSame = describeSchemaChange(before.objects, this.#schema.objects).length === 0;
     return {
       ...rest,

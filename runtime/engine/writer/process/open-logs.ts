@@ -1,4 +1,4 @@
-/** The writer's copy of the logs and locks of open transactions. The main thread has the originals. */
+/** The writer's copy of each open transaction's log (its statements so far) and locks. The main thread has the originals. */
 import type { Locking } from "../../service/locks/lock-holders.ts";
 import { LockTable } from "../../../../core/locks/lock-table.ts";
 import type { LoggedStatement } from "../../service/node-service.ts";
@@ -10,7 +10,7 @@ export class OpenLog {
   listedAt = 0;
   readonly #id: number;
   readonly #table: LockTable<number>;
-  /** By the position of the statement that took them. */
+  /** The locks, by the position of the statement that took them. */
   readonly #locks: (readonly string[] | undefined)[] = [];
 
   constructor(id: number, table: LockTable<number>) {

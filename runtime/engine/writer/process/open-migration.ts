@@ -1,7 +1,8 @@
 /**
- * A migration (`service/migration.ts`) in the writer. Each of its schema changes is an ordinary change of the cluster's
- * schema, and the statements between two of them are an ordinary local transaction. One SQLite transaction encloses them
- * all, so nobody sees a version before the last has been written. Brackets make other nodes apply them in one transaction too.
+ * Runs a migration (a client transaction that changes the schema, `service/migration.ts`) in the writer. Each of its schema
+ * changes is an ordinary change of the cluster's schema, and the statements between two of them are an ordinary local transaction.
+ * One SQLite transaction encloses them all, so nobody sees a version before the last has been written. A special version before
+ * and after them, a *bracket*, makes other nodes apply them in one transaction too.
  */
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import type { Chunk } from "../../../../core/node/store.ts";
@@ -29,7 +30,7 @@ export class OpenMigration implements KeptRehearsal {
   readonly isMigration = true;
   costMs = 0;
   answeredMs = 0;
-  /** That of its last statement. */
+  /** The random seed of its last statement, which shows whether a request continues this migration. */
   seed: string | undefined;
   readonly chunks: Chunk[] = [];
   /** See `HeldMigrationLock`. */
@@ -37,7 +38,7 @@ export class OpenMigration implements KeptRehearsal {
   hasAbsentees = false;
   /** See `TransactRequest`. */
   token: string | null = null;
-  /** Those of `#rows`. */
+  /** The statements that have run in `#rows`. */
   #statements: Statement[] = [];
   readonly #recent: RecentCells;
   readonly #uses: MigrationUses;
@@ -107,7 +108,7 @@ export class OpenMigration implements KeptRehearsal {
 
   /** Writes the last versions. Call before the commit. */
   finish(): void {
-    // Other nodes tell by a record that a migration has run.
+    // Without a schema change, other nodes need a conversion record to learn that a migration has run.
     const { hasChangedSchema, written } = this.#uses.report;
     this.#finishRows(!hasChangedSchema && written.length > 0);
     this.#writeBracket();

@@ -1,10 +1,10 @@
 /**
- * The outcomes of transactions. Each transaction writes its own as its last step, so the outcome is durable exactly
- * when the transaction is. `patina_outcome` keeps the last groups, for a parent that got no answer because the process
- * was killed. Answers under idempotency keys are kept separately.
+ * Stores the outcomes of client transactions. Each transaction writes its own as its last step, so the outcome is durable exactly
+ * when the transaction is. `patina_outcome` keeps the last groups (transactions committed together), for a main thread that got no
+ * answer because the process was killed. Answers under idempotency keys are kept separately.
  *
- * A transaction cannot know whether it will get a version, since that is decided after its last statement. So it
- * records its actor's head from before it ran, and a later reader compares heads.
+ * A transaction cannot know whether it will get a version, since that is decided after its last statement. So it records its
+ * actor's head from before it ran, and a later reader compares heads.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";
@@ -74,7 +74,7 @@ function erasedResult({ before }: KeptResult): PlainResult {
   return Object.assign(failedResult(0, error, 0), { before });
 }
 
-/** Each table of results, with its column, the bytes that come before the result in it, and whether a result may be new. */
+/** Each table of results, with its column, the bytes that come before the result in it, and whether a client may retry. */
 const resultColumns = [
   ["patina_outcome", "result", 0, false],
   ["patina_answer", "result", 0, false],

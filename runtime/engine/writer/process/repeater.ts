@@ -1,6 +1,6 @@
 /**
- * Runs the statements of an open transaction in the writer, so that a logged one writes what it wrote at first. See
- * "Writing the same again" in `writer/DESIGN.md`.
+ * Runs an open transaction's statements in the writer. Those of earlier requests run again, and must write what they wrote at
+ * first. See "Writing the same again" in `writer/DESIGN.md`.
  */
 import type {
   LoggedStatement,
@@ -51,7 +51,7 @@ export class Repeater implements StatementRunner {
     const repeats = this.#repeat(logged, again);
     if (undone === undefined) this.locks.accept();
     for (let i = 0; i < (undone?.closes ?? 0); i++) this.#transaction.unmark(false);
-    // Together they would put one outside write both before and after the transaction.
+    // Rewriting and recomputing together would order another client's write both before and after this transaction.
     return repeats && !(this.#hasRewritten && this.#hasRecomputed);
   }
 

@@ -1,4 +1,4 @@
-/** Runs a step of a revert in the writer process. */
+/** Runs a step of a revert (an operator's undoing of earlier writes, `core/revert`) in the writer process. */
 import { sqlFailure } from "../../service/sql-failure.ts";
 import { type RevertJob, RevertRefusedError } from "../../store/revert/jobs.ts";
 import { runRevert } from "../../store/revert/run-revert.ts";

@@ -31,7 +31,7 @@ interface Seen {
 }
 
 export class RowLocks implements RowLocker {
-  /** That of the current request. */
+  /** The locking information that came with the current request. */
   locking: Locking;
   blocked: ReplayReport["blocked"];
   readonly #own: OpenLog;
@@ -39,14 +39,14 @@ export class RowLocks implements RowLocker {
   readonly #transaction: OpenTransaction;
   readonly #table: (name: string) => LockedTable | undefined;
   readonly #seen = new Map<string, Seen>();
-  /** The locks of the running statement. One that repeats has them already. */
+  /** The locks of the running statement. A statement that is run again from the transaction's log has them already. */
   #locks = new Set<string>();
   #repeats = false;
-  /** Whether it is kept to the rows of those locks. */
+  /** Whether the running statement is restricted to the rows of those locks. */
   #filters = false;
-  /** The rows that it has locked or written, with repetitions. */
+  /** The rows that the running statement has *met* (locked or written), with repetitions. */
   #met: (readonly [table: string, key: Key])[] = [];
-  /** The size of the results that will not repeat. */
+  /** The size of the results of statements that will not be run again. */
   #passingBytes = 0;
 
   constructor(
@@ -62,7 +62,7 @@ export class RowLocks implements RowLocker {
     this.locking = locking;
   }
 
-  /** Goes on with the next request of a rehearsal that was kept open. */
+  /** Goes on with the next request of a transaction that the writer has kept open. */
   resume(locking: Locking): void {
     this.locking = locking;
     this.#transaction.results.room += this.#passingBytes;

@@ -12,7 +12,7 @@ export type Asker = "client" | "node";
 
 interface Task {
   readonly sinceMs: number;
-  /** When it first gave way to a kept rehearsal. */
+  /** When it was first delayed so that a client's transaction could stay open (`precedence.ts`). */
   deferredMs?: number;
   run(): void;
 }
@@ -24,7 +24,7 @@ const resolved = Promise.resolve();
 const asMicrotask: Schedule = (turn) => void resolved.then(turn);
 
 export class Scheduler {
-  /** The rehearsal that the node's next command would undo. */
+  /** The rehearsal (uncommitted run of a client's open transaction) that the node's next command would roll back. */
   kept: () => KeptRehearsal | null = () => null;
   readonly #clients: Task[] = [];
   readonly #node: Task[] = [];

@@ -62,7 +62,7 @@ export function bindActor(
   }
 }
 
-/** Usually the credentials that contain the node's name settle it, and those of all other hosts need not be read. */
+/** Whether the certificate owns the actor. Credentials with the node's name usually decide, so the rest are rarely read. */
 function ownership(
   store: SqliteStore,
   actor: ActorId,
@@ -126,7 +126,7 @@ export function rekey(store: SqliteStore, signing: SigningKey): Uint8Array {
   return own.credential.bytes;
 }
 
-/** What signs under the store's actor, and under each former actor of the node. A rebuild abridges their versions (CT24). */
+/** Signers for the node's current and former actors. A rebuild abridges their versions, and must sign them again (CT24). */
 export function sealsOf(store: SqliteStore, signing: SigningKey): SealOf {
   const certificate = parseCertificate(signing.cert);
   const { name } = describeCertificate(certificate);

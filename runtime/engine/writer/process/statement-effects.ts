@@ -1,4 +1,4 @@
-/** What one run of a statement has written, in a form that can be compared with another run's, and written again. */
+/** Records what a statement of an open transaction wrote, so that a later run can be compared with it, or write it again. */
 import { isCount } from "../../../../core/crdt/policies.ts";
 import { Hasher, StateSum } from "../../../../core/crdt/state-hash.ts";
 import { integerValue, type Value, valuesEqual } from "../../../../core/crdt/value.ts";

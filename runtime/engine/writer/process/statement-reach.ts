@@ -1,4 +1,4 @@
-/** Tells from a statement's text, and from the triggers that it may fire, why a second run could write something else. */
+/** Analyzes a statement and its triggers, to tell whether running it again (`repeater.ts`) could write something else. */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { isPunctuation, isWord } from "../../../../core/sql/quoting.ts";
 import type { Token } from "../../../../core/sql/sql-tokens.ts";
@@ -15,7 +15,7 @@ import { tokensOf } from "../../store/local/local-statement.ts";
 import { actionsOf } from "../../store/tables/reentrant-tables.ts";
 
 export interface Reach {
-  /** The folded name of the table that it writes itself, and how; null for a query. */
+  /** The case-folded name of the table that the statement itself writes, and how; null for a query. */
   readonly target: string | null;
   readonly event: string;
   /** Whether it writes from a query of a table, whose rows it need not have locked. */
@@ -98,7 +98,7 @@ function maySkipRows(insert: WriteOutline | null): boolean {
   return insert.or === "IGNORE" || outlineInsert(insert).upserts.some(({ updates }) => !updates);
 }
 
-/** May take a column for the table of the same name. */
+/** Whether the tokens read one of these tables. It may mistake a column for the table of the same name. */
 function hasQuery(tokens: readonly Token[], tables: ReadonlyMap<string, unknown>): boolean {
   let hasFrom = false;
   return tokens.some((token, i) => {

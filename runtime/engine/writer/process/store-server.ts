@@ -1,4 +1,4 @@
-/** Runs commands on the store, one at a time. Errors are returned as answers. */
+/** Runs the writer process's commands (`messages.ts`) on the store, one at a time. Errors are returned as answers. */
 import { quotedJsonIn } from "../../../../core/schema/nested-json.ts";
 import { statSync } from "node:fs";
 import type { StoreResponse } from "../../../../core/node/event.ts";
@@ -61,7 +61,7 @@ import { dropUnusedCredentials } from "./start/unused-credentials.ts";
 import { noteIfDamage } from "../../store/file/damage-note.ts";
 import { installedVersions } from "../../../../core/crdt/custom-policy.ts";
 
-/** The result of a group: the answer for the clients, and the versions for the node. */
+/** The result of a group of transactions: the answer for the clients, and the versions for the node. */
 export interface GroupDone {
   readonly answer: TransactAnswer;
   readonly committed: readonly CommittedVersion[];
@@ -70,7 +70,7 @@ export interface GroupDone {
 const lockPollMs = 20;
 /** How often the store checks whether another program has written a local table that has listeners. */
 const outsideWritesMs = 250;
-/** A rehearsal holds the file's lock, which another program may need, so it is kept no longer for an idle client. */
+/** How long an idle client's transaction is kept open. It holds the file's lock, which another program may need. */
 const keptIdleMs = 250;
 const hourMs = 3_600_000;
 /** The first scrub starts this long after startup, when a node has usually caught up. */
@@ -147,13 +147,13 @@ export class StoreServer {
     return this.#isAdmitted && this.#store?.sqlite.engine.numbers.mayBeLow === true;
   }
 
-  /** The database's history, if it has grown since the last call. */
+  /** The kind of data that the database holds (`history-watch.ts`), if that has changed since the last call. */
   takeHistory(): History | null {
     if (this.#store === null || this.kept?.isMigration) return null;
     return this.#history?.take() ?? null;
   }
 
-  /** The won claims to numbers, if they have changed since the last call. */
+  /** The granted claims to ranges of sequence numbers, if they have changed since the last call. */
   takeClaims(): readonly Claim[] | null {
     const claims = this.#store?.sqlite.engine.numbers.ranges.claims ?? [];
     return claims.length === 0 || claims === this.#claims ? null : (this.#claims = claims);
@@ -365,7 +365,7 @@ export class StoreServer {
     }
   }
 
-  /** An administrator may `chmod` the database alone, at any time. */
+  /** Restricts the node's other files to the database's permissions, which an administrator may `chmod` at any time. */
   #followMode(): void {
     const mode = statSync(this.#path, { throwIfNoEntry: false })?.mode;
     if (mode !== this.#mode) restrictFilesOf(this.#path);

@@ -1,12 +1,12 @@
 /**
- * Enforces the limits on tokens' writes. They count the bytes of versions, which is what a write costs every other node.
- * They are kept here because only the writer knows those bytes, and all front ends and API workers share it.
+ * Enforces the limits on API tokens' writes. They count the bytes of versions, which is what a write costs every other node. They
+ * are kept here because only the writer knows those bytes, and all front ends and API workers share it.
  */
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import type { WriteLimit } from "../../rights/authenticator.ts";
 import { limitCodes } from "../../service/sql-failure.ts";
 
-/** A token that has been idle may write this long's worth at once. */
+/** A token that has been idle may write in one burst what its rate allows in this time. */
 const burstMs = 1000;
 
 export class WriteLimits {

@@ -1,4 +1,4 @@
-/** Builds a database from the signed versions of a snapshot, and from its rows where their versions are stripped. */
+/** Builds a trusted database from a snapshot's signed versions, and from its rows where a purge has emptied their versions. */
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { Chunk, VersionRange, Want } from "../../../../core/node/store.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";
@@ -21,7 +21,7 @@ export type Check = (chunks: readonly Chunk[]) => Promise<string | null>;
 export interface BuildOptions {
   /** Whether an unsigned write is copied from the rows. By default all are. */
   readonly takes?: (origin: Origin, isRegional: boolean) => boolean;
-  /** A second snapshot of the same era, whose versions are merged too: they may have overwritten rows of the first. */
+  /** A second snapshot, as of the same purge round. Its versions are merged too: they may have overwritten the first's rows. */
   readonly witness?: {
     readonly store: SqliteStore;
     readonly check: Check;

@@ -1,4 +1,4 @@
-/** A rebuilt node keeps its idempotency keys, and none of the snapshot's node. */
+/** Copies a rebuilt node's idempotency keys and their answers into its new database, replacing those of the snapshot. */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { isOfRegion, markOf } from "../../../../core/node/region.ts";
 import { VersionSet } from "../../../../core/sync/version-set.ts";

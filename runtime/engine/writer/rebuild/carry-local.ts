@@ -79,7 +79,7 @@ function copyTable(db: Db, object: Declared, sources: readonly Source[]): boolea
   return triggers.length > 0;
 }
 
-/** The first source has the rows. The others matter only for the columns that an undo has restored. */
+/** The sources to copy from. The first has the rows. The others matter only for the columns that an undo has restored. */
 function needed(sources: readonly Source[]): Source[] {
   return sources.filter(
     ({ supplies }, i) =>

@@ -1,4 +1,4 @@
-/** A rebuilt node keeps its revocations, and none of the versions that they void. */
+/** Copies a rebuilt node's revocations of members into its new database, and identifies the versions that they cancel (void). */
 import { nodePrefixOf } from "../../../../core/node/region.ts";
 import { VoidVersions } from "../../../../core/revoke/void-versions.ts";
 import { ownerOf } from "../../security/credential-owner.ts";
@@ -25,8 +25,9 @@ export function carryRevocations(
 }
 
 /**
- * A clean member may hold markers of a void actor without knowing whose they are. They change no row, but with that
- * actor's credential this node would find itself tainted after every rebuild.
+ * Drops the credentials of revoked actors of which only markers are left. A snapshot's sender may hold such markers without
+ * knowing whose they are. They change no row, but with the credential this node would believe after every rebuild that it holds
+ * void writes.
  */
 export function dropVoidActors(store: SqliteStore, voided: VoidVersions, clusterId: number): void {
   const drop = store.engine.db.prepare("DELETE FROM patina_credential WHERE credential = ?");

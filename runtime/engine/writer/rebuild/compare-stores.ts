@@ -1,4 +1,4 @@
-/** Compares a database that was built from one member's snapshot with another member's snapshot (CT10). */
+/** Confirms the unsigned data in a database built from one member's snapshot, by comparing it with another's snapshot (CT10). */
 import type { Row } from "../../../../core/crdt/row.ts";
 import type { Scope } from "../../../../core/snapshot/confirmation.ts";
 import { isCovered, type Side } from "../../../../core/snapshot/pieces.ts";
@@ -9,7 +9,8 @@ import { allRows } from "../../store/merge/key-range.ts";
 import type { TablePlan } from "../../store/tables/table-plan.ts";
 
 /**
- * Each unsigned piece of `built` must be in `witness`, and each of `witness` must be in `built` or overwritten there.
+ * Each unsigned piece (cell or delete) of `built` must be in `witness`. Each of `witness` must be in `built`, or overwritten
+ * there.
  * @param built it has merged all versions that `witness` has applied
  * @returns where they differ; null if they agree. It names no key, since it goes to the log
  */
@@ -31,7 +32,7 @@ function stableIn({ purges: { collection } }: Engine, scope: Scope): VersionSet 
   return VersionSet.of((scope === "shared" ? collection : collection.region)?.stable ?? []);
 }
 
-/** The censuses in force whose signatures may be gone, as a text. */
+/** As text, the censuses (a rebuilt node's lists of the rows that it still had) in force whose signatures may be gone. */
 function censusesIn(engine: Engine, scope: Scope): string {
   const { censuses, purges, origins, region } = engine;
   const texts = censuses.all.flatMap(({ id, census }) => {

@@ -1,6 +1,6 @@
 /**
- * Finds the rows of a snapshot's local tables in the node's former file. While the node was
- * away, tables and columns may have been renamed, dropped or restored, so they are matched by id.
+ * During a rebuild, finds this node's rows for the snapshot's local tables in its former file. While the node was away, tables and
+ * columns may have been renamed, dropped or restored, so they are matched by id.
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { type SchemaStep, stepsIn } from "../../../../core/schema/schema-history.ts";

@@ -1,4 +1,4 @@
-/** An open snapshot of a peer that may lie. */
+/** Opens a snapshot from a peer that is not trusted, and provides what is needed to verify it. */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { ownEra } from "../../../../core/node/purge-state.ts";
 import { markOf } from "../../../../core/node/region.ts";
@@ -18,7 +18,7 @@ import type { SnapshotKeys } from "./snapshot-keys.ts";
 
 export interface ReceivedSnapshot extends Sender {
   readonly path: string;
-  /** Where no other member could confirm its sender. */
+  /** The scopes (shared or regional tables) in which no other member could confirm the sender's data. */
   readonly alone: readonly Scope[];
 }
 
@@ -27,10 +27,10 @@ export class PeerFile implements Disposable {
   readonly store: SqliteStore;
   /** Whether its regional rows are those of this node's region. */
   readonly isOfRegion: boolean;
-  /** Where it has writes of other members without their signatures. */
+  /** The scopes in which it has writes of other members without their signatures. */
   readonly unsigned: readonly Scope[];
   readonly #clusterId: number;
-  /** The names that actors are hashes of. */
+  /** Each actor's node name, from which the actor's id is derived by hashing. */
   readonly #names = new Map<ActorId, string>();
 
   /** @throws StoreOpenError */

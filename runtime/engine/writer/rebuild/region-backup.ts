@@ -21,9 +21,9 @@ export function hasRegionalTables({ tables }: SqliteStore): boolean {
 }
 
 /**
- * @returns `held`: the node has all of it already. `refused`: the node has other rows of the region from before the
- *   reseed, or has purged tombstones since. Either could bring back what the backup has deleted, or the reverse.
- *   `unfit`: the node lacks a table or column for rows that cannot wait in quarantine, since their versions are stripped.
+ * @returns `held`: the node has all of it already. `refused`: the node has other rows of the region from before the reseed, or has
+ *   purged tombstones since. Either could bring back what the backup has deleted, or the reverse. `unfit`: the node lacks a table
+ *   or column for rows that cannot wait in quarantine, since a purge has emptied their versions.
  */
 export function takeRegionBackup(
   from: SqliteStore,

@@ -1,6 +1,6 @@
 /**
- * The credentials in a peer's snapshot. Only those that a version needs are verified and kept. Most others are of hosts
- * that are gone, and of them only the name is kept.
+ * Finds the signing keys for a peer's snapshot among its credentials (certificates of actors' keys). Only those that a version
+ * needs are verified and kept. Most others belong to hosts that are gone, and only their names are kept.
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { maxActors } from "../../../../core/sync/actor-limit.ts";

@@ -1,7 +1,7 @@
 /**
- * If versions are signed, a peer's snapshot is not trusted (CT10). A new database is built from its signed versions. Rows
- * whose versions are stripped are copied only if they are the sender's own, or a second member's snapshot has the same. So
- * the sender cannot add a row in another actor's name.
+ * Verifies a peer's snapshot if versions are signed (CT10), by building a new database from its signed versions. Rows whose
+ * versions a purge has *stripped* of content and signature are copied only if they are the sender's own, or a second member's
+ * snapshot (the *witness*) has the same. So the sender cannot add a row in another actor's name.
  */
 import { renameSync } from "node:fs";
 import { lastRoundOf, reseededEra } from "../../../../core/node/purge-state.ts";
@@ -30,7 +30,7 @@ import { SnapshotKeys } from "./snapshot-keys.ts";
 
 /** What this node knows of the cluster, independently of any snapshot. */
 export interface Expected {
-  /** The era that enough members report. A snapshot of a later era rests on one member's claim. */
+  /** The era (last purge round) that enough members report. A snapshot of a later era rests on one member's claim. */
   readonly era: number;
   /** A member whose era is earlier than this one has missed a purge. */
   readonly leastEra: number;
@@ -216,7 +216,7 @@ class Verification {
   }
 }
 
-/** Where another member has to confirm the file. */
+/** The scopes (shared or regional tables) in which another member has to confirm the file. */
 function needed({ unsigned, snapshot }: PeerFile): Scope[] {
   return unsigned.filter((scope) => !snapshot.alone.includes(scope));
 }

@@ -1,4 +1,4 @@
-/** `kv/` under an agreed prefix, and over a prefix that spans agreed and ordinary keys. */
+/** Serves Consul's `kv/` routes for agreed keys (those decided by consensus), and for prefixes that also span ordinary keys. */
 import type { Operation } from "../../../../core/agreement/commands.ts";
 import { compareText } from "../../../../core/crdt/value-order.ts";
 import { readable, requireKeyRight } from "../../../engine/catalog/key-rights.ts";
@@ -35,7 +35,7 @@ export function agreedRead(asked: Asked): AgreedHandler | null {
   const { catalog, name, parameters } = asked;
   if (isAgreedKey(catalog, name)) return read;
   const prefixes = spanned(asked);
-  // A semaphore lists its prefix without the slash, and takes an entry without a session for a dead holder's.
+  // Consul's semaphore lists its prefix without the slash, and must ask the leader: an entry without a session looks dead to it.
   if (parameters.has("stale") && !prefixes.includes(`${name}/`)) return null;
   return prefixes.length > 0 ? readAcross : null;
 }
@@ -79,7 +79,7 @@ function shown(asked: AgreedCall, all: readonly ShownKey[]): Reply {
   return raw ? textReply(raw.value) : keyList(asked, jsonOfAll(asked, entries, keyJson));
 }
 
-/** No key has an index as high as the result of a larger one. @throws Refusal */
+/** Parses an index. One that is too large for a number is capped, at a value that no key reaches. @throws Refusal */
 export const indexOf = (text: string): number =>
   Math.min(Number(uint64("index", text)), Number.MAX_SAFE_INTEGER);
 

@@ -1,4 +1,4 @@
-/** Takes requests to the leader of agreement. No answer is kept or shared: each is confirmed after its request arrived. */
+/** Forwards Consul API requests to the voters' leader. No answer is cached or shared: each is confirmed after its request. */
 import type {
   Bounded,
   Failure,
@@ -58,7 +58,7 @@ function refusalOf({ code, why }: Failure): Refusal {
   return new Refusal(statuses[code] ?? 500, why);
 }
 
-/** An empty list instead would say that nobody holds a lock. The caller filters the answer. @throws ServiceError */
+/** Refuses, since an empty list would mean that nobody holds a lock. The caller filters the answer. @throws ServiceError */
 function requireRight(exchange: Exchange, read: Read): void {
   const principal = exchange.principal();
   if (read.op === "get") requireKeyRight(principal, "read", read.key);
@@ -115,7 +115,7 @@ export class LeaderCalls {
    */
   async ask<C extends LeaderCommand>(command: C, signal?: AbortSignal): Promise<Answer<C>> {
     let result = await this.#send({ ...command, maxBytes: smallBytes }, signal);
-    // A holder that is cut off learns of it only when its read fails.
+    // The wait for a slot is limited, because a lock holder that is cut off learns of that only when its read fails.
     const untilMs = performance.now() + agreementConfig.requestMs;
     const givesUp = () => (performance.now() > untilMs ? busy : null);
     for (const { maxBytes, slots } of this.#larger) {

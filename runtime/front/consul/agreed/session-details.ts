@@ -1,8 +1,8 @@
-/** What Consul's sessions have besides what agreement knows of them. */
+/** The fields of a Consul session that the voters do not interpret, and store as one JSON text: its name, TTL and checks. */
 import type { Session } from "../../../../core/agreement/state.ts";
 import { parseDuration } from "../../../engine/catalog/definitions/fields.ts";
 
-/** As the client gave them, and as answers show them. */
+/** The fields as the client gave them, and as answers show them. */
 export interface Details {
   readonly Name: string;
   readonly TTL: string;
@@ -21,6 +21,6 @@ export function checksOf({ NodeChecks, ServiceChecks, Checks = [] }: Details): s
   return [...NodeChecks, ...Checks, ...(ServiceChecks ?? []).map(({ ID }) => ID)];
 }
 
-/** Such a session must not outlive its node, though no client renews it. */
+/** Whether the session has checks but no TTL. No client renews it, yet it must end with its node, so the node renews it. */
 export const isRenewedByNode = (details: Details): boolean =>
   !parseDuration(details.TTL) && checksOf(details).length > 0;

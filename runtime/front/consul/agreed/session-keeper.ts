@@ -1,6 +1,6 @@
 /**
- * Ties this node's sessions to its checks. It is a client of agreement like any other: it destroys a session when a check
- * fails, and renews those that have no TTL of their own. Membership ends none, since a false death would free a lock.
+ * Ties this node's Consul sessions to its health checks. As an ordinary client of the voters, it destroys a session when a check
+ * fails, and renews those without a TTL. A member being declared down ends no session, since a false report would free a lock.
  */
 import type { Session } from "../../../../core/agreement/state.ts";
 import type { Catalog } from "../../../engine/catalog/catalog.ts";
@@ -29,7 +29,7 @@ export class SessionKeeper {
   readonly #kept = new Map<string, Kept>();
   readonly #timer = setInterval(() => void this.#round(), renewEveryMs).unref();
   readonly #unsubscribe: () => void;
-  /** Whether the sessions of the node's last run are among the kept. */
+  /** Whether the sessions from the node's previous run have been added to `#kept`. */
   #hasAdopted = false;
   #isInRound = false;
 

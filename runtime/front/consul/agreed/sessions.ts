@@ -1,4 +1,4 @@
-/** Sessions. They serve only to hold keys, so their rights follow from those to keys. */
+/** Consul's `session/` routes. A session serves only to lock keys, so the rights to it follow from the rights to keys. */
 import { randomUUID } from "node:crypto";
 import { limits } from "../../../../core/agreement/config.ts";
 import type { Session } from "../../../../core/agreement/state.ts";
@@ -20,7 +20,7 @@ import { groupOf, needsConsensus } from "./leader-calls.ts";
 import { type Details, detailsOf, isRenewedByNode } from "./session-details.ts";
 import { innerTtlMs, needsKeeper } from "./session-keeper.ts";
 
-/** All four are Consul's. */
+/** These limits and the default lock delay are the same as Consul's. */
 const [minTtlMs, maxTtlMs] = [10_000, 86_400_000];
 const [usualLockDelayMs, maxLockDelayMs] = [15_000, 60_000];
 
@@ -63,7 +63,7 @@ function lockDelayMsOf(fields: Fields): number {
   return Math.min(Math.ceil(meantMs), maxLockDelayMs);
 }
 
-/** Consul refuses a session that is well formed with 500. */
+/** Creates a session. As in Consul, a well-formed request that is refused gets status 500. */
 async function create(call: AgreedCall): Promise<Reply> {
   const { catalog, principal, body, leader, keeper } = call;
   requireLock(principal, null);
@@ -141,7 +141,7 @@ async function list(call: AgreedCall, only: { id?: string; node?: string } = {})
   return withIndex(jsonReply(`[${jsonOfAll(call, sorted, sessionJson).join(",")}]`), index);
 }
 
-/** A route that is refused while the cluster has no group. */
+/** A route that is refused while the cluster has no group of voters. */
 export function groupRoute(route: Omit<CallRoute, "call">, handler: AgreedHandler): CallRoute {
   return {
     ...route,

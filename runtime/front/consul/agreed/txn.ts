@@ -1,4 +1,4 @@
-/** Transactions on agreed keys. */
+/** Consul's `txn` route: atomic transactions on agreed keys (those that the voters decide by consensus). */
 import {
   isReadVerb,
   type Operation,

@@ -1,4 +1,4 @@
-/** The answers that clients have asked for lately, and the requests that wait for them. Equal queries share one answer. */
+/** Caches the answers to Consul's blocking queries, and wakes the requests that wait on them. Equal queries share one answer. */
 import type { CatalogChange, CatalogState } from "../../../engine/catalog/state/catalog-state.ts";
 import { TaskQueue } from "../../../base/process/time-slice.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
@@ -16,7 +16,7 @@ import {
 
 /** Longer than clients pause between two blocking queries: an answer that was discarded wakes its client once. */
 const keptMs = 15 * 60_000;
-/** What an answer takes without any item. A pattern also has its program. */
+/** The memory of an answer without any item. A filter with a regular expression adds `patternBytes` for its compiled form. */
 const baseBytes = 2048;
 const patternBytes = 256 * 1024;
 /** An answer up to this size may grow even if all answers together are over their limit. */
@@ -46,7 +46,7 @@ export class Answers {
   readonly #state: CatalogState;
   readonly #maxBytes: number;
   readonly #kept = new Map<string, Kept>();
-  /** Those without waiters, which may be discarded; the least recently used first. */
+  /** The answers without waiters, which may be discarded; the least recently used first. */
   readonly #idle = new Set<Kept>();
   readonly #byTopic = new Map<Topic, Set<Kept>>();
   /** How many prefixes of each length are topics, so that a changed key is looked up at those lengths only. */
@@ -195,7 +195,7 @@ export class Answers {
     if (isWhole) return this.#markAll(this.#kept.values());
     for (const [service, updates] of services)
       for (const update of updates) this.#mark(instanceRow(update), `service:${service}`);
-    // Those that still belong to an instance are marked again below, with their values.
+    // Checks that still belong to an instance are marked again below, with their values.
     for (const [name, ids] of checks) {
       for (const id of ids) this.#mark({ kind: "check", name, id }, `checks:${name}`, "checks");
     }

@@ -1,7 +1,7 @@
 /**
- * The answer to one query, kept current piece by piece. A change marks the rows that it touched; only those are rendered
- * again, and the index rises only if the result differs, or a row that it sums up. A marked row brings its values,
- * because the file may already be further.
+ * Keeps the answer to one of Consul's blocking queries current, incrementally. A change marks the rows that it touched, and only
+ * those are rendered again. The answer's index (`X-Consul-Index`) rises only if the result differs, or a row that it summarizes. A
+ * marked row carries its values, because the database may already hold later ones.
  */
 import { compareText } from "../../../../core/crdt/value-order.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
@@ -11,12 +11,12 @@ import { bytesOf as bytesOfPlaced } from "../../../engine/catalog/state/held-ser
 import type { Placed } from "../../../engine/catalog/state/listing.ts";
 import { type Reply, withIndex } from "../reply.ts";
 
-/** A row with its values, which are null if it is gone. A node's are in the catalog's state. */
+/** A row with its values, which are null if it is gone. A node's values are in the catalog's state instead. */
 export interface Row {
   readonly kind: "node" | "instance" | "check" | "key";
   /** The node's name, or the key. */
   readonly name: string;
-  /** That of the instance or the check; otherwise "". */
+  /** The id of the instance or the check; otherwise "". */
   readonly id: string;
   /** The instance, or the one that the check belongs to. */
   readonly placed?: Placed | null;
@@ -56,9 +56,9 @@ export interface Item {
 
 export interface Query {
   readonly topics: readonly Topic[];
-  /** All rows that may give items now, read as they are taken. Null only allows a pause. */
+  /** All rows that may give items now, read as they are taken. A null is no row, and only lets the caller pause. */
   rows(): Iterable<Row | null>;
-  /** None if the row is gone or does not match. */
+  /** The items that a row contributes to the answer; none if it is gone or does not match. */
   items(row: Row): readonly Item[];
   /**
    * For an answer that shows only a part of its rows: when the row last changed. That raises the index too, because
@@ -215,7 +215,8 @@ export class Answer {
 
   #render(read: Row, round: Round): void {
     const key = keyOf(read);
-    // The file may be further than the mark, whose turn would then take the row back.
+    // Prefer a pending mark: the database may hold later values, and rendering the mark afterwards would move the row back in
+    // time.
     const row = (round.unmet === null ? undefined : this.#marked.get(key)) ?? read;
     round.unmet?.delete(key);
     const given = this.query.items(row).map((item) => this.#count(item, round));

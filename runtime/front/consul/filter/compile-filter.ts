@@ -1,4 +1,4 @@
-/** Turns a `filter=` into a test of an answer's items. Selectors and values are checked first, even if there are no items. */
+/** Compiles Consul's `filter=` into a test of an answer's items. Selectors and values are checked even if there are no items. */
 import { RE2JS } from "re2js";
 import { badFilter, type Expression, type Match, parseFilter } from "./parse-filter.ts";
 
@@ -10,16 +10,16 @@ export interface Fields {
 
 export type Test = (value: unknown) => boolean;
 
-/** For all patterns of a filter together. Matching takes at most this many steps for each character. */
+/** The compiled size of all of a filter's regular expressions. Matching takes at most this many steps for each character. */
 const maxInstructions = 2500;
 /** Compiling expands repetitions, so patterns that are far too large are refused before that. */
 const maxEstimate = 20_000;
 
-/** Of all patterns on one item together, which no other client can interrupt. */
+/** The limit on matching steps for one item, over all patterns. No other client is served meanwhile. */
 const maxSteps = 4_000_000;
 
 interface Patterns {
-  /** Taken for the current item. */
+  /** The matching steps taken for the current item. */
   steps: number;
   instructions: number;
 }

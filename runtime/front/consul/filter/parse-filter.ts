@@ -1,4 +1,4 @@
-/** The syntax of `filter=`. */
+/** Parses the expression in the `filter=` parameter of Consul's API, such as `"web" in Service.Tags`. */
 import { Refusal } from "../reply.ts";
 
 const maxLength = 4096;

@@ -1,4 +1,4 @@
-/** The routes that describe this node: `agent/` and `status/`. They cannot block. */
+/** The routes of Consul's API that describe this node: `agent/` and `status/`. They cannot block. */
 import { hash } from "node:crypto";
 import type { Catalog } from "../../../engine/catalog/catalog.ts";
 import type { OwnCheck, OwnInstance } from "../../../engine/catalog/own/definitions.ts";

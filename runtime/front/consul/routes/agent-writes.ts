@@ -1,4 +1,4 @@
-/** Changes what is registered at this node. Each is answered once it is on disk and shows in this node's answers. */
+/** Consul's `agent/` routes that change this node's registrations. Each answers once the change is on disk and visible here. */
 import { Fields } from "../../../engine/catalog/definitions/fields.ts";
 import { parseCheck, parseService } from "../../../engine/catalog/definitions/parse.ts";
 import { setOwnMaintenance } from "../../../engine/catalog/maintenance.ts";
@@ -28,7 +28,7 @@ function update(call: Call): void {
   const status = fields.text("status");
   if (!isStatus(status))
     throw new Refusal(400, 'Status must be "passing", "warning" or "critical"');
-  // A program's output may hold any characters, and that must not cost the heartbeat.
+  // A program's output may hold any characters, and that must not make the heartbeat fail.
   const output = fields.value("output") ?? "";
   if (typeof output !== "string") throw new Refusal(400, "Output must be a string");
   heartbeat(call, status, output.toWellFormed());

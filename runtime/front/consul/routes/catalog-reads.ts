@@ -1,4 +1,4 @@
-/** The routes under `catalog/` and `health/` that read. */
+/** The routes of Consul's API that read the service catalog: `catalog/` and `health/`. All support blocking queries. */
 import type { Catalog } from "../../../engine/catalog/catalog.ts";
 import type { NodeRecord } from "../../../engine/catalog/records.ts";
 import { type CatalogState, updateOf } from "../../../engine/catalog/state/catalog-state.ts";
@@ -148,8 +148,8 @@ interface Checks {
 }
 
 /**
- * Where instances are not held in memory, nothing tells whose a deleted check was. So each check is a row of its own,
- * and the instance's row gives none.
+ * Where instances are not held in memory, nothing tells which instance a deleted check belonged to. So each check is a row of its
+ * own, and the instance's row gives none.
  */
 function checksOfRow(state: CatalogState, { kind, name, id, placed }: Row): Checks | null {
   if (kind === "check" && placed)

@@ -1,4 +1,4 @@
-/** Writes to any node's entries: machines that run no Patina node, and removals. */
+/** Consul's routes that write any node's catalog entries, to register machines that run no Patina node, or to remove entries. */
 import type { Catalog } from "../../../engine/catalog/catalog.ts";
 import { Fields } from "../../../engine/catalog/definitions/fields.ts";
 import { instanceOf } from "../../../engine/catalog/definitions/parse.ts";
@@ -162,7 +162,7 @@ function remove(call: Call): Statement[] {
   return removal;
 }
 
-/** Leaves no removals: a node that was only cut off enters its instances again, as in Consul. */
+/** Writes nothing to `catalog_removals`, so a node that was only cut off registers its instances again, as in Consul. */
 async function forceLeave({ catalog, principal, name: node }: Call): Promise<Reply> {
   requireWrite(principal, "catalog_nodes", "catalog_instances", "catalog_checks");
   const { nodes, members } = catalog.state;

@@ -1,4 +1,4 @@
-/** The key-value store. `agreed/keys.ts` answers for the keys under agreed prefixes. */
+/** Consul's `kv/` routes for the key-value store. `agreed/keys.ts` answers for the keys under agreed prefixes. */
 import { groupKey, reservedPrefix } from "../../../../core/agreement/checkpoint.ts";
 import { prefixesOf, requireKeyRight } from "../../../engine/catalog/key-rights.ts";
 import { type Key, pageRows } from "../../../engine/catalog/state/catalog-file.ts";
@@ -29,7 +29,7 @@ const maxKeyBytes = 2048;
 
 const isReserved = (key: string): boolean => key === groupKey || key.startsWith(reservedPrefix);
 
-/** A mirrored key shows no indexes, since this node's are not those that `cas` compares. */
+/** The local copy of an agreed key shows no indexes, since this node's indexes are not those that `cas` compares. */
 function entry({ catalog }: Asked, record: ShownKey): Item {
   const isMirrored = isAgreedKey(catalog, record.key);
   const json = keyJson(isMirrored ? { ...record, createIndex: 0, modifyIndex: 0 } : record);

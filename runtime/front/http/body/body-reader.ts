@@ -66,7 +66,6 @@ export class BodyReader {
     this.#running = running;
   }
 
-  /** The number of bodies still arriving. */
   get arriving(): number {
     return this.#arriving.size;
   }
@@ -107,7 +106,7 @@ export class BodyReader {
 
   read(request: IncomingMessage, response: ServerResponse, done: Done): void {
     const declared = Number(request.headers["content-length"] ?? 0);
-    // A heartbeat that is kept out takes a healthy service out of every node's answers.
+    // Small service requests are never refused: a refused heartbeat would take a healthy service out of every node's answers.
     const isSmall = declared > 0 && declared <= Math.min(smallBody, this.#limit);
     const isVital = isSmall && request.url?.startsWith("/v1/services/") === true;
     const refusal = isVital ? null : this.#refusalFor(declared, isSmall);

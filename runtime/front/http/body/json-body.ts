@@ -1,10 +1,10 @@
-/** Parses bodies other than statements: plain JSON, validated against a schema. Not for hot paths. */
+/** Parses HTTP request bodies other than SQL statements: plain JSON, validated against a schema. Not for hot paths. */
 import { type GenericSchema, getDotPath, safeParse } from "valibot";
 import { JsonShapeError, JsonSyntaxError } from "../../../client/wire/json-text.ts";
 import type { ApiRequest } from "../exchange.ts";
 import { bodyText } from "../routes/request-options.ts";
 
-/** These bodies are parsed on the thread that serves everyone, and each value costs far more than its bytes. */
+/** The most JSON values in a body. Parsing blocks the thread that serves all clients, and a value costs far more than its bytes. */
 const maxValues = 250_000;
 
 /** @throws ServiceError, JsonSyntaxError, JsonShapeError */
@@ -34,7 +34,7 @@ const insideString = /(?:[^"\\]+|\\.){1,1000}/sy;
 /** Counts the commas and opening brackets outside strings. @throws JsonShapeError */
 function checkValueCount(text: string): void {
   const marks = /[",[{]/g;
-  // Only a key and its value can come between two of them. JSON.parse stops at a third string.
+  // Valid JSON has at most two strings (a key and its value) between two counted characters. JSON.parse fails at a third.
   for (let [values, strings] = [0, 0]; strings <= 2 && marks.test(text); ) {
     let at = marks.lastIndex;
     if (text[at - 1] === '"') {

@@ -1,4 +1,4 @@
-/** The calls that the thread that parses long bodies answers (`statement-reader.ts`). */
+/** The calls that `statement-reader.ts` makes to the worker thread that parses long HTTP request bodies. */
 import type { Statement } from "../../../engine/service/node-service.ts";
 
 export interface ParserCalls {

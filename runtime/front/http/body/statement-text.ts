@@ -1,5 +1,5 @@
 /**
- * Statements as clients write them: `"sql"`, `["sql", [params]]`, `["sql", {":name": value}]`,
+ * Parses the JSON forms in which HTTP clients send SQL statements: `"sql"`, `["sql", [params]]`, `["sql", {":name": value}]`,
  * `{"query": "sql", "params": […]}` or `{"query": "sql", "named_params": {…}}`.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
@@ -114,7 +114,7 @@ function verbose(json: JsonText): Statement {
   } while (json.more("}"));
   if (sql === null) throw new JsonShapeError(statementForms);
   const given = positional ?? byName;
-  // Corrosion ignores unknown keys, so one is refused only if the statement could not run anyway.
+  // Corrosion, whose API this one follows, ignores unknown keys. So a key is refused only if the statement could not run anyway.
   if (given === null && unknownKey !== null && hasVariables(sql)) throw unknownKeyError(unknownKey);
   if (given === null) return { sql, parameters: noParameters };
   if (!listsAreBlobs) return withParameters(sql, given);

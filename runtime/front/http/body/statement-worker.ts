@@ -1,4 +1,4 @@
-/** The worker thread that parses long bodies. */
+/** The worker thread that parses the SQL statements in long HTTP request bodies, for `statement-reader.ts`. */
 import { answerCall, type Call } from "../../../base/process/rpc.ts";
 import { asApiError, errorBody } from "../api-error.ts";
 import { parentPort } from "node:worker_threads";

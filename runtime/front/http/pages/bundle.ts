@@ -1,6 +1,6 @@
 /**
- * The bundle: the visualizer and the console, each a page with one script and one style sheet. In a git clone Vite
- * rebuilds it when its sources are newer than the last build. A published package includes it.
+ * Builds and loads the bundle of a node's web pages: the visualizer and the console, each with one script and one style sheet. In
+ * a git clone, Vite rebuilds the bundle when its sources are newer than the last build. A published package includes it.
  */
 import {
   copyFileSync,

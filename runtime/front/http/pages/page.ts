@@ -1,4 +1,4 @@
-/** `GET /ui/`: the console, and at `/ui/trace` the visualizer. The pages themselves reveal nothing about the node. */
+/** Serves the console at `/ui/` and the visualizer at `/ui/trace`. The pages are static, and reveal nothing about the node. */
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { Handler } from "../api-context.ts";
 import { answer } from "../exchange.ts";

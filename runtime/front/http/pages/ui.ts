@@ -32,7 +32,6 @@ export function safetyHeaders(connect?: string): Readonly<Record<string, string>
 }
 
 export interface UiAnswer {
-  /** The HTTP status: 200, 304 or 404. */
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   /** Null if there is no body. The server omits it for HEAD. */

@@ -1,4 +1,4 @@
-/** Admits or refuses a request from its headers alone, before any other part of it is read. */
+/** Admits or refuses an HTTP request from its headers alone, before any other part of it is read. */
 import { ServiceError } from "../../../engine/service/node-service.ts";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Principal } from "../../../engine/rights/authenticator.ts";

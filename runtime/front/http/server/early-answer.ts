@@ -1,8 +1,8 @@
 /**
- * Responses sent before the request is complete: the body is too long, the node has no capacity for it, or the token is
- * missing. Many clients write the whole body before they read. They lose the response if the connection is closed or
- * the HTTP/2 stream is reset (Node.js resets it with NO_ERROR as soon as the response ends; RFC 9113, section 8.1). So
- * the rest of the body is read for a while and discarded.
+ * Sends an error response before the whole request has arrived, as when the body is too long, the node has no capacity for it, or
+ * the token is missing. Many clients write the whole body before they read. They lose the response if the connection is closed or
+ * the HTTP/2 stream is reset (Node.js resets it with NO_ERROR as soon as the response ends; RFC 9113, section 8.1). So the rest of
+ * the body is read for a while and discarded.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest } from "node:http2";
@@ -41,7 +41,7 @@ export function answerEarly(
   { bodyLimitBytes, lingerMs }: Lingering,
 ): void {
   discard(request);
-  // Wait a turn: a body sent along with the headers is complete by then, and the connection can stay open.
+  // Wait one turn of the event loop: a body sent with the headers is complete by then, and the connection can stay open.
   setImmediate(() => {
     if (response.destroyed) return;
     const isWhole = request.complete || request.httpVersionMajor >= 2;

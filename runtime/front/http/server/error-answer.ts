@@ -1,4 +1,4 @@
-/** Turns errors thrown by routes into responses. */
+/** Turns errors thrown by route handlers into HTTP responses, in the format that each kind of client can read. */
 import { type ApiError, HttpError, asApiError, errorBody, statusOf } from "../api-error.ts";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";

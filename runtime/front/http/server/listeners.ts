@@ -1,4 +1,4 @@
-/** Where the API and `/metrics` listen. */
+/** Declares the listeners of the HTTP API and of `/metrics`: their addresses, their TLS settings and who may connect. */
 import type { ApiConfig } from "../../../engine/config/node-config.ts";
 import type { Listener } from "../../common/listener.ts";
 

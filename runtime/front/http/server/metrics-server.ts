@@ -1,4 +1,4 @@
-/** `/metrics` and the probes on an address of their own, without tokens or TLS: `telemetry.prometheus_addr`. */
+/** Serves `/metrics` and the health probes on a separate address (`telemetry.prometheus_addr`), without API tokens or TLS. */
 import type { RequestListener } from "node:http";
 import type { FrontEnd } from "../../common/front-end.ts";
 import type { Listener } from "../../common/listener.ts";

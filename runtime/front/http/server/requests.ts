@@ -1,4 +1,4 @@
-/** Takes every request through the same steps: routing, admission, its body, its handler and the metrics. */
+/** Serves an HTTP request: finds its route, admits it, reads its body, calls its handler and records the metrics. */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Principal } from "../../../engine/rights/authenticator.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
@@ -17,7 +17,7 @@ const router = new Router(routes);
 const jsonMediaType = /^application\/([a-z0-9.-]+\+)?json\b[\w.+-]*\s*(;|$)/i;
 
 class RoutedExchange implements Exchange {
-  /** When the request had arrived, with its body if that is read. */
+  /** When the request had fully arrived, including its body if the body is read. */
   arrivedMs = performance.now();
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
@@ -63,7 +63,7 @@ export function serve(ctx: ApiContext, request: IncomingMessage, response: Serve
   }
 }
 
-/** Only a caller with a token learns that a route does not exist. @throws ApiError */
+/** Checks the headers and the query string. Only a caller with a token learns that a route does not exist. @throws ApiError */
 function checkHead(ctx: ApiContext, exchange: RoutedExchange): void {
   const { route, headers, query } = exchange;
   if (route?.isForBrowsers === true) readBrowserToken(headers, query);

@@ -1,4 +1,4 @@
-/** Finds the route of a request. */
+/** Matches the URL of an HTTP request against the API's routes, and parses its query string. */
 import { parse } from "node:querystring";
 import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
@@ -30,7 +30,7 @@ export interface Target {
 }
 
 export const noQuery: QueryString = Object.freeze({});
-/** A program repeats a few short URLs, such as `/v1/transactions?wait=1`. */
+/** Limits of the cache of parsed URLs. A client typically repeats a few short URLs, such as `/v1/transactions?wait=1`. */
 const remembered = { urls: 64, length: 100 };
 /** A request to a proxy begins with the scheme and the host, which servers must accept too (RFC 9112, section 3.2.2). */
 const urlParts = /^(?:https?:\/\/[^/?#]*)?([^?#]*)[?#]?(.*)$/is;

@@ -9,7 +9,7 @@ import { TLSSocket } from "node:tls";
 /** @returns null if the socket cannot be detached. */
 export function detachSocket(response: ServerResponse): Socket | null {
   const { socket, req } = response;
-  // The server would close the connection if the request is not fully read. A TLS socket would close itself.
+  // The server would close the connection if the request were not fully read. A TLS socket would close itself.
   if (socket === null || socket instanceof TLSSocket || !req.complete || !req.readableEnded) {
     return null;
   }

@@ -21,7 +21,7 @@ const chunkLength = 16_384;
 
 const made = new WeakMap<object, Map<string, Buffer>>();
 
-/** @param what the cache key: the same object for all clients that get this event. `lines` renders it. */
+/** Encodes an event once for each form and variant. @param what the cache key: one object for all clients that get the event. */
 export function sharedBytes(
   what: object,
   form: Form,

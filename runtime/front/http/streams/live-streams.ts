@@ -1,4 +1,4 @@
-/** Streams that run until the client disconnects: membership changes and the live trace. */
+/** Serves two HTTP streams that run until the client disconnects: membership changes, and the node's live trace. */
 import { type ApiError, asApiError } from "../api-error.ts";
 import type { HeldRight } from "../../../engine/service/held-rights.ts";
 import { ServiceError } from "../../../engine/service/node-service.ts";
@@ -12,7 +12,7 @@ import { memberBody } from "../routes/status.ts";
 /** The buffer limit for a slow client. Beyond it the stream ends with `slow_consumer`. */
 const maxQueuedBytes = 8 * 1024 * 1024;
 
-/** How long such a client has to read its last line. */
+/** How long a client whose stream was cut off has to read the final error line. */
 const lingerMs = 30_000;
 
 /** `GET /v1/members?watch=true` */

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import type { StreamAdmission } from "../../common/stream-admission.ts";
 
 const streamPath = /^\/v1\/(?:subscriptions|updates)\b/;
-/** Requests are grouped by this many of their first bytes. */
+/** Waiting requests are grouped by this many of their first bytes, so that similar requests share one queue. */
 const comparedBytes = 1024;
 
 export class StreamRequests {

@@ -1,6 +1,6 @@
 /**
- * The output to a subscriber: an HTTP/1.1 or HTTP/2 response, or a WebSocket. Writes go straight to the connection, so
- * that one Buffer can serve thousands of clients.
+ * The connection on which a live query's client gets its events: an HTTP/1.1 or HTTP/2 response, or a WebSocket. Writes go
+ * straight to the connection, so that one Buffer can serve thousands of clients.
  */
 import type { ServerResponse } from "node:http";
 import type { Http2ServerResponse } from "node:http2";
@@ -101,7 +101,7 @@ class Http2Sink implements StreamSink {
     this.out.end(last);
   }
 
-  /** Rust clients treat CANCEL and NO_ERROR as a clean end. */
+  /** Resets the stream with INTERNAL_ERROR, because Rust clients treat CANCEL and NO_ERROR as a clean end. */
   break(last: Buffer | null): void {
     const reset = (): void => this.out.close(http2().constants.NGHTTP2_INTERNAL_ERROR);
     if (last === null) reset();

@@ -1,4 +1,4 @@
-/** One client that follows a live query or a table, until it disconnects, loses access, or the node stops. */
+/** Writes the events of a live query or table to one client, with backpressure and heartbeats, until either side ends the stream. */
 import { type ApiError, asApiError } from "../api-error.ts";
 import type { Writable } from "node:stream";
 import type { LiveSubscription } from "../../../engine/service/live.ts";
@@ -9,7 +9,7 @@ import type { StreamSink } from "./stream-sinks.ts";
 
 /** Proxies close idle connections. Browsers do not pass these keep-alives on to the page. */
 const browserBeatMs = 15_000;
-/** A client with more than its share buffered is behind: further changes wait at their source. */
+/** Each client may buffer an equal share of `total`, between `min` and `max`. Beyond that, changes wait at their source. */
 const bufferedBytes = { max: 256 * 1024, min: 8192, total: 16 * 1024 * 1024 };
 const comment = ":\n\n";
 const ping = Buffer.from([0x89, 0]);
@@ -51,7 +51,6 @@ export class SubscriberStream implements OpenStream {
     return this.#isOver || this.#sink === null ? null : this.#sink.form;
   }
 
-  /** The id of the subscription. */
   get id(): string {
     return this.#followed?.id ?? "";
   }
@@ -90,9 +89,7 @@ export class SubscriberStream implements OpenStream {
     return this.#write(bytes, share, this.id);
   }
 
-  /**
-   * Like `write`, for a page of initial rows. Waits until nothing is buffered, because the next page follows at once.
-   */
+  /** Like `write`, for a page of initial rows. Waits until nothing is buffered, since the next page follows at once. */
   writeRows(bytes: Buffer): void | Promise<void> {
     return this.#write(bytes, 0, `rows of ${this.id}`);
   }
@@ -112,7 +109,7 @@ export class SubscriberStream implements OpenStream {
       this.#ctx.writes.defer(() => this.#writeWaiting(), group);
     }
     this.#waitingBytes += bytes.length;
-    // Waiting for a turn is not the client's fault, and all subscribers share one copy of a change.
+    // Deferred output has a higher limit: the delay is not the client's fault, and all subscribers share one copy of a change.
     const maxWaiting = maxBuffered === 0 ? 0 : bufferedBytes.max;
     if (this.#waitingBytes <= maxWaiting && out.writableLength <= maxBuffered) return;
     return (this.#written ??= Promise.withResolvers()).promise.then(() => flushed(out));

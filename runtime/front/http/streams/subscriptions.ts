@@ -1,4 +1,4 @@
-/** `/v1/subscriptions` and `/v1/updates`: compatible with Corrosion's clients, with opt-in extensions. */
+/** Serves live queries (`/v1/subscriptions`) and row changes (`/v1/updates`) in Corrosion's format, with opt-in extensions. */
 import type { Followed } from "../../../client/wire/node-status.ts";
 import type {
   LiveEvent,

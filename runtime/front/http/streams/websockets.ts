@@ -1,6 +1,6 @@
 /**
- * WebSockets, for browsers. An upgrade request goes through admission and routing like any other, so a refusal is a
- * normal HTTP response. A streaming route then opens the socket.
+ * Serves live streams to browsers over WebSockets. An upgrade request goes through admission and routing like any other, so a
+ * refusal is a normal HTTP response. A streaming route then opens the socket.
  */
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { createRequire } from "node:module";

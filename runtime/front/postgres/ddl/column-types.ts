@@ -1,4 +1,4 @@
-/** Declares PostgreSQL's types so that the listener shows them as they were (docs/reference/postgres-sql.md, "Types"). */
+/** Maps PostgreSQL's column types to SQLite declarations that still identify them (docs/reference/postgres-sql.md, "Types"). */
 import type * as Pg from "libpg-query";
 import { nameInSql } from "../../../../core/schema/schema-text.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -17,16 +17,16 @@ export interface ColumnType {
   readonly precision?: number | undefined;
   /** The width of an integer. */
   readonly bits?: number | undefined;
-  /** It is a timestamp without time zone. */
+  /** Whether the type is `timestamp without time zone`. */
   readonly isLocal?: boolean | undefined;
   readonly labels?: readonly string[];
   /** For an array of an enum, the name of the enum. */
   readonly ofEnum?: string | undefined;
-  /** It is `citext`. */
+  /** Whether the type is `citext`. */
   readonly ignoresCase?: boolean;
-  /** Those of a domain, the innermost first. */
+  /** The constraints of a domain, those of the innermost domain first. */
   readonly constraints?: readonly Pg.Constraint[];
-  /** It has no equivalent, so its values are kept as text. */
+  /** Whether the type has no equivalent here, so that its values are kept as text. */
   readonly isText?: boolean;
 }
 
@@ -105,7 +105,7 @@ export function domainType(dump: OwnTypes, domain: Pg.CreateDomainStmt): ColumnT
   return { ...base, constraints: [...(base.constraints ?? []), ...own] };
 }
 
-/** Converts a dump's text to what the listener would store in such a column. */
+/** Converts a dump's text to what the PostgreSQL front end would store in such a column. */
 export function readerOf(declared: string): PgType {
   const [type, modifier] = [typeOfDeclared(declared), modifierOfDeclared(declared)];
   return modifier === null ? type : fitting(type, modifier);

@@ -1,4 +1,4 @@
-/** Adds a column, and changes its default or type. Values are computed by the translator of queries. */
+/** PostgreSQL's DDL that adds a column, or changes its default or type. Existing rows get their new values from an UPDATE. */
 import { skipUnchangedComment } from "../../../../core/schema/parse-table.ts";
 import type * as Pg from "libpg-query";
 import { affinityOf } from "../../../../core/crdt/affinity.ts";
@@ -49,7 +49,7 @@ const serialTypes = new Map(
     serial8: "int8",
   }),
 );
-/** These are kept as text, with a warning. */
+/** Values of these types are kept as text, with a warning. */
 const textTypes = /^(?:cidr|macaddr8?|xml|tsvector|hstore|ltree|bytea)$/;
 const missingTypes =
   /^(?:money|(?:var)?bit|point|line|lseg|box|path|polygon|circle|tsquery|(?:int[48]|num|ts|tstz|date)(?:multi)?range)$/;
@@ -146,7 +146,7 @@ function isWidening(from: ColumnType, to: ColumnType): boolean {
   return !b || (a?.scale === b.scale && a.size <= b.size);
 }
 
-/** A cast among these gives no row the former value of another, and its result survives the column's former affinity. */
+/** A cast among these type families never gives one row the old value of another, and the old affinity does not alter its result. */
 const exactFamilies = ["int", "text", "uuid", "enum"];
 
 export function changeType(
@@ -222,7 +222,7 @@ export function changeType(
   checkDependents(draft, table, column, from, to, keys.length > 0);
 }
 
-/** These two store every value alike (sqlite.org/datatype3.html, section 3). */
+/** INTEGER and NUMERIC affinity store every value alike (sqlite.org/datatype3.html, section 3). */
 const storesNumbers = (affinity: Affinity): boolean =>
   affinity === "integer" || affinity === "numeric";
 
@@ -264,7 +264,7 @@ function checkDependents(
   }
 }
 
-/** The UPDATE that converts a column. It is translated as one of a further column, which has the new type. */
+/** The UPDATE that converts a column. It is translated as an UPDATE of a temporary extra column of the new type. */
 function conversion(draft: Draft, table: string, column: string, to: ColumnType, value: Pg.Node) {
   const [{ objects, unsent }, target] = [draft, "pg_converted"];
   draft.addPart(

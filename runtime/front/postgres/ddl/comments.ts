@@ -1,4 +1,4 @@
-/** COMMENT ON. The comments of a relation or type are one list in the schema (`schema-marks.ts`). */
+/** Implements COMMENT ON, which SQLite lacks. A relation's or type's comments are one list in the schema (`schema-marks.ts`). */
 import type * as Pg from "libpg-query";
 import { PgError } from "../errors.ts";
 import { type Comment, commentsIn, listsIn } from "../schema-marks.ts";
@@ -42,7 +42,7 @@ export function comment(
   if (text) put(draft, subject, [...commentsOn(draft, subject), [kind, part, text]]);
 }
 
-/** Follows a rename of the subject, or of a part of it. @param name null if that is dropped */
+/** Moves comments when their relation or type, or a column or constraint of it, is renamed. @param name null if it is dropped */
 export function moveComments(
   draft: Draft,
   subject: string,

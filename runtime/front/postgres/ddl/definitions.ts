@@ -1,4 +1,4 @@
-/** Tables as PostgreSQL declares them, and what translating them needs to know of a dump or a draft. */
+/** PostgreSQL's table definitions, and the context for translating them to SQLite, whether they come from a dump or from a client. */
 import type * as Pg from "libpg-query";
 import { PgError } from "../../../base/sqlite/pg-values/pg-error.ts";
 import { as, builtInName, constantText, strings } from "../sql/tree.ts";
@@ -12,7 +12,7 @@ export interface Column {
   default?: Pg.Node | undefined;
   generated?: Pg.Node | undefined;
   identity?: Pg.Constraint;
-  /** Its declaration up to NOT NULL, if it has a sequence. */
+  /** For a column that has a sequence, its declaration up to NOT NULL. */
   serial?: string;
 }
 
@@ -27,7 +27,7 @@ export interface Table {
 export class Definitions {
   readonly enums = new Map<string, string[]>();
   readonly domains = new Map<string, ColumnType>();
-  /** What is left out or changes its meaning, a sentence each. */
+  /** Notes for the user on whatever the translation leaves out or changes in meaning, one sentence each. */
   readonly notes = new Set<string>();
   /** The one schema that is imported. */
   schema = "public";
@@ -49,7 +49,7 @@ export class Definitions {
     }
   }
 
-  /** Qualified only if it is in a schema that is not imported. */
+  /** The name of a relation. It is qualified only if the relation is in a schema that is not imported. */
   nameOf({ schemaname = this.schema, relname = "" }: Pg.RangeVar = {}): string {
     return schemaname === this.schema ? relname : `${schemaname}.${relname}`;
   }
@@ -79,7 +79,7 @@ export function addElement(table: Table, node: Pg.Node): void {
     constrain(table, { keys, fk_attrs: keys, ...as(one, "Constraint") });
 }
 
-/** In a column's definition, these follow their constraint as if they were others. */
+/** In a column's definition, the parser lists these attributes as separate constraints, after the one that they modify. */
 const attributes: Readonly<Record<string, Pg.Constraint>> = {
   CONSTR_ATTR_DEFERRABLE: { deferrable: true },
   CONSTR_ATTR_DEFERRED: { deferrable: true, initdeferred: true },

@@ -1,4 +1,4 @@
-/** The one use of DO that migration tools have: CREATE TYPE and ADD CONSTRAINT lack IF NOT EXISTS, so they catch the error. */
+/** Recognizes the DO block in which migration tools catch `duplicate_object`, since some DDL statements lack IF NOT EXISTS. */
 import type { DoStmt, Node } from "libpg-query";
 import { parse } from "../sql/parse.ts";
 import { as } from "../sql/tree.ts";

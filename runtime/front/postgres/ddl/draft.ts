@@ -1,6 +1,6 @@
 /**
- * A transaction's schema while one DDL statement edits it, and what the writer must run for that statement. The schema is
- * SQLite's text throughout, so tables from schema files, dumps and connections are all alike.
+ * A draft is a transaction's schema while one DDL statement edits it, with the steps that the writer process must run for that
+ * statement. The schema is SQLite's text throughout, so tables from schema files, dumps and connections are all alike.
  */
 import type * as Pg from "libpg-query";
 import { memoizeWeakly } from "../../../../core/base/memoize.ts";
@@ -41,7 +41,7 @@ import type { Scope } from "./expressions.ts";
 /** What a transaction keeps between its statements. */
 export interface DraftState {
   readonly objects: readonly SchemaObject[];
-  /** Null if the writer has this schema. Otherwise the tables that it lacks, which therefore have no rows. */
+  /** Null if the writer has been sent this schema. Otherwise the new tables that the writer lacks, which therefore have no rows. */
   readonly unsent: ReadonlySet<string> | null;
 }
 
@@ -86,7 +86,7 @@ export class Draft extends Definitions implements DraftState {
     return this.objects.map(({ sql }) => sql);
   }
 
-  /** What an import leaves out, a connection refuses. */
+  /** An import leaves out what it cannot translate, but a client's DDL statement fails instead. */
   override leaveOut(what: string, why?: string): never {
     throw unsupported(what, why && `Leave it out: ${why}.`);
   }
@@ -133,7 +133,7 @@ export class Draft extends Definitions implements DraftState {
     return this.key(name) ? "index" : this.sequence(name) && "sequence";
   }
 
-  /** @returns false if the statement is skipped */
+  /** Checks that a relation's name is free. @returns false if the statement is skipped */
   claim(name: string, ifNotExists?: boolean): boolean {
     if (isList(name)) throw new PgError("42939", `the name "${name}" is reserved`);
     if (this.kindOf(name) === undefined) return true;
@@ -178,7 +178,7 @@ export class Draft extends Definitions implements DraftState {
     return { dump: this, place, columns: new Map(columns) };
   }
 
-  /** With the indexes. */
+  /** The constraints and indexes of one table, or of all tables. */
   constraints(table?: string): Constraint[] {
     return this.objects.flatMap((object) => {
       if (table !== undefined && !same(object.table, table)) return [];
@@ -285,7 +285,10 @@ export class Draft extends Definitions implements DraftState {
     return this.unsent?.has(foldCase(table)) === true;
   }
 
-  /** Makes the edits so far one change of the schema, unless the table that needs this has no rows. */
+  /**
+   * Adds a step that sends the edits so far to the writer as one schema change. Does nothing if `table` is new, and so has no
+   * rows.
+   */
   apply(table = ""): void {
     if (this.unsent === null || this.isNew(table)) return;
     this.steps.push(schemaStatement(this.objects));

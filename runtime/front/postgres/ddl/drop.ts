@@ -1,4 +1,4 @@
-/** DROP, and what CASCADE drops with it. */
+/** Applies PostgreSQL's DROP statements to a transaction's draft of the schema, including what CASCADE drops with them. */
 import type * as Pg from "libpg-query";
 import { type SchemaObject, targetOf } from "../../../../core/schema/schema-source.ts";
 import { isPunctuation, isWord, quoteName } from "../../../../core/sql/quoting.ts";
@@ -167,6 +167,6 @@ export function drop(
     } else dropRelation(draft, name, cascades, names);
     draft.putList("comments", name, []);
   }
-  // A table that takes the name later must be another.
+  // Apply the drop now, so that a later table of the same name does not inherit the rows.
   if (kind === "table") for (const name of names) draft.apply(name);
 }

@@ -1,6 +1,6 @@
 /**
- * Renames a label of an enum. PostgreSQL stores a label's number, so nothing else changes there. Here its text is in
- * rows, arrays, defaults, checks, indexes and views, where only the context tells it from other text.
+ * Renames a label of an enum. PostgreSQL stores a label's number, so nothing else changes there. Here the label's text is stored
+ * in rows, arrays, defaults, checks, indexes and views, where only the context tells it from other text.
  */
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { isPunctuation, isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";

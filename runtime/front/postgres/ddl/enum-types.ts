@@ -1,4 +1,7 @@
-/** Enums. Each column repeats its type in a check (`types/enums.ts`), and a type without a column is a list. */
+/**
+ * Creates and alters PostgreSQL's enum types. SQLite has none, so each enum column lists the labels in a CHECK (`types/enums.ts`).
+ * An enum that no column uses is stored as a list in the schema (`schema-marks.ts`).
+ */
 import type * as Pg from "libpg-query";
 import { PgError } from "../errors.ts";
 import { enumArrayMark, listsIn } from "../schema-marks.ts";
@@ -59,7 +62,7 @@ export function alterEnum(draft: Draft, statement: Pg.AlterEnumStmt): void {
   draft.enums.set(name, labels.with(at, newVal));
 }
 
-/** Call after each statement. */
+/** Stores the enums that no column uses as lists in the schema. Call it after each statement. */
 export function listUnusedEnums(draft: Draft): void {
   const used = new Set(draft.enumColumns().map(({ name }) => name));
   for (const name of [...listsIn(draft.statements, "enum").keys(), ...draft.enums.keys()])

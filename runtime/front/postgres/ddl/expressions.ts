@@ -1,6 +1,6 @@
 /**
- * Translates the expressions of a schema, from a closed list. The listener's translator cannot serve: its SQL calls
- * `pg_` functions, and a schema must work in any SQLite. A quoted constant takes the type of what it meets.
+ * Translates a fixed set of PostgreSQL expressions in defaults, checks, indexes and views. The query translator cannot be used:
+ * its SQL calls `pg_` functions, and a schema must work in any SQLite. A quoted constant takes the other operand's type.
  */
 import type * as Pg from "libpg-query";
 import { quoteText } from "../../../../core/sql/quoting.ts";
@@ -228,7 +228,7 @@ export function cast(term: Term, type: ColumnType): Term {
   return refuse(`casting ${from} to ${family}`);
 }
 
-/** A constant of this family as an integer. A float's half goes to the even number, and a numeric's away from zero. */
+/** Rounds a constant of the type family `from` to an integer. Ties go to even for a float, and away from zero for a numeric. */
 function integerText(literal: string, from: string): string {
   if (from === "bool") return literal === "true" ? "1" : "0";
   if (!/^(?:numeric|float\d)$/.test(from)) return literal;
@@ -258,7 +258,7 @@ function rounded(term: Term, scale: number | undefined): Term {
   return { sql, family: "numeric", scale };
 }
 
-/** Refuses values whose stored forms do not compare as they do. @returns their SQL */
+/** Refuses a term whose stored form would compare differently in SQLite than its value does in PostgreSQL. @returns its SQL */
 export function comparable({ sql, family }: Term, isOrdered: boolean): string {
   const hasOrder = /^(?:null|bool|int|numeric|float\d|text|bytea|uuid|date|time|timestamp)$/.test(
     family,
@@ -451,7 +451,7 @@ function call(scope: Scope, node: Pg.FuncCall): Term {
     const tests = terms.map(({ sql }) => `(${sql} IS ${name === "num_nulls" ? "" : "NOT "}NULL)`);
     return { sql: `(${tests.join(" + ")})`, family: "int" };
   }
-  // SQLite's fold only ASCII. The mark has the store compare the other letters in a unique index.
+  // SQLite's `lower` and `upper` handle only ASCII. The mark makes the store compare the other letters in a unique index.
   if (/^(?:lower|upper)\(text\)/.test(signature) && scope.place === "index")
     return { sql: `${name}(${unicodeCaseMark} ${first.sql})`, family: "text" };
   if (signature === "abs(int)" && (first.bits ?? 64) < 64)

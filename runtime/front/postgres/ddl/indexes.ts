@@ -1,4 +1,4 @@
-/** CREATE INDEX. One that is not unique changes no answer, so it is accepted even if SQLite cannot build it. */
+/** Implements PostgreSQL's CREATE INDEX. A non-unique index changes no result, so it is accepted even if SQLite cannot build it. */
 import type * as Pg from "libpg-query";
 import { constraintsOf, objectsOf } from "../constraints.ts";
 import { PgError } from "../errors.ts";

@@ -1,4 +1,4 @@
-/** Tests of letter case for a schema. SQLite's `lower`, LIKE and NOCASE know only ASCII, but GLOB takes any character. */
+/** Builds Unicode-aware tests of letter case for a schema. They use GLOB, since SQLite's `lower`, LIKE and NOCASE know only ASCII. */
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { casedLetters, caseVariants } from "../../../base/sqlite/pg-values/letter-case.ts";
 import { changeCase } from "../../../base/sqlite/pg-values/strings.ts";

@@ -1,6 +1,7 @@
 /**
- * NOT NULL and defaults. Another node may have written rows that this one has not seen, and SQLite's NOT NULL would give
- * those 0 or ''. So it is used only with a constant default, which then stays; otherwise a CHECK stands for it.
+ * Sets and drops a column's NOT NULL and default. Another node may have written rows that this one has not seen, and SQLite's NOT
+ * NULL would turn their NULLs into 0 or ''. So on an existing table it is used only with a constant default, which then stays in
+ * the schema even if it is dropped. Otherwise a CHECK takes the place of NOT NULL.
  */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { constantOf } from "../../../engine/store/schema/expression-defaults.ts";

@@ -1,4 +1,4 @@
-/** RENAME. As in PostgreSQL, constraints and sequences keep their names when their table or column gets another. */
+/** Implements ALTER … RENAME. As in PostgreSQL, constraints and sequences keep their names when their table or column is renamed. */
 import type * as Pg from "libpg-query";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { outlineCreate } from "../../../../core/sql/outline-create.ts";
@@ -84,7 +84,7 @@ function renameInTable(draft: Draft, table: string, column: string | null, name:
       sequence.name,
       identity,
     );
-  // These statements say what the former name was.
+  // These CREATE statements record the former name in a `was` comment, so that the writer keeps the rows.
   draft.steps.push({ sql: changeSchemaSql, parameters: draft.statements });
   draft.unsent = null;
 }

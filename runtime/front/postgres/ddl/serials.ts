@@ -15,7 +15,7 @@ import { namesIn } from "./comments.ts";
 import { type Draft, same } from "./draft.ts";
 import { optionIn, sequenceText, serialType, unusualOptions } from "./sequences.ts";
 
-/** In the view of a sequence that is dropped with its column. */
+/** A sequence is declared as a view. This comment in the view means that the sequence is dropped with its column. */
 const ownedMark = " /* owned */";
 
 export const serialsOf = (draft: Draft, table: string) =>
@@ -51,7 +51,7 @@ export function createSequence(
   const name = draft.nameOf(sequence);
   if (!draft.claim(name, if_not_exists)) return;
   declare(draft, name, options, namesIn(optionIn(options, "owned_by")).length > 1);
-  // A dropped sequence of this name has left its position.
+  // A dropped sequence of the same name may have left its counter behind.
   restart(draft, name);
 }
 
@@ -123,7 +123,7 @@ export function useSequence(draft: Draft, table: string, column: string, name: s
   makeSerial(draft, table, column, name, null);
 }
 
-/** Makes a column an ordinary integer. @param dropsOwned whether a sequence that belongs to it goes too */
+/** Detaches a column from its sequence. @param dropsOwned whether a sequence that belongs to it goes too */
 export function leaveSequence(
   draft: Draft,
   table: string,

@@ -1,4 +1,4 @@
-/** Carries out a DDL statement on a draft. */
+/** Dispatches a parsed PostgreSQL DDL statement to the code that applies it to the transaction's draft of the schema (`draft.ts`). */
 import type * as Pg from "libpg-query";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";
@@ -84,7 +84,8 @@ export function define(draft: Draft, tree: Pg.Node): string {
     return "CREATE SCHEMA";
   }
   if (!("CreateExtensionStmt" in tree)) throw refusalOf(tree);
-  // Schemas ask for these by habit, or for a default, a type or an index that needs no extension here.
+  // These extensions are accepted and ignored. Schemas ask for them by habit, or for a default, a type or an index that needs no
+  // extension here.
   const { extname = "" } = tree.CreateExtensionStmt;
   if (!/^(?:plpgsql|pgcrypto|uuid-ossp|citext|pg_trgm|btree_gin|btree_gist)$/.test(extname))
     throw unsupported(`the extension "${extname}"`);

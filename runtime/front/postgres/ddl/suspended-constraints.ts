@@ -1,6 +1,6 @@
 /**
- * PostgreSQL checks a rewritten table when it is whole. SQLite checks each row against those that it has not reached yet,
- * and runs the actions of foreign keys. So the constraints concerned are taken away for the time of the rewrite.
+ * Suspends constraints while DDL rewrites a table's rows. PostgreSQL checks the table only when the rewrite is complete, whereas
+ * SQLite would check each new row against rows that are not rewritten yet, and would run the actions of foreign keys.
  */
 import type { Constraint } from "../constraints.ts";
 import type { Draft } from "./draft.ts";

@@ -1,4 +1,4 @@
-/** Adds and drops constraints and indexes. As in PostgreSQL, the rows must satisfy a new one. */
+/** Adds and drops constraints and indexes in a draft of the schema. As in PostgreSQL, existing rows must satisfy a new constraint. */
 import type * as Pg from "libpg-query";
 import { takeApart } from "../../../../core/schema/schema-text.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -199,7 +199,7 @@ export function dropReferences(draft: Draft, { table, name }: Constraint, cascad
   for (const key of keys.toReversed()) renameConstraint(draft, key, null);
 }
 
-/** Also for an index. */
+/** Drops a constraint or an index. */
 export function dropConstraint(draft: Draft, one: Constraint, cascades: boolean): void {
   const { table, name, kind } = one;
   dropReferences(draft, one, cascades);

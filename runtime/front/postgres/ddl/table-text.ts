@@ -1,4 +1,4 @@
-/** Writes columns, constraints and indexes in SQLite's SQL, and notes whatever loses its meaning. */
+/** Translates PostgreSQL's columns, constraints and indexes to SQLite's SQL, and notes for the user whatever is lost on the way. */
 import type * as Pg from "libpg-query";
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { as, builtInName, strings, unsupported } from "../sql/tree.ts";
@@ -14,7 +14,7 @@ import { convertsZone } from "../marked-expressions.ts";
 
 export const named = ({ conname }: Pg.Constraint): string =>
   conname ? `CONSTRAINT ${identifier(conname)} ` : "";
-/** A term that begins with a parenthesis ends with its partner. */
+/** Puts a term in parentheses. A term that begins with a parenthesis is already enclosed as a whole. */
 const enclosed = ({ sql }: Term): string => (sql.startsWith("(") ? sql : `(${sql})`);
 
 /** Every node evaluates a check, a generated column or an index, so it cannot depend on a session. */

@@ -1,4 +1,4 @@
-/** CREATE TABLE and ALTER TABLE. A new table is an empty one to which its columns and constraints are added. */
+/** Implements PostgreSQL's CREATE TABLE and ALTER TABLE. A new table starts empty, and its columns and constraints are then added. */
 import type * as Pg from "libpg-query";
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
 import { notSupported, PgError } from "../errors.ts";
@@ -21,7 +21,7 @@ import {
   validate,
 } from "./table-constraints.ts";
 
-/** That of a replicated table. */
+/** The most columns that a replicated table may have. */
 const maxColumns = 400;
 
 export function createTable(draft: Draft, statement: Pg.CreateStmt): void {
@@ -75,7 +75,7 @@ function addElements(
   }
 }
 
-/** These affect only how PostgreSQL stores or ships rows. */
+/** These commands are ignored, because they affect only how PostgreSQL stores or replicates rows. */
 const withoutEffect =
   /^AT_(?:ChangeOwner|ClusterOn|DropCluster|ReplicaIdentity|(?:Res|S)et(?:Statistics|Storage|Compression|(?:Rel)?Options|(?:Un)?Logged))$/;
 

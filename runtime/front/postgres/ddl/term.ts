@@ -1,8 +1,8 @@
-/** A translated expression of a schema, and what is known about its type. */
+/** An expression of a default, check, index or view, translated to SQLite's SQL, with what is known about its PostgreSQL type. */
 import { unsupported } from "../sql/tree.ts";
 
 export interface Term {
-  /** It can be an operand without further parentheses. */
+  /** SQL that can be used as an operand without further parentheses. */
   readonly sql: string;
   /** As in `ColumnType`. */
   readonly family: string;
@@ -21,7 +21,7 @@ export interface Term {
 }
 
 export interface Clock {
-  /** PostgreSQL's expression, which its sessions evaluate. */
+  /** The original expression, which PostgreSQL sessions evaluate in place of SQLite's. */
   readonly text: string;
   /** The modifiers by which SQLite moves the time. */
   readonly shifts: readonly string[];

@@ -1,4 +1,4 @@
-/** The current time and time zones in the expressions of a schema. */
+/** Translates PostgreSQL's current time, intervals added to it, and AT TIME ZONE 'UTC' in the expressions of a schema. */
 import { intervalText, parseInterval } from "../../../base/sqlite/pg-values/intervals.ts";
 import { marked } from "../marked-expressions.ts";
 import { currentTime } from "../sql/defaults.ts";

@@ -1,4 +1,4 @@
-/** Translates a view that is one SELECT over tables and earlier views. */
+/** Translates PostgreSQL's CREATE VIEW to SQLite's SQL. The view must be a single SELECT over tables and earlier views. */
 import type * as Pg from "libpg-query";
 import { as, only, open, strings, unsupported } from "../sql/tree.ts";
 import { identifier } from "./column-types.ts";
@@ -71,7 +71,7 @@ export function viewText(
   for (const one of targets) if (!columns.has(one.name)) columns.set(one.name, one);
   const parts = {
     SELECT: targets.map(({ sql, name, family, isComputed }) => {
-      // The listener would take a result such as `1.0 * a / 3` for a numeric, and show fewer digits.
+      // The query translator would take a result such as `1.0 * a / 3` for a numeric, and show fewer digits.
       const needsCast = isComputed && family === "float8";
       return `${needsCast ? `CAST(${sql} AS FLOAT)` : sql} AS ${identifier(name)}`;
     }),
@@ -93,7 +93,7 @@ export function viewText(
   const query = Object.entries(parts)
     .flatMap(([word, items]) => (items ? `${word} ${items.join(", ")}` : []))
     .join("\n");
-  // The listener infers the type of a computed column only in a view that is valid in both dialects.
+  // The query translator infers the type of a computed column only in a view that is valid in both dialects.
   const isSqliteOnly = / GLOB |'now'|\b(?:instr|printf|substr|json_\w+)\(|\bx'/.test(
     withoutGuards(query),
   );

@@ -1,4 +1,4 @@
-/** The work that exceeds a message's allowance, as the offload process does it. Arguments and results are plain data. */
+/** The jobs of the offload process: work too costly for the main thread. Arguments and results are plain, serializable data. */
 import { unlimited } from "../../common/allowance.ts";
 import { type ErrorFields, PgError } from "../../../base/sqlite/pg-values/pg-error.ts";
 import { scan, statementsOf } from "../sqlite-text.ts";

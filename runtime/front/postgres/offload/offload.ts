@@ -1,6 +1,6 @@
 /**
- * Runs the work that exceeds a message's allowance (`front/common/allowance.ts`) in another process. There a timeout, a cancel
- * request and the memory guard can end it.
+ * Moves work to another process if it exceeds the cost limit of a client's message on the main thread (its allowance,
+ * `front/common/allowance.ts`). There a timeout, a cancel request and the memory guard can end it.
  */
 import { PgError } from "../errors.ts";
 import { JobProcess } from "../job-process.ts";
@@ -43,7 +43,7 @@ export class Offload {
     }
     const { process } = this;
     const bytes = bytesIn(args);
-    // A cancelled job stays in the queue until its turn, and must not keep its arguments there.
+    // A cancelled job stays in the queue until it reaches the front, so this list is emptied to free its arguments.
     const held: unknown[] = args;
     const job = () =>
       process.call(

@@ -1,4 +1,4 @@
-/** The offload process's jobs on statements. Each names its statement in full, since the process may end between two. */
+/** The offload process's jobs that split, translate and bind SQL. Each gets the full text, as the process may exit between jobs. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { operator, type Principal } from "../../../engine/rights/authenticator.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
@@ -43,7 +43,7 @@ export interface Bound {
 
 let schema: Origin["schema"];
 const translator = await Translator.load(() => schema);
-/** A statement is usually split, translated and bound in a row. */
+/** The statement parsed last. It is cached because consecutive jobs usually split, translate and bind the same statement. */
 let last: Parsed | undefined;
 
 function translated(origin: Origin, principal: Principal): Translated {

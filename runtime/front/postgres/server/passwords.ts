@@ -1,4 +1,4 @@
-/** Checks a client's password, which is a token: by SCRAM-SHA-256 (RFC 5802, 7677), or in clear text. */
+/** Checks a PostgreSQL client's password, which is an API token: by SCRAM-SHA-256 (RFC 5802, 7677), or in clear text. */
 import { createHmac, hash, randomBytes, timingSafeEqual } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Authenticator } from "../../../engine/rights/authenticator.ts";
@@ -24,9 +24,9 @@ const freeMs = 10 * failureMs;
 const maxWaitMs = 5000;
 const maxAddresses = 10_000;
 
-/** Limits each address to five wrong passwords a second. A right one waits its turn too, or waiting would tell nothing. */
+/** Limits each address to five wrong passwords a second. A correct one is delayed too, or a delay would reveal a wrong guess. */
 export class LoginLimit {
-  /** When each address has paid for its wrong passwords. The oldest entry is first. */
+  /** For each address, the time at which the penalty for its wrong passwords ends. The oldest entry is first. */
   readonly #paidMs = new Map<string, number>();
 
   /** @param check returns null for a wrong password. @throws PgError */

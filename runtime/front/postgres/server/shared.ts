@@ -15,9 +15,9 @@ import { LoginLimit } from "./passwords.ts";
 
 export type PostgresContext = Pick<FrontContext, "service" | "config" | "log" | "metrics">;
 
-/** Twice what a connection reads ahead. */
+/** The input that a client may hold without drawing on the shared memory budget: twice what a connection reads ahead. */
 const freeBytes = 128 * 1024;
-/** Anyone can fail to log in, and must not fill the disk by it. */
+/** Limits the log lines about failed logins, with which anyone could otherwise fill the disk. */
 const maxLoggedPerMinute = 60;
 
 const ofNode = new WeakMap<ClientService, Shared>();
@@ -109,7 +109,7 @@ export class Shared {
     this.#log.warn(fields, "a PostgreSQL client failed to log in");
   }
 
-  /** The error for the client. One that is a bug in Patina is logged too. */
+  /** The error for the client. An error that indicates a bug in Patina is also logged. */
   errorOf(
     error: unknown,
     { statements }: { readonly statements: readonly string[] } = this.service.node.schema(),

@@ -1,4 +1,4 @@
-/** A new connection up to its session: TLS, cancel requests, the startup packet and the password. */
+/** Handles a new PostgreSQL connection until its session begins: TLS, cancel requests, the startup packet and the password. */
 import type { Socket } from "node:net";
 import { isLoopback } from "../../../engine/config/listen-guard.ts";
 import type { PgConfig } from "../../../engine/config/node-config.ts";
@@ -104,7 +104,7 @@ export class Startup {
     const { tls } = this.#config;
     if (tls !== null && !(tls.clientCaFile === undefined ? isPrivate : isEncrypted))
       throw new PgError("28000", "this listener requires TLS", { hint: "Set sslmode=require." });
-    // As PostgreSQL does while it starts. libpq then tries its next host.
+    // A node that cannot serve reads yet answers as PostgreSQL does while it starts. libpq then tries its next host.
     await shared.service.whenReadable().catch(({ message }: Error) => {
       throw new PgError("57P03", message, { hint: "Use another node, or try again later." });
     });

@@ -1,4 +1,4 @@
-/** A session's advisory locks. Each is taken among the sessions of this node first, and then among the members. */
+/** A PostgreSQL session's advisory locks. Each is acquired first against this node's other sessions, then against other nodes. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { machineMs } from "../../../base/process/clock.ts";
 import type { LockTable } from "../../../../core/locks/lock-table.ts";
@@ -9,10 +9,10 @@ import type { AdvisoryCall } from "../sql/statement.ts";
 import type { SessionMigrationLock } from "./session-migration-lock.ts";
 
 const maxLocks = 10_000;
-/** A node's migrations take turns. No client can name this lock, since it has three keys. */
+/** The lock that makes the migrations on one node run one at a time. No client can name it, since it has three keys. */
 export const schemaLock = { name: "pg_advisory_xact_lock", key: [0, 0, 0] };
 const schemaLockName = `x${schemaLock.key.join()}`;
-/** Tables have folded names, so none is mistaken for a key. */
+/** Tables are locked under their lower-case names, so none is mistaken for an advisory key with this prefix. */
 const keyPrefix = "ADVISORY ";
 
 /** The session to which the locks belong. */
@@ -30,11 +30,11 @@ export class AdvisoryLocks {
   readonly migrationLock: SessionMigrationLock;
   readonly #table: LockTable<LockOwner>;
   readonly #session: LockingSession;
-  /** How often each was taken. */
+  /** The session-level locks, with the number of times that each was taken. */
   readonly #ofSession = new Map<string, number>();
-  /** In the order in which they were taken. */
+  /** The transaction-level locks, in the order in which they were taken. */
   readonly #ofTransaction = new Set<string>();
-  /** For those of either kind that hold on other nodes. */
+  /** The cluster's grant for each lock, of either level, that also holds on other nodes. */
   readonly #grants = new Map<string, Grant>();
   /** Whether the schema lock is among the transaction's, but free for others. */
   #isSuspended = false;

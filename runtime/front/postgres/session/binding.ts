@@ -22,7 +22,7 @@ export function bindingOf(message: Message): Binding {
   return { values, valueFormats, resultFormats };
 }
 
-/** Removes what the parameters owe to the session: its encoding, and the meaning of a time such as `now`. */
+/** Makes the parameters independent of the session: converts them to UTF-8, and replaces a time such as `now` with its value. */
 export function resolved(
   binding: Binding,
   { parameterOids }: Prepared,

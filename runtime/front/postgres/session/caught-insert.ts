@@ -1,6 +1,6 @@
 /**
- * Sequelize's findOrCreate() sends one message that creates, calls and drops a function in PL/pgSQL. The function
- * inserts a row, and returns either that row or the detail of a unique violation. No other function is understood.
+ * Emulates the one PL/pgSQL function that is supported: Sequelize's findOrCreate() sends a single message that creates, calls and
+ * drops it. The function inserts a row, and returns either that row or the detail of a unique violation.
  */
 import { ownPortal, runQuery } from "./queries.ts";
 import type { SessionState } from "./state.ts";

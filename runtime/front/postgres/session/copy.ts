@@ -1,4 +1,4 @@
-/** The flow of COPY. The formats are in `types/copy.ts`. */
+/** Moves the data of COPY FROM STDIN and COPY TO STDOUT between a client and the database. The formats are in `types/copy.ts`. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { withinAllowance } from "../../common/allowance.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";

@@ -1,4 +1,4 @@
-/** DECLARE, FETCH and MOVE. As in PostgreSQL, a cursor is a portal, so it has a portal's name, limits and end. */
+/** Implements DECLARE, FETCH and MOVE. As in PostgreSQL, a cursor is a portal, with a portal's name, limits and lifetime. */
 import { notSupported, PgError } from "../errors.ts";
 import { bytesIn } from "../offload/jobs.ts";
 import type { Declaration, Fetch, Query } from "../sql/statement.ts";
@@ -6,7 +6,7 @@ import { Portal, unbound } from "./portal.ts";
 import { runQuery } from "./queries.ts";
 import type { SessionState } from "./state.ts";
 
-/** @param portal that of the DECLARE statement @throws PgError, ServiceError */
+/** @param portal the portal of the DECLARE statement itself @throws PgError, ServiceError */
 export async function declareCursor(
   session: SessionState,
   portal: Portal,
@@ -34,7 +34,7 @@ async function start(session: SessionState, cursor: Portal, query: Query): Promi
   await session.pipeline.settle(false);
 }
 
-/** @param maxRows that of the Execute message @throws PgError, ServiceError */
+/** @param maxRows the row limit of the Execute message @throws PgError, ServiceError */
 export async function fetchRows(
   session: SessionState,
   portal: Portal,

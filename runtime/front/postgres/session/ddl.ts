@@ -1,4 +1,4 @@
-/** Runs a DDL statement: it edits the transaction's draft of the schema, and the writer runs what that needs of the rows. */
+/** Runs a DDL statement: edits the transaction's draft of the schema, and has the writer process check or rewrite existing rows. */
 import type { Node } from "libpg-query";
 import { OpError } from "../../../../core/crdt/op-values.ts";
 import { SchemaError } from "../../../../core/sql/sql-tokens.ts";
@@ -52,7 +52,7 @@ export async function runDdl(session: SessionState, tree: Node): Promise<string>
   return tag;
 }
 
-/** A duplicate is found before the transaction's draft changes, so there is nothing to undo. */
+/** Runs the DDL of a DO block that ignores `duplicate_object`. That error precedes any change, so nothing needs undoing. */
 export async function runGuardedDdl(session: SessionState, tree: Node): Promise<string> {
   await runDdl(session, tree).catch((error: unknown) => {
     if (!(error instanceof PgError && error.code === "42710")) throw error;

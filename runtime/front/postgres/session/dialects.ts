@@ -16,7 +16,7 @@ import { unsupported } from "../sql/tree.ts";
 /** Splits a text into its statements. @throws PgError */
 export type Dialect = (session: SessionState, text: string) => Source[] | Promise<Source[]>;
 
-/** The first words of the statements that go to SQLite. The others, such as BEGIN and SET, are the session's. */
+/** The first words of the statements that go to SQLite. The session itself carries out the others, such as BEGIN and SET. */
 const passed = /^(SELECT|INSERT|REPLACE|UPDATE|DELETE|WITH|VALUES|PRAGMA|EXPLAIN)$/;
 /** What drivers and tools ask of any PostgreSQL server, and SQLite does not have. */
 const ofPostgres =
@@ -76,7 +76,7 @@ async function planOf(
   }
   const columns = described.columns;
   await turn();
-  // SQLite has no types for parameters and expressions. Where the text is also PostgreSQL's, that tells which are numbers.
+  // SQLite has no types for parameters and expressions. If the text is valid in PostgreSQL too, its translation supplies them.
   const isOpen = count > 0 || columns.some(({ declared }) => declared === null);
   const guess = isOpen ? await translate().catch(() => undefined) : undefined;
   const like = guess?.kind === "query" ? guess : null;

@@ -1,4 +1,4 @@
-/** Adds the key's values to a unique violation. SQLite does not report them, so they are taken from the statement. */
+/** Adds the key's values to a unique violation's error, as PostgreSQL does. SQLite omits them, so they come from the statement. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";

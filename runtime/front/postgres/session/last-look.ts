@@ -1,6 +1,7 @@
 /**
- * Tools such as dbmate read their history through one connection, close it, and migrate through the next. So a declared
- * session that has only read leaves its reads to those that follow it at once (TU12).
+ * Tools such as dbmate read their table of applied migrations through one connection, close it, and migrate through the next. So
+ * when a session with `patina.migration = on` closes having only read, this class passes the record of its reads to the sessions
+ * that connect right after it. They can then detect that another node's migration has outdated those reads (TU12).
  */
 import { machineMs } from "../../../base/process/clock.ts";
 import type { Read } from "./session-reads.ts";

@@ -1,4 +1,4 @@
-/** LOCK TABLE, through the writer's locks. Plain reads take none, so no mode keeps them out. */
+/** Implements LOCK TABLE with the locks of the writer process. Plain reads take no locks, so no lock mode blocks them. */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { LockTables } from "../sql/statement.ts";

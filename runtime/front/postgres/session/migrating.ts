@@ -1,4 +1,4 @@
-/** Decides which of a session's statements need the migration lock, and which make their transaction a migration (TU13). */
+/** Decides which statements of a session need the cluster's migration lock, and which make their transaction a migration (TU13). */
 import { idOf } from "../../../../core/crdt/schema.ts";
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
 import { isHistoryTable } from "../../../engine/service/migration-lock/history-tables.ts";
@@ -36,7 +36,7 @@ export function lacksMigrationLock({ transaction }: SessionState): boolean {
   return !migrationLock.isTaken && migrationLock.isMigrating;
 }
 
-/** Translates a statement of a session that `lacksMigrationLock`. If it uses a table, the schema must be that of the migration lock. */
+/** Translates a statement of a session that `lacksMigrationLock`. If it uses a table, takes the lock and translates it again. */
 export async function planUnderLock(
   session: SessionState,
   source: Source,
@@ -64,7 +64,7 @@ export function belongsToMigration(session: SessionState, statement: Write): boo
   const { migrationLock, holdsExclusive } = transaction.advisory;
   if (migrationLock.isMigrating) return true;
   if (statement.verb === "SELECT" || !isHistoryTable(statement.table ?? "")) return false;
-  // It records what has committed already, and must not be refused.
+  // A lone write to a tool's table of applied migrations records one that has already committed, so it must not be refused.
   const isAlone = !transaction.isBlock && pipeline.isEmpty && !holdsExclusive;
   return !isAlone && shared.service.permissions.principalOf(caller).admin;
 }
@@ -108,8 +108,9 @@ export function checkCurrent(
 }
 
 /**
- * A block may go on to write what it computes from these tables. It becomes a migration only then, because some tools keep
- * a block open for their history while another connection migrates.
+ * Fences the tables that a transaction block reads (makes other clients' writes wait), since it may write what it computes from
+ * them. It becomes a migration only then, because some tools keep a block open on their table of applied migrations while another
+ * connection migrates.
  */
 async function fenceForRead(session: SessionState, tables: readonly string[]): Promise<void> {
   const { transaction } = session;
@@ -117,7 +118,7 @@ async function fenceForRead(session: SessionState, tables: readonly string[]): P
   const { claim } = transaction.advisory.migrationLock;
   const { size } = claim.tables;
   for (const { kind, name, local, sql } of partsOf(session.schema.statements).objects) {
-    // A look at the service catalog must not keep every host's checks out of the files.
+    // Reading the service catalog must not block every host from storing the results of its health checks.
     if (kind !== "table" || local || name.startsWith("catalog_")) continue;
     const parsed = tables.includes(foldCase(name)) ? parseSchema([sql]) : null;
     for (const table of parsed?.ok ? parsed.tables : []) claim.tables.add(idOf(table));

@@ -57,7 +57,7 @@ export class Pipeline {
     this.#bytes += stepBytes;
   }
 
-  /** Answers a message now, or in its turn. */
+  /** Answers a message now, or after the steps that are waiting. */
   reply(reply: () => void, undo?: () => void): void {
     if (this.isEmpty) reply();
     else this.add({ reply, undo });
@@ -174,7 +174,7 @@ export class Pipeline {
   }
 }
 
-/** The statements of the steps up to one that fails. `ends` has the number of statements up to each step. */
+/** Collects the statements of the steps, stopping at a step that fails. `ends` has the number of statements up to each step. */
 async function gather(
   steps: readonly Step[],
   maxBytes: number,

@@ -42,11 +42,11 @@ export interface Result {
   readonly columns: readonly Column[] | null;
   /** Gets the number of rows that the last Execute sent. */
   readonly tag: (rows: number) => string;
-  /** Has the rows that follow `rows`. */
+  /** The source of the rows that follow `rows`. */
   readonly more?: OpenAnswer;
 }
 
-/** Unread rows up to this size are covered by what a portal is charged. */
+/** Unread rows up to this size are covered by the memory that each portal is charged anyway. */
 const fewBytes = 2048;
 
 export class Portal {

@@ -1,4 +1,4 @@
-/** Runs a portal's query: a plain read goes to a reader at once, and anything else to the writer, by the pipeline. */
+/** Runs a portal's query: a plain read goes to a reader at once, and anything else to the writer process, through `pipeline.ts`. */
 import { recordedPart } from "../../../engine/store/history/row-codec.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
@@ -99,7 +99,7 @@ export async function runQuery(
   await send();
 }
 
-/** Notes a query of tables as something by which the client may decide to migrate. */
+/** Records a query of tables, since the client may decide from its result which migrations to run (`session-reads.ts`). */
 function noted(session: SessionState, { verb, reads }: Query, statement: Statement): Statement {
   if (verb !== "SELECT" || reads?.length === 0) return statement;
   const { migrationLock } = session.transaction.advisory;
@@ -108,7 +108,7 @@ function noted(session: SessionState, { verb, reads }: Query, statement: Stateme
   return statement;
 }
 
-/** The history shows what the client has sent, and not its translation. */
+/** Attaches the client's own SQL, so that the history of writes shows that text and not its translation. */
 function withClientText(statement: Statement, { origin }: Query, { values }: Portal): Statement {
   if (origin === undefined) return statement;
   return { ...statement, asSent: recordedPart(origin.text.trim(), values) };

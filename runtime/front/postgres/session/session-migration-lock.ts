@@ -1,6 +1,7 @@
 /**
- * A session's use of the cluster's migration lock. Tools take an advisory lock, read their history, migrate and record
- * that. So the migration lock lasts as long as the lock, and a tool fails if what it has read is outdated (TU12, TU13).
+ * A session's use of the cluster's migration lock. A migration tool takes an advisory lock, reads its history table (the list of
+ * applied migrations), migrates, and records that in the table. So the migration lock lasts as long as the advisory lock, and a
+ * tool fails if what it has read is outdated (TU12, TU13). A session is "declared" if it has `patina.migration = on`.
  */
 import { machineMs } from "../../../base/process/clock.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
@@ -13,7 +14,7 @@ import type { NodeMigrationLock } from "../../../engine/service/migration-lock/n
 import type { LastLook } from "./last-look.ts";
 import { type HasChanged, type Read, SessionReads } from "./session-reads.ts";
 
-/** A session may hold a lock or stay in a pool for life, so it keeps the migration lock this long between its transactions. */
+/** How long an idle session keeps the migration lock. It may hold its advisory lock, or stay in a pool, indefinitely. */
 const idleMs = 10_000;
 /** Time for a tool to connect again, so that no other node outdates what it has just read. */
 const reconnectMs = 300;
@@ -25,7 +26,7 @@ export class SessionMigrationLock {
   readonly #isDeclared: () => boolean;
   readonly #reads = new SessionReads();
   readonly #lastLook: LastLook;
-  /** The reads of the session that it follows, until it first takes the migration lock. */
+  /** The reads of a session that closed just before this one began (`LastLook`). Kept until the migration lock is first taken. */
   #inherited: LastLook["reads"];
   #hasChangedAnything = false;
   readonly claim: Claim;
@@ -43,9 +44,9 @@ export class SessionMigrationLock {
   /** How much longer it keeps the migration lock between transactions, and since when that time has been running. */
   #leftMs = 0;
   #idleSinceMs = 0;
-  /** Whether it has just read or written a history table under its lock. A migration follows, after any pause. */
+  /** Whether the session has just read or written a history table under its advisory lock. A migration follows, after any pause. */
   #hasUsedHistory = false;
-  /** Whether it has read one at any time since it took the lock. */
+  /** Whether the session has read a history table at any time since it took its advisory lock. */
   #hasReadHistory = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -71,7 +72,7 @@ export class SessionMigrationLock {
     return this.#isTaken;
   }
 
-  /** Whether it reads only under the migration lock, and all that it writes belongs to a migration. */
+  /** Whether the session reads only under the migration lock, and all that it writes belongs to a migration. */
   get isMigrating(): boolean {
     return this.#isTaken || this.#leftMs > 0 || this.#hasUsedHistory || this.#isDeclared();
   }
@@ -98,7 +99,7 @@ export class SessionMigrationLock {
     if (!this.#isTaken) this.end();
   }
 
-  /** Call while it waits for a lock of another node, whose holder may need the migration lock in order to finish. */
+  /** Call while the session waits for a lock of another node, whose holder may need the migration lock in order to finish. */
   waitsForLock(): void {
     if (!this.#isTaken) this.end();
   }
@@ -111,7 +112,7 @@ export class SessionMigrationLock {
     this.#catchUp();
   }
 
-  /** Call when a session that may migrate reads a history table. Without a lock, it may only be checking the version. */
+  /** Call when a session that may migrate reads a history table. Without an advisory lock, it may just check the version. */
   readsHistory(): void {
     // A program that holds a lock for life may check its version again and again.
     if (this.#locks === 0 || this.#hasReadHistory) return;
@@ -128,7 +129,7 @@ export class SessionMigrationLock {
   }
 
   /**
-   * Takes the migration lock for the rest of the transaction, or fences more tables.
+   * Takes the migration lock for the rest of the transaction, or fences more tables (makes clients' writes to them wait).
    * @throws TransactionError
    */
   async take(
@@ -154,7 +155,7 @@ export class SessionMigrationLock {
       .finally(() => clearTimeout(timer));
   }
 
-  /** Call for each DDL statement and each write under the migration lock. Only those that show a migration extend the migration lock. */
+  /** Call for each DDL statement and each write under the migration lock. Only DDL and writes to a history table extend the lock. */
   ran(statement: "definition" | "record" | "write"): void {
     if (this.#locks > 0 && statement !== "write") this.#leftMs = idleMs;
     this.#hasUsedHistory = this.#locks > 0 && statement === "record";
@@ -184,7 +185,7 @@ export class SessionMigrationLock {
     const { tables } = this.#reviewed;
     // The client may have read through another connection of its pool.
     const isOvertaken = foreign !== (this.#atLock ?? this.#atBegin) && !failsIfRepeated;
-    // Of these two the client is told once, since it may have no reason to repeat a query of long ago.
+    // These two conflicts are reported only once, since the client may have no reason to repeat a query of long ago.
     if (isOvertaken || hadOutdated) this.#catchUp();
     const history = tables.find((table) => table === inserted || isHistoryTable(table));
     if (history !== undefined) throw outdatedHistory(history);
@@ -209,7 +210,7 @@ export class SessionMigrationLock {
 
   /** Call when the connection has closed. */
   closed(): void {
-    // Only a declared session keeps the migration lock without a lock.
+    // Only a declared session keeps the migration lock without an advisory lock.
     const hasOnlyLooked = this.#leftMs > 0 && !this.#hasChangedAnything;
     if (!hasOnlyLooked) return this.end();
     this.#lastLook.leave(this.#reads.latest);

@@ -1,13 +1,13 @@
 /**
- * What a session has read, and when. A tool decides by a query which migrations to run, and any query may be that one. It is
- * outdated if another node's migration has arrived since, and other nodes have changed one of its tables (TU12).
+ * Records what a session has read, and when, because a migration tool may decide from any query which migrations to run. A read is
+ * outdated if another node's migration has arrived since, and other nodes have changed one of the tables read (TU12).
  */
 import type { Statement } from "../../../engine/service/node-service.ts";
 import { sizeOfStatements } from "../../../engine/service/query-rules.ts";
 import { plainValue } from "../../../engine/service/request-fingerprint.ts";
 import { isHistoryTable } from "../../../engine/service/migration-lock/history-tables.ts";
 
-/** Beyond these a query is not told from others, so running it again does not make up for the earlier run. */
+/** Beyond these limits, queries are tracked only by table, so running one again does not replace its earlier, outdated run. */
 const maxQueries = 256;
 const maxQueryBytes = 2048;
 
@@ -36,7 +36,7 @@ export class SessionReads {
     return [...this.#last.keys()];
   }
 
-  /** The last read of each table. If it has read none, "" has one of the system catalogs, where it may have sought one. */
+  /** The last read of each table. If there is none, "" holds a read of the system catalogs, which may have sought a table. */
   get latest(): Map<string, Read> {
     const ofCatalogs = this.#queries.values().find(({ tables }) => tables === null);
     const latest = new Map([...this.#missed, ...this.#last]);

@@ -1,4 +1,4 @@
-/** An authenticated client's messages: simple queries, and the extended protocol. */
+/** The message loop of an authenticated PostgreSQL client: answers simple queries and the messages of the extended protocol. */
 import { randomInt } from "node:crypto";
 import { assert } from "../../../../core/base/assert.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
@@ -160,7 +160,7 @@ export class Session {
     }
   }
 
-  /** At a Sync and at the end of a Query. */
+  /** Runs the waiting statements, and commits an implicit transaction. Called at a Sync and at the end of a Query. */
   #finish(): void | Promise<void> {
     const { transaction, pipeline } = this.#state;
     if (transaction.isBlock) return pipeline.settle(false);

@@ -9,8 +9,8 @@ import { notSupported, PgError } from "../errors.ts";
 import type { SessionState } from "./state.ts";
 
 /**
- * Holds the modes, which end and are rolled back as SET LOCAL is. It has the mode of all keys, and then the names
- * of those with the other mode.
+ * The modes are kept in this setting, so that they end and roll back as SET LOCAL does. Its value is the mode of all foreign keys,
+ * followed by the names of the keys that have the other mode.
  */
 const setting = "patina.constraints";
 const [deferred, immediate] = ["deferred", "immediate"];

@@ -186,7 +186,7 @@ const definitions = new Map<string, Definition>(
   ]),
 );
 
-/** Every driver's URL has a user name, and not every one has options. */
+/** Connecting as this user sets `patina.migration`. Every driver's URL can hold a user name, but not every one can hold options. */
 const migratingUser = "migrate";
 const declaration = "patina.migration";
 

@@ -20,7 +20,7 @@ import { assert } from "../../../../core/base/assert.ts";
 import { SessionMigrationLock } from "./session-migration-lock.ts";
 import type { ClaimSession } from "../../../engine/service/migration-lock/claim.ts";
 
-/** Each holds rows, and perhaps a reader's snapshot. */
+/** Open portals are limited because each holds rows, and perhaps a reader's snapshot. */
 const maxOpenPortals = 16;
 
 export class SessionState implements SessionFacts {
@@ -141,7 +141,7 @@ export class SessionState implements SessionFacts {
     };
   }
 
-  /** With the changes of its transaction. */
+  /** The schema as the session sees it, including the uncommitted changes of its transaction. */
   get schema(): Origin["schema"] {
     return this.transaction.draft ?? this.shared.service.node.schema();
   }

@@ -26,14 +26,14 @@ const maxActions = 10_000;
 
 type Drafted = DraftState & Origin["schema"];
 
-/** Below the version of any committed schema. */
+/** Drafts (schemas with uncommitted DDL) get negative version numbers, which no committed schema has. */
 let draftVersion = -1;
 export const draftSchema = (statements: readonly string[]): Origin["schema"] => ({
   statements,
   version: --draftVersion,
 });
 
-/** How far the statements have got. `position` counts those of the migration if there is a draft. */
+/** A point to which the transaction can roll back. If there is a draft, `position` counts the statements of the migration. */
 interface Mark {
   readonly position: number;
   readonly draft: Drafted | null;

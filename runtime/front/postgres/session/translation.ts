@@ -1,4 +1,4 @@
-/** Parses, translates and binds a session's statements: on this thread within the allowance, and else offloaded. */
+/** Parses, translates and binds a session's statements. Work beyond a cost limit (the allowance) moves to the offload process. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { allowedBytes, OverAllowance, withinAllowance } from "../../common/allowance.ts";
 import type { Principal } from "../../../engine/rights/authenticator.ts";

@@ -1,4 +1,4 @@
-/** Aggregate and window functions, and ORDER BY. */
+/** Translates PostgreSQL's aggregate functions, window functions and ORDER BY to SQLite's SQL. */
 import type { FuncCall, Node, WindowDef } from "libpg-query";
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { enumOf, isEnum } from "../../../base/sqlite/pg-values/enums.ts";
@@ -195,7 +195,7 @@ const count: Aggregate = (_, apply, [value]) => ({
   notNull: true,
 });
 
-/** Each with the number of its arguments. */
+/** The aggregates by name, each with the number of its arguments. */
 const aggregates = new Map<string, readonly [number, Aggregate]>([
   ["count", [1, count]],
   ["sum", [1, sumOrAverage]],

@@ -1,4 +1,4 @@
-/** The operators and functions of arrays, which SQLite holds as JSON. */
+/** Translates PostgreSQL's array operators and functions to SQLite's SQL. SQLite stores an array as JSON. */
 import { commonType, convert, isImplicit } from "./casts.ts";
 import type { Context } from "./context.ts";
 import { unsupported } from "./tree.ts";

@@ -1,4 +1,4 @@
-/** Conversions between types, by PostgreSQL's rules for when each is allowed. SQLite's own CAST never fails. */
+/** Translates implicit and explicit casts by PostgreSQL's rules. Most call `pg_` functions, as SQLite's own CAST never fails. */
 import type { TypeName } from "libpg-query";
 import { isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import {
@@ -59,7 +59,7 @@ function isSameValue(from: Type, to: Type): boolean {
   return from === to || (from !== "date" && from !== "bpchar" && !to.startsWith("float"));
 }
 
-/** Converts without asking whether that is allowed. An open parameter or a quoted literal takes the type. */
+/** Converts without asking whether that is allowed. A parameter of unknown type or a quoted literal takes the type. */
 export function convert(context: Context, value: Expr, type: Type): Expr {
   const { literal, parameter } = value;
   if (value.type === type) return value;
@@ -119,7 +119,7 @@ export function numericLiteral(context: Context, literal: string): Expr {
   return { ...value, literal: text };
 }
 
-/** An expression that nothing gives a type is text. */
+/** Gives the type text to an expression whose type is still unknown, as PostgreSQL does. */
 export function settled(context: Context, value: Expr): Expr {
   const isOpen = value.type === "unknown" || value.type === "record";
   if (!isOpen) return value;

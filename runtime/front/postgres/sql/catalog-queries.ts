@@ -139,7 +139,10 @@ function typeTree(all: readonly PgType[]): Query {
   return answer(columns, sql, [types["oid[]"]]);
 }
 
-/** These need no right, and must not start the catalog's process. @returns null for any other query */
+/**
+ * Answers drivers' lookups of types, which need no right and must not start the process for the system catalogs. @returns null for
+ * any other query
+ */
 export function typeLookup(
   text: string,
   declared: PgType | undefined,

@@ -1,4 +1,7 @@
-/** `citext` is a column with the collation NOCASE, which folds only ASCII. Comparisons fold all letters, as `lower` does. */
+/**
+ * Lets comparisons of `citext` use indexes. Such a column has SQLite's collation NOCASE, which ignores the case of ASCII letters
+ * only, whereas translated comparisons ignore the case of all letters, as `lower` does.
+ */
 import { sameInAnyCase } from "../../../base/sqlite/text/case-folding.ts";
 import { isRepeatable } from "./time-indexes.ts";
 import type { Expr } from "./typed.ts";

@@ -1,4 +1,4 @@
-/** The statements that a session carries out itself, and the reasons for refusing all others. */
+/** Recognizes the statements that a session carries out itself, such as BEGIN, SET and DDL, and refuses unsupported ones. */
 import type { Node } from "libpg-query";
 import { PgError } from "../errors.ts";
 import type { Command, Fetch, Isolation, TransactionModes } from "./statement.ts";

@@ -45,7 +45,7 @@ const printedPerByte = 32;
 export class Context {
   readonly rules: Rules;
   readonly parameters: Type[];
-  /** That of the translation. Each execution has its own. */
+  /** The cost limit for translating the statement on this thread. Each execution has its own limit. */
   readonly allowance: Allowance;
   readonly locks = new Set<string>();
   style: StatementStyle = usualStyle;
@@ -55,7 +55,7 @@ export class Context {
   readsSequence = false;
   /** Known before any part is translated. */
   mayCallNextval = false;
-  /** It is a write with RETURNING. */
+  /** Whether the statement is a write with RETURNING. */
   returns = false;
   /** True in the rows of an INSERT with OVERRIDING SYSTEM VALUE. */
   overrides = false;
@@ -209,7 +209,7 @@ export class Context {
     return [zone, intervals, bytea].map((text) => this.constant("text", text));
   }
 
-  /** Likewise, for a function that takes only the zone. */
+  /** Like `styleFor`, for a function that takes only the time zone. */
   zoneFor(type: Type): Expr[] {
     return type === "timestamptz" ? this.styleFor(type).slice(0, 1) : [];
   }
@@ -222,7 +222,7 @@ export class Context {
     throw new PgError("54001", "the statement is too complex", { hint: "Split the statement." });
   }
 
-  /** Turns the marks in the finished text into variables. */
+  /** Turns the placeholders of `bound` in the finished text into SQLite's variables, and returns the function that binds them. */
   binder(marked: string): (execution: Execution) => Statement {
     this.count(marked.length);
     const getters: Getter[] = [];

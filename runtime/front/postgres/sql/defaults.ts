@@ -1,6 +1,6 @@
 /**
- * PostgreSQL's usual defaults in SQLite's own functions, since a schema cannot call those of `pg-values`. The importer
- * writes them, and the system catalogs show them under their old names.
+ * Expresses PostgreSQL's usual column defaults (UUIDs, the current time) in SQLite's own functions, since a schema cannot call
+ * those of `pg-values`. The importer writes them, and the system catalogs show them under their PostgreSQL names.
  */
 
 const hexDigits = (n: number): string => `substr(hex(randomblob(${n})), 1, ${n})`;

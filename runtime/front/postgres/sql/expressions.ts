@@ -1,4 +1,4 @@
-/** Translates an expression and finds its type. Every operation is printed in parentheses. */
+/** Translates a PostgreSQL expression to SQLite's SQL, and infers its type. Every operation is printed in parentheses. */
 import type { A_Const, A_Expr, Node } from "libpg-query";
 import { integerValue } from "../../../../core/crdt/value.ts";
 import { advisoryFunctions, advisoryKey } from "./locking.ts";

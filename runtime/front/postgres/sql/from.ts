@@ -1,4 +1,4 @@
-/** Translates FROM: tables, subqueries, functions and joins. */
+/** Translates PostgreSQL's FROM clause to SQLite's SQL: tables, subqueries, functions and joins. */
 import type { Alias, JoinExpr, Node, RangeFunction, RangeSubselect, RangeVar } from "libpg-query";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -144,7 +144,7 @@ export function columnsOf(relation: Relation, alias: string): RangeColumn[] {
       ? { table: quoteName(relation.name), name: quoteName(name) }
       : undefined;
     const sql = `${alias}.${quoteName(name)}`;
-    // Two spellings of a value would not tie.
+    // Sorting by the stored form is safe only if no value occurs in two spellings, which would not compare as equal.
     const sortsAsStored =
       column.type === "bool"
         ? column.comparedAsStored

@@ -1,4 +1,4 @@
-/** The scalar functions. A name that SQLite also has is passed on only where both mean the same. */
+/** Translates calls of PostgreSQL's scalar functions. SQLite's function of the same name is used only where both behave alike. */
 import type { FuncCall, SQLValueFunction } from "libpg-query";
 import type { Value } from "../../../../core/crdt/value.ts";
 import { PgError } from "../errors.ts";

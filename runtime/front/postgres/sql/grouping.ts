@@ -1,4 +1,4 @@
-/** Refuses columns that are neither grouped nor aggregated. SQLite would take their values from an arbitrary row. */
+/** Refuses columns that are neither grouped nor aggregated, as PostgreSQL does. SQLite would read them from an arbitrary row. */
 import type { Node } from "libpg-query";
 import { PgError } from "../errors.ts";
 import { kindOf, shapeOf } from "./tree.ts";
@@ -20,7 +20,7 @@ export class Grouping {
   readonly uses: Named[] = [];
   readonly #operations: { node: Node; sql: string; from: number; to: number }[] = [];
 
-  /** Notes an expression that contains the references from this one on. */
+  /** Records an expression that contains the column references in `uses` from index `from` on. */
   enclose(from: number, node: Node, { sql }: Expr): void {
     const to = this.uses.length;
     if (to > from && !("ColumnRef" in node)) this.#operations.push({ node, sql, from, to });

@@ -1,6 +1,6 @@
 /**
- * SQLite's RETURNING sees only the written table. If it names the other tables of an UPDATE or DELETE, the join is
- * computed first, with one row for each written row. The write and RETURNING then both read that.
+ * Translates an UPDATE … FROM or DELETE … USING whose RETURNING names the joined tables, which SQLite's RETURNING cannot see. The
+ * join is computed first, with one row for each written row. The write and RETURNING then both read that result.
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";

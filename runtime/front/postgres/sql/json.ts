@@ -1,4 +1,7 @@
-/** Builds JSON by joining texts. SQLite's own functions lose track of what is JSON in subqueries, and know no booleans. */
+/**
+ * Translates PostgreSQL's JSON constructors to string concatenation. SQLite's own JSON functions are not used, because they lose
+ * track of what is JSON in subqueries, and have no booleans.
+ */
 import type { JsonOutput, JsonValueExpr } from "libpg-query";
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { PgError } from "../errors.ts";

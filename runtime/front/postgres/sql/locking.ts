@@ -21,7 +21,7 @@ function narrowed(where: string, conditions: readonly string[]): string {
   return `${where === "" ? " WHERE" : `${where} AND`} ${conditions.join(" AND ")}`;
 }
 
-/** KEY SHARE is taken as SHARE: the statement must give the same rows when it repeats. */
+/** KEY SHARE is taken as SHARE, because the statement must give the same rows when the writer runs it again at the commit. */
 const modes: Readonly<Record<string, string>> = { LCS_FORUPDATE: "x", LCS_FORNOKEYUPDATE: "n" };
 
 interface Locked {
@@ -77,7 +77,7 @@ export class LockingClauses {
     return limitOffset !== undefined && (constant === undefined || Boolean(constant.ival));
   }
 
-  /** Leaves out the rows to skip, and, when the statement repeats, those that it did not choose at first. */
+  /** Excludes the rows that SKIP LOCKED skips and, when the writer reruns the statement, those that its first run did not choose. */
   where(clause: string): string {
     // OFFSET counts rows that are not chosen.
     if (this.#hasOffset) return clause;
@@ -111,8 +111,8 @@ export class LockingClauses {
 }
 
 /**
- * Keeps an UPDATE or DELETE to the rows that it chose at first. The writer sees changed rows by itself, but an UPDATE
- * must also lock those that it leaves as they are: `locking` wraps one of its values, or the condition of an upsert.
+ * Restricts an UPDATE or DELETE, when it is rerun, to the rows of its first run. The writer sees changed rows by itself, but an
+ * UPDATE must also lock those that it leaves as they are: `locking` wraps one of its values, or the condition of an upsert.
  */
 export function chosenRows(
   { style: { readable } }: Context,

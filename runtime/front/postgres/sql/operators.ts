@@ -1,4 +1,4 @@
-/** The operators, chosen by the types of their operands. */
+/** Translates PostgreSQL's operators to SQLite's SQL, choosing each by the types of its operands. */
 import { quoteText } from "../../../../core/sql/quoting.ts";
 import { enumOf, isEnum } from "../../../base/sqlite/pg-values/enums.ts";
 import { spellingsOf } from "../../../base/sqlite/pg-values/spellings.ts";

@@ -1,4 +1,4 @@
-/** Translates DECLARE and EXPLAIN, which contain a query. */
+/** Turns a translated query into the DECLARE CURSOR or EXPLAIN statement that contains it, and checks that statement's options. */
 import type { DeclareCursorStmt, ExplainStmt } from "libpg-query";
 import { types } from "../types/types.ts";
 import type { Context } from "./context.ts";

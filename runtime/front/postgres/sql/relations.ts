@@ -1,3 +1,4 @@
+/** The node's tables and views as the translator of PostgreSQL's SQL sees them: their columns, types and constraints. */
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
 import { isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
@@ -36,30 +37,33 @@ export interface RelationColumn {
   readonly name: string;
   readonly type: Type;
   readonly modifier: Modifier | null;
-  /** It has no declared type, so it may hold anything, and is read as text. */
+  /** The column has no declared type, so it may hold anything, and is read as text. */
   readonly untyped: boolean;
   readonly notNull: boolean;
-  /** It is text with the collation NOCASE, which stands for `citext`. */
+  /** The column is text with the collation NOCASE, which stands for `citext`. */
   readonly ignoresCase: boolean;
   readonly isKey: boolean;
   readonly isRowid: boolean;
   readonly sequence: Sequence | undefined;
-  /** It is GENERATED ALWAYS AS IDENTITY. */
+  /** The column is GENERATED ALWAYS AS IDENTITY. */
   readonly isAlways: boolean;
-  /** An index begins with it. */
+  /** The column is the first column of an index. */
   readonly isIndexed: boolean;
   readonly generated: boolean;
   /** The WHERE of an index tests its value. SQLite uses that index only for the very same test. */
   readonly isInPredicate: boolean;
-  /** It is generated, or an expression in a view. */
+  /** The column is generated, or is an expression in a view. */
   readonly computed: boolean;
-  /** As SQLite's SQL. NULL makes the node generate a key. */
+  /** The default, in SQLite's SQL. NULL makes the node generate a key. */
   readonly default: string;
   /** Takes the place of `default` if that depends on the session's time or zone. See `defaultFor`. */
   readonly sessionDefault: string | null;
   /** SQLite's own default would differ, so an INSERT must not leave the column out. */
   readonly convertsDefault: boolean;
-  /** Its values are taken to have their usual spelling, since normalizing them would make an index useless. */
+  /**
+   * The column's values are assumed to be stored in their usual spelling (text form), since normalizing them would make an index
+   * useless.
+   */
   readonly comparedAsStored: boolean;
   /** The merge policy, if it makes a write that does not go beyond the current value change nothing. */
   readonly extreme: "max" | "min" | null;
@@ -175,7 +179,7 @@ export class Relations {
     return select.get(name);
   }
 
-  /** Also those in expressions and in WHERE. */
+  /** The names that the table's indexes mention, including those in expressions and in WHERE. */
   #namesInIndexes(table: string): Set<string> {
     const texts = this.#copy.db.prepare<[string], string>(
       `SELECT coalesce(s.sql, quote(i.name)) FROM pragma_index_list(?) l

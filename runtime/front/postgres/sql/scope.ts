@@ -1,4 +1,4 @@
-/** The names that an expression can see, resolved by PostgreSQL's rules. */
+/** Resolves the names of tables and columns by PostgreSQL's rules, while a query is translated for SQLite. */
 import type { Node, SelectStmt, WindowDef } from "libpg-query";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { PgError } from "../errors.ts";

@@ -1,4 +1,4 @@
-/** Translates SELECT, VALUES, WITH and set operations. */
+/** Translates PostgreSQL's SELECT, VALUES, WITH and set operations (UNION, INTERSECT, EXCEPT) to SQLite's SQL. */
 import type { CommonTableExpr, Node, SelectStmt, WithClause } from "libpg-query";
 import { PgError } from "../errors.ts";
 import { orderBy, sortKeys } from "./aggregates.ts";
@@ -146,7 +146,7 @@ function wrapped(
 const hasSpellings = ({ type, ignoresCase }: Expr): boolean =>
   type === "interval" || ignoresCase === true;
 
-/** `regrouped` finishes what DISTINCT or UNION began. */
+/** The key for DISTINCT or UNION. Equal values with different spellings survive it, and `regrouped` then merges them. */
 const roughKey = (value: Expr): string => (hasSpellings(value) ? value.sql : distinctKey(value));
 
 function regrouped(sql: string, values: readonly Expr[]): string {

@@ -1,4 +1,4 @@
-/** The functions on sequences. SQLite's statement names each sequence by a constant, even if the client sent a parameter. */
+/** Translates nextval() and the other sequence functions. The output names each sequence by a constant, never by a parameter. */
 import type { FuncCall, Node } from "libpg-query";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { ownerOf, usualSequenceName } from "../../../../core/schema/sequences.ts";
@@ -83,7 +83,7 @@ function change(context: Context, name: string, sequence: Expr, rest: Expr[]): E
 const lastSequence: Text = ({ session }) =>
   (session.currentValues?.get("") ?? null) as string | null;
 
-/** It stays a call, since the statement itself may take a later value than the session has. */
+/** Translates currval() or lastval(). It stays a call, since the statement itself may take a later value than the session has. */
 function current(context: Context, name: string, sequence: Text): Expr {
   context.readsSequence = true;
   const known = context.bound("int8", (execution) => {

@@ -1,4 +1,4 @@
-/** Expressions over several values: rows, lists, arrays and subqueries. */
+/** Translates PostgreSQL's expressions over several values: row comparisons, IN, ANY, ALL, arrays and subqueries. */
 import type { Node, SubLink } from "libpg-query";
 import { flat } from "./arrays.ts";
 import { PgError } from "../errors.ts";
@@ -79,7 +79,7 @@ export function compareRows(scope: Scope, name: string, sides: readonly Node[]):
   return bool(`(${tuple(a)} ${name} ${tuple(b)})`);
 }
 
-/** An open item of IN takes its type from the left side and the other items without columns of this query. */
+/** An untyped item of IN takes its type from the left side and the other items without columns of this query. */
 function typedList(
   context: Context,
   values: readonly Expr[],
@@ -115,7 +115,7 @@ function withConstancy<T>({ references }: Scope, translate: () => T): [T, isCons
   return [translate(), references.own + references.outer === before];
 }
 
-/** An open member of a row takes its type from the left side alone. */
+/** An untyped member of a row takes its type from the left side alone. */
 function typedLike(context: Context, left: Expr | undefined, value: Expr): Expr {
   if (value.type !== "unknown" || left === undefined || left.type === "unknown") return value;
   return comparable(context, "=", [left, value])[1] as Expr;

@@ -1,4 +1,4 @@
-/** What a statement is once it has been parsed (`parse.ts`) and translated (`translator.ts`). */
+/** The types that describe a PostgreSQL statement once it has been parsed (`parse.ts`) and translated (`translator.ts`). */
 import type { Node } from "libpg-query";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Allowance } from "../../common/allowance.ts";
@@ -123,7 +123,7 @@ export interface StatementStyle extends TimeStyle {
 /** All that another process needs to repeat a translation. */
 export interface Origin {
   readonly text: string;
-  /** The oids of the parameters' types; 0 leaves one open. */
+  /** The oids of the parameters' types; 0 leaves a type to be inferred. */
   readonly declared: readonly number[];
   readonly schema: Pick<SchemaInfo, "statements" | "version">;
   readonly style: StatementStyle;
@@ -170,11 +170,11 @@ export interface Query {
   readonly reads?: readonly string[] | undefined;
   /** The tables of FOR UPDATE and FOR SHARE, in lower case. */
   readonly locks: readonly string[];
-  /** It may change the style, so it must be bound before the next statement is translated. */
+  /** The query may change a setting of `StatementStyle`, so it must be bound before the next statement is translated. */
   readonly setsStyle?: boolean | undefined;
   /** The function by which it changes a sequence, if any. */
   readonly changesSequence?: string | undefined;
-  /** It calls currval() or lastval(), so the statements before it must have run when it is bound. */
+  /** The query calls currval() or lastval(), so the statements before it must have run when it is bound. */
   readonly readsSequence?: boolean | undefined;
   /**
    * Its calls of advisory lock functions, if any. Its other calls that concern the session are made between them, as the

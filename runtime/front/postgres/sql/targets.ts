@@ -1,4 +1,4 @@
-/** Result columns: their names, and how ORDER BY and GROUP BY refer to them. */
+/** Translates a select list: names its columns as PostgreSQL does, and resolves references to them in ORDER BY and GROUP BY. */
 import type { Node } from "libpg-query";
 import { PgError } from "../errors.ts";
 import { qualifierOf } from "./expressions.ts";

@@ -1,6 +1,6 @@
 /**
- * Lets SQLite use an index on a time column. The index has times as clients spelled them, so its order is only roughly
- * theirs. Each condition here selects the stretches of it that can matter, and the normalized values then decide.
+ * Lets SQLite use an index on a time column. The index holds times in whatever format clients wrote, so it is only roughly in time
+ * order. Each condition here selects the index ranges that can matter, and the normalized values then decide.
  */
 import { timeBounds } from "../../../base/sqlite/pg-values/spellings.ts";
 import { julianDaysBelow } from "../../../base/sqlite/pg-values/times.ts";

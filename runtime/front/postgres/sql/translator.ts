@@ -91,7 +91,7 @@ export class Translator {
     return statements;
   }
 
-  /** @param declared the oids of the parameters' types; 0 leaves one open @throws PgError, OverAllowance */
+  /** @param declared the oids of the parameters' types; 0 leaves a type to be inferred @throws PgError, OverAllowance */
   translate(
     parsed: Parsed,
     declared: readonly number[],
@@ -182,7 +182,7 @@ function declaredType(oid: number, enums: Relations["enums"]): Type {
   return type.name;
 }
 
-/** SQLite has no types for a view's computed columns. If the view is also PostgreSQL's SQL, that tells them. */
+/** SQLite has no types for a view's computed columns. If the view is valid in PostgreSQL too, translating it infers them. */
 function typesOfView(sql: string, relations: Relations): readonly Type[] {
   try {
     const query = as(as(parse(withoutGuards(sql))[0]?.tree, "ViewStmt")?.query, "SelectStmt") ?? {};

@@ -1,4 +1,4 @@
-/** Reads libpg-query's tree, in which a node is `{ Kind: fields }`, and zero and false are absent fields. */
+/** Helpers for PostgreSQL's parse trees (libpg-query). A node is `{ Kind: fields }`, and fields that are 0 or false are absent. */
 import type { Node } from "libpg-query";
 import { notSupported, PgError } from "../errors.ts";
 
@@ -89,7 +89,7 @@ export function unsupported(
   return notSupported(`${what} is not supported`, hint);
 }
 
-/** How users know the nodes and fields that are most often refused. */
+/** The names by which error messages call the nodes and fields that are most often refused. */
 const syntax: Readonly<Record<string, string>> = {
   intoClause: "SELECT INTO",
   groupDistinct: "GROUP BY DISTINCT",

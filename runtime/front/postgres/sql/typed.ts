@@ -1,11 +1,11 @@
-/** Translated expressions, and what is known about their types. */
+/** Defines `Expr`: a PostgreSQL expression translated to SQLite's SQL, with what is known about its type and stored form. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Allowance } from "../../common/allowance.ts";
 import { decimalOf } from "../../../base/sqlite/pg-values/numbers.ts";
 import { numericWithScale, type PgType, typeNamed } from "../types/types.ts";
 import type { SessionFacts } from "./statement.ts";
 
-/** A name in pg_type, with [] after it for an array. `unknown`: a quoted literal, NULL or an open parameter. */
+/** A name in pg_type, with [] after it for an array. `unknown`: a quoted literal, NULL or an untyped parameter. */
 export type Type = string;
 
 export interface Execution {
@@ -21,7 +21,7 @@ export interface Expr {
   readonly sql: string;
   readonly type: Type;
   readonly notNull?: boolean;
-  /** It is a `citext`: a column with the collation NOCASE. */
+  /** The value is a `citext`: a column with the collation NOCASE. */
   readonly ignoresCase?: boolean | undefined;
   /** Present if the value is known before SQLite runs the statement. */
   readonly known?: Getter;
@@ -31,15 +31,15 @@ export interface Expr {
   readonly scale?: number | undefined;
   /** A `numeric` with all its digits, perhaps as text, which is then also `stored`. `sql` is SQLite's number for it. */
   readonly exact?: Expr | undefined;
-  /** It comes from a quotient or the like, which PostgreSQL rounds too. So `sql` rounds instead of failing. */
+  /** The value comes from a quotient or the like, which PostgreSQL rounds too. So `sql` rounds instead of failing. */
   readonly rounded?: boolean | undefined;
-  /** It comes from a product, whose fraction a column rounds if it must. */
+  /** The value comes from a product, whose fraction a column rounds if it must. */
   readonly multiplied?: boolean;
-  /** That of the column or cast that it is. */
+  /** PostgreSQL's type modifier, if the expression is a column or a cast. */
   readonly typmod?: number | undefined;
   /** The bare column, if it sorts as the values do and an index may have it. */
   readonly sorted?: string | undefined;
-  /** The number of a parameter whose type was open. */
+  /** The number of a parameter whose type was not known yet. */
   readonly parameter?: number;
   /** The bare column, if `sql` normalizes what it holds. */
   readonly stored?: string;
@@ -47,7 +47,7 @@ export interface Expr {
   readonly unpadded?: string;
   /** A column of `character(n)` that may be padded, or of `numeric(p, s)` that no index has. */
   readonly bare?: string;
-  /** An indexed column in which each common spelling of a value is looked up. */
+  /** An indexed column in which each common spelling of a value (such as a UUID in upper case) is looked up. */
   readonly spelled?: { readonly sql: string; readonly size: number } | undefined;
   /** The quoted names of the table and column, if an index begins with the column. */
   readonly indexed?: { readonly table: string; readonly name: string } | undefined;

@@ -1,6 +1,7 @@
 /**
- * SQLite compares keys as they are spelled. So a key that a row already has is written in that row's spelling, and the
- * table's own constraint then reports the conflict or starts ON CONFLICT. A foreign key takes its parent's spelling.
+ * Makes unique and foreign keys work for types whose values have several spellings (text forms), such as times and UUIDs. SQLite
+ * compares the stored text. So a key that a row already has is written in that row's spelling, and the table's own constraint then
+ * reports the conflict or starts ON CONFLICT. A foreign key takes its parent's spelling.
  */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { holds } from "../../../engine/rights/authenticator.ts";

@@ -1,4 +1,4 @@
-/** Translates INSERT, UPDATE and DELETE. */
+/** Translates PostgreSQL's INSERT, UPDATE and DELETE, with ON CONFLICT and RETURNING, to SQLite's SQL. */
 import type {
   DeleteStmt,
   InferClause,
@@ -288,7 +288,7 @@ function copiedColumn(assignment: Node): string | undefined {
   return source?.[0] === "excluded" && source[1] === name ? name : undefined;
 }
 
-/** It names a part of an index in the schema, so it is SQLite's lower() that is meant. */
+/** Translates a term of an ON CONFLICT target. It must match an index in the schema, so lower() stays SQLite's own function. */
 function indexPart(relation: Relation, node: Node): string {
   const { name, expr } = open(node, "IndexElem", "name expr ordering nulls_ordering");
   if (name !== undefined) return quoteName(columnNamed(relation, name).name);

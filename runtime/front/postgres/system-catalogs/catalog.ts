@@ -37,7 +37,7 @@ export interface CatalogOptions {
   readonly idleMs?: number;
 }
 
-/** Asks the questions that come from no client. */
+/** The identity used for catalog queries that come from no client. */
 export const noClient: Who = {
   user: "patina",
   database: "patina",

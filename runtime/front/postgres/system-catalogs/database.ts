@@ -1,6 +1,6 @@
 /**
- * The catalog's database. Its files are in WebAssembly's memory, so no statement can reach those of the machine.
- * Clients' statements run without privileges, in a read-only transaction that is rolled back.
+ * The PGlite database that answers queries of the system catalogs. Its files are in WebAssembly's memory, so no statement can
+ * reach those of the machine. Clients' statements run without privileges, in a read-only transaction that is rolled back.
  */
 import { mkdirSync, openAsBlob, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";

@@ -1,7 +1,7 @@
 /**
- * The functions that a catalog query may call. One session of the catalog's database serves all clients, so a function
- * with an effect, or one that describes that session, would mislead them. PostgreSQL's own privileges enforce the list,
- * which therefore also holds inside views and for calls that are written as columns. A change here needs a new `imageName`.
+ * The functions that a system catalog query may call. One session of the catalog's database serves all clients, so a function with
+ * an effect, or one that describes that session, would mislead them. PostgreSQL's own privileges enforce the list, which therefore
+ * also holds inside views and for calls that are written as columns. A change here needs a new `imageName`.
  */
 
 /** Patterns of names. Immutable functions, and those of operators and casts, are allowed too. */

@@ -1,4 +1,4 @@
-/** What the front end and the catalog's process say to each other. */
+/** The messages between the PostgreSQL front end and the child process that answers queries of the system catalogs. */
 import type { Principal } from "../../../engine/rights/authenticator.ts";
 import type { ErrorFields } from "../errors.ts";
 

@@ -1,4 +1,4 @@
-/** Brings the catalog's database from one schema to the next: the parts that differ are dropped and created again. */
+/** Updates PGlite's copy of the schema (the mirror) after a schema change: the parts that differ are dropped and created again. */
 import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Mirror, MirrorStep } from "./mirror.ts";

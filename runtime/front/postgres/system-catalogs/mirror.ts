@@ -1,3 +1,4 @@
+/** Turns the node's schema into PostgreSQL's DDL, so that PGlite (PostgreSQL in WebAssembly) can answer queries of `pg_catalog`. */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { type EnumName, enumOf } from "../../../base/sqlite/pg-values/enums.ts";
 import { constantOf } from "../../../engine/store/schema/expression-defaults.ts";
@@ -25,7 +26,7 @@ import { clockIn, withoutGuards } from "../marked-expressions.ts";
 export type Step = readonly string[];
 
 export interface MirrorStep {
-  /** What it helps to create: a type, a relation with its indexes, or a foreign key. */
+  /** What the step helps to create: a type, a relation with its indexes, or a foreign key. */
   readonly part: string;
   readonly step: Step;
 }
@@ -36,7 +37,7 @@ interface Part {
   readonly needs: string[];
 }
 
-/** A schema as PostgreSQL's statements. */
+/** A mirror is the node's schema as PostgreSQL statements. PGlite runs them, so that its system catalogs describe that schema. */
 export interface Mirror {
   readonly steps: readonly MirrorStep[];
   readonly parts: ReadonlyMap<string, Part>;
@@ -92,7 +93,7 @@ export function mirrorOf(statements: readonly string[]): Mirror {
   return { steps: mirror.steps, parts: mirror.parts };
 }
 
-/** The tables whose mirror follows from their own statement. */
+/** Caches the tables whose mirror depends only on their own CREATE statement. */
 const knownTables = new WeakMap<SchemaObject, { relation: Relation; steps: Step[] }>();
 
 class MirrorBuilder {

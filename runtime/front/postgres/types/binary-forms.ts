@@ -1,4 +1,4 @@
-/** The binary format of each type, as PostgreSQL's send and receive functions have it. All numbers are big-endian. */
+/** Reads and writes each type's binary wire format, as PostgreSQL's send and receive functions do. All numbers are big-endian. */
 import {
   elementsOf,
   oneDimensionOnly,

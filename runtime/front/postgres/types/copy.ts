@@ -1,4 +1,4 @@
-/** The three formats of COPY. Input may be cut anywhere, and each byte of it is scanned a fixed number of times. */
+/** Reads and writes COPY's text, CSV and binary formats. Input may be split at any byte, and is parsed in linear time. */
 import type { Value } from "../../../../core/crdt/value.ts";
 import {
   type Allowance,
@@ -90,7 +90,7 @@ export class CopyReader {
     this.#wanted = this.#binary.next().value as number;
   }
 
-  /** @returns the rows that `chunk` completes. Those that exceed the allowance are left to `decode`. */
+  /** @returns the rows that `chunk` completes. Rows too costly for this thread stay raw, for `decode`. */
   push(chunk: Buffer): Rows {
     return this.#collect(() => {
       if (this.#syntax.format === "binary") this.#pushBinary(chunk);

@@ -1,4 +1,4 @@
-/** SQLite stores a default as it is written: `'true'` as text, and `1.005` unrounded. PostgreSQL converts it. */
+/** Converts a default to its column's type, as PostgreSQL does. SQLite would store `'true'` as text, and `1.005` unrounded. */
 import type { Db } from "../../../base/sqlite/db.ts";
 import { fitArguments, type Modifier } from "../../../base/sqlite/pg-values/modifiers.ts";
 

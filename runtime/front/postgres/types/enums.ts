@@ -1,6 +1,6 @@
 /**
- * A schema declares an enum in SQL that any SQLite accepts and enforces:
- * `role ENUM TEXT CONSTRAINT user_role CHECK (role IN ('reader', 'admin'))`. The check gives the name and the labels.
+ * Finds the PostgreSQL enum types of a schema. An enum is declared in SQL that any SQLite accepts and enforces: `role ENUM TEXT
+ * CONSTRAINT user_role CHECK (role IN ('reader', 'admin'))`. The check gives the name and the labels.
  */
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import { isWord } from "../../../../core/sql/quoting.ts";

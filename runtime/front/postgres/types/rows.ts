@@ -1,4 +1,4 @@
-/** Converts the parameters of a Bind and the rows of a result, within an allowance. */
+/** Decodes the parameters of a Bind message and encodes result rows, counting the work against a cost limit (the allowance). */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Allowance } from "../../common/allowance.ts";
 import { notSupported } from "../errors.ts";

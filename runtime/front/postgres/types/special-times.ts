@@ -1,4 +1,4 @@
-/** The words that PostgreSQL reads as dates and times, such as `now`. */
+/** Evaluates the special words that PostgreSQL accepts as dates and times, such as `now`, `today` and `epoch`. */
 import { dateText, day, zonedText } from "../../../base/sqlite/pg-values/times.ts";
 import { toLocal } from "../../../base/sqlite/pg-values/time-zones.ts";
 

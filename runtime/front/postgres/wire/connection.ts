@@ -1,4 +1,4 @@
-/** A client's socket as a source of messages and a sink for answers. Neither direction buffers without limit. */
+/** Wraps a PostgreSQL client's socket as a source of messages and a sink for answers. Neither direction buffers without limit. */
 import type { Duplex } from "node:stream";
 import { afterBatch } from "../../../base/process/time-slice.ts";
 import { type Backlogs, discard, type InputBudget } from "../../common/client-memory.ts";
@@ -61,7 +61,8 @@ export class Connection {
     if (this.#isClosed) return null;
     try {
       const message = this.#inbox.take(types, maxBytes);
-      // The text of a statement may wait for another process. Parameters are counted with their portal.
+      // A statement's text may wait for the offload process, so it stays charged to the budget. Parameters count with their
+      // portal.
       const isText = message?.type === "Q" || message?.type === "P";
       this.#hold(this.#inbox.length + (isText ? message.length : 0));
       if (message !== null) {

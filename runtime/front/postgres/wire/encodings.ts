@@ -1,4 +1,7 @@
-/** The client encodings with one byte for each character. Text is converted as it enters and leaves a session. */
+/**
+ * PostgreSQL's single-byte client encodings, such as LATIN1. Text is converted to and from UTF-8 as it enters and leaves a
+ * session.
+ */
 import { isAscii } from "node:buffer";
 import { createSinglebyteDecoder, createSinglebyteEncoder } from "@exodus/bytes/single-byte.js";
 import { notSupported, PgError } from "../errors.ts";

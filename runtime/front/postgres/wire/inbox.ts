@@ -16,7 +16,7 @@ export function violation(message: string): PgError {
 export class Message {
   /** The type letter; empty for a startup packet. */
   readonly type: string;
-  /** That of its strings, unless it is UTF-8. */
+  /** The encoding of the message's strings; undefined for UTF-8. */
   encoding: Encoding | undefined;
   readonly #body: Buffer;
   #at = 0;

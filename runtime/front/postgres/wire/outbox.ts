@@ -1,4 +1,4 @@
-/** Collects the server's messages in PostgreSQL's protocol 3.0. */
+/** Encodes the server's messages of PostgreSQL's protocol 3.0 into a buffer, from which the connection sends them. */
 import type { PgError } from "../errors.ts";
 import type { Encoding } from "./encodings.ts";
 
@@ -37,7 +37,7 @@ export class Outbox {
   #buffer = nothing;
   #start = 0;
   length = 0;
-  /** That of names and messages. Rows arrive here converted. */
+  /** The client's encoding, for names and messages. Rows arrive here already converted. */
   encoding: () => Encoding | undefined = () => undefined;
   /** Whether it has more than the answers to Parse, Bind and Describe, which are not worth a packet of their own. */
   hasResults = false;

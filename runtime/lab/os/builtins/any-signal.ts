@@ -1,6 +1,6 @@
 /**
- * `AbortSignal.any`. Node.js keeps such a signal for as long as it has listeners. Those of a killed process would keep
- * the whole simulation, so they are removed when their thread ends.
+ * `AbortSignal.any` for simulated programs. Node.js keeps such a signal for as long as it has listeners. The listeners of a killed
+ * process would keep the whole simulation in memory, so they are removed when their thread ends.
  */
 import { getEventListeners } from "node:events";
 import { running, type Thread } from "../kernel/thread.ts";

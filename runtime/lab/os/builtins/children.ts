@@ -1,4 +1,4 @@
-/** `node:child_process` and `node:worker_threads`. A simulated machine has no program but Node.js. */
+/** Simulates `node:child_process` and `node:worker_threads`. The only program that a simulated machine can start is Node.js. */
 import type { SpawnOptions } from "node:child_process";
 import { EventEmitter } from "node:events";
 import { Readable } from "node:stream";

@@ -1,4 +1,4 @@
-/** The clocks that JavaScript and Node.js have, as the running thread's machine shows them. */
+/** Replaces `Date` and `performance` for simulated programs. They show the virtual time of the machine that the caller runs on. */
 import type { EventLoopUtilization } from "node:perf_hooks";
 import { costs } from "../kernel/costs.ts";
 import { running } from "../kernel/thread.ts";

@@ -1,6 +1,6 @@
 /**
- * `node:crypto` with the running thread's random numbers. Hashes and Ed25519 signatures are the real ones, and need none.
- * Web Crypto would answer from real threads, so the part that makes certificates is done synchronously.
+ * `node:crypto` for simulated programs, with seeded random numbers. Hashes and Ed25519 signatures need none, and stay real. Web
+ * Crypto would answer from real threads, so the part that makes certificates is done synchronously.
  */
 import real, { type webcrypto as Web } from "node:crypto";
 import { refusal } from "../kernel/errors.ts";

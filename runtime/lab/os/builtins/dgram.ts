@@ -1,4 +1,4 @@
-/** `node:dgram`. Nodes use it only for DNS: they reach each other over TCP. */
+/** `node:dgram` over the simulated network. Simulated Patina nodes use it only for DNS, since they reach each other over TCP. */
 import { EventEmitter } from "node:events";
 import type { AddressInfo } from "node:net";
 import { localDelayUs } from "../kernel/connection.ts";

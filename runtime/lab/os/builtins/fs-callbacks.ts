@@ -1,4 +1,4 @@
-/** The functions of `node:fs` that take a callback, and its streams. Each operation is done synchronously, in a later turn. */
+/** Simulates the callback functions and streams of `node:fs`. Each runs its synchronous counterpart after a simulated delay. */
 import real from "node:fs";
 import { promisify } from "node:util";
 import type { Any } from "../../../../sim/protocol/api.ts";
@@ -25,7 +25,7 @@ function later(call: Call, us: number = costs.fileUs): Call {
   };
 }
 
-/** For a function whose callback gets a count of bytes, and then the buffer. */
+/** Makes the asynchronous form of a function such as `read`, whose callback gets a count of bytes and then the buffer. */
 function counting(call: Call, countName: string, bufferName = "buffer"): Call {
   const operation = later(call);
   const withCallback: Call = (descriptor, ...rest) => {

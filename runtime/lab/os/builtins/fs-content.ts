@@ -1,4 +1,4 @@
-/** The functions of `node:fs` that read and write the content of files, with all forms of their arguments. Paths are real ones. */
+/** Simulates the functions of `node:fs` that read and write files. Callers have already mapped simulated paths to real ones. */
 import real from "node:fs";
 import type { Any } from "../../../../sim/protocol/api.ts";
 import { systemError } from "../kernel/errors.ts";
@@ -29,7 +29,7 @@ function positionOf(given: unknown): number | null {
   return isNumber && given >= 0 ? Number(given) : null;
 }
 
-/** `offset, length, position`, or an object with those keys. */
+/** Parses the arguments `offset, length, position`, which may also be given as an object with those keys. */
 function rangeOf(buffer: NodeJS.ArrayBufferView, rest: Any[]): [number, number, number | null] {
   const isObject = typeof rest[0] === "object" && rest[0] !== null;
   const given = isObject ? rest[0] : { offset: rest[0], length: rest[1], position: rest[2] };

@@ -1,4 +1,4 @@
-/** The functions of `node:fs` that change folders, and tell the disk. Paths are real ones. */
+/** Simulates the functions of `node:fs` that change folders. They take real paths, and tell the simulated disk of each change. */
 import real from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { systemError } from "../kernel/errors.ts";
@@ -40,7 +40,7 @@ export function rename(from: string, to: string): void {
   running().machine.disk.folders.rename(from, to);
 }
 
-// Where a removal must fail, the real function says why.
+// Where a removal must fail, the real function is called, so that it throws the proper error.
 
 export function unlink(path: string): void {
   if (entryAt(path)?.isDirectory() !== false) real.unlinkSync(path);

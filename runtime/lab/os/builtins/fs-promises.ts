@@ -1,4 +1,4 @@
-/** `node:fs/promises`, made of the functions that take a callback. */
+/** `node:fs/promises` for simulated programs, built on the callback functions of `fs-callbacks.ts`. */
 import real from "node:fs";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
@@ -30,7 +30,7 @@ const methods = Object.entries({
 
 const [open, close, writeFile] = [promised("open"), promised("close"), promised("writeFile")];
 
-/** Unlike its relatives, this one also takes an iterable or a stream. */
+/** Implements `writeFile`. Unlike the synchronous and callback forms, it also takes an iterable or a stream. */
 async function writeAll(target: Any, data: Any, options?: unknown): Promise<void> {
   const isWhole = typeof data !== "object" || ArrayBuffer.isView(data);
   const pieces = isWhole ? null : await Array.fromAsync(data, (piece: Any) => Buffer.from(piece));

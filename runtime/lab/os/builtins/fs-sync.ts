@@ -1,4 +1,4 @@
-/** The synchronous functions of `node:fs`, on the disk of the running thread's machine. */
+/** The synchronous functions of `node:fs` for simulated programs. Paths map into the real folder that holds the machine's disk. */
 import real from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -14,7 +14,7 @@ import { blockBytes, OpenFile, openFileOf } from "./open-file.ts";
 type Path = string | URL | Buffer;
 export type Call = (...args: Any[]) => Any;
 
-/** The only real file that programs may read: it has their version. */
+/** The only real file that programs may read: it has Patina's release number. */
 const packageFile = join(programFolder, "package.json");
 
 function textOf(path: Path): string {
@@ -99,7 +99,7 @@ function msOf(time: Date | number | string): number {
 const symlinkAt = onDisk((path: string, target: string) => folders.symlink(target, path));
 const realpathSync = givingPath(real.realpathSync);
 const fsyncSync = onFile("fsync", (file) => file.sync());
-/** Every file belongs to the one user. */
+/** Does nothing, because a simulated machine has only one user. */
 const chownSync = (): void => {};
 
 export const syncFunctions = {

@@ -1,4 +1,4 @@
-/** `node:fs`, on the disk of the running thread's machine. */
+/** Assembles the `node:fs` that simulated programs import. It works on the disk of the caller's simulated machine. */
 import real from "node:fs";
 import { notSimulated } from "../kernel/errors.ts";
 import { callbackFunctions, createReadStream, createWriteStream } from "./fs-callbacks.ts";

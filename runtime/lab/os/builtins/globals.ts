@@ -1,4 +1,4 @@
-/** The globals through which a program could reach the real machine. Each file of a program gets these in their place. */
+/** Replacements for the globals through which a simulated program could reach the real machine, such as `Date` and the timers. */
 import { notSimulated } from "../kernel/errors.ts";
 import { acting, running } from "../kernel/thread.ts";
 import { anySignal } from "./any-signal.ts";
@@ -13,7 +13,7 @@ export function withMembers(namespace: object, members: object): object {
   return { ...own, ...members };
 }
 
-/** Otherwise the real garbage collector would decide what a program does. */
+/** Replaces `WeakRef` and never drops its target. Otherwise the real garbage collector would decide what a program does. */
 class StrongRef<T> {
   readonly #target: T;
 
@@ -26,7 +26,7 @@ class StrongRef<T> {
   }
 }
 
-/** Those that all threads share. */
+/** The replacement globals that all simulated threads share. */
 export const globals: Readonly<Record<string, unknown>> = {
   ...timers,
   performance,

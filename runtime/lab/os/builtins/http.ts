@@ -1,4 +1,4 @@
-/** Node.js's own HTTP/1.1, over simulated sockets. */
+/** `node:http` for simulated Patina nodes: Node.js's own implementation of HTTP/1.1, running over simulated sockets. */
 import type { ClientRequest, RequestListener, RequestOptions, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { notSimulated } from "../kernel/errors.ts";
@@ -17,7 +17,7 @@ export function request(url: string | URL, options: RequestOptions, ...rest: [])
   return real.request(url, hasOwn ? options : { ...options, agent: new Agent() }, ...rest);
 }
 
-/** A node hands its connections to servers that do not listen themselves. */
+/** The server cannot listen. A Patina node does not need that, since it accepts connections itself and hands them to the server. */
 function createServer(options: object, answer: RequestListener): Server {
   const server = real.createServer(options, (incoming, response) => {
     // The date would be the real one.

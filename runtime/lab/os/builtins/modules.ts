@@ -21,7 +21,7 @@ import { Database } from "./sqlite.ts";
 import { sleep, timerPromises, timers } from "./timers.ts";
 import { tls } from "./tls.ts";
 
-/** Exports that only compute. */
+/** Picks exports of a real built-in module, named in space-separated lists. They must only compute, without I/O or clocks. */
 export function real(module: string, ...lines: string[]): object {
   const all = process.getBuiltinModule(`node:${module}`) as Record<string, unknown>;
   const names = lines.flatMap((line) => line.split(" "));

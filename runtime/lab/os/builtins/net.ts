@@ -12,7 +12,7 @@ import { isUsers, listedAddress, unknownHost } from "./host-names.ts";
 import { lookup } from "./resolver.ts";
 import { Timer } from "./timers.ts";
 
-/** A write completes while no more than this is unread, as it would go into the system's buffers. */
+/** Models the system's socket buffers: a write completes at once if the peer has no more than this many bytes left to read. */
 const windowBytes = 512 * 1024;
 
 export interface SocketOptions {
@@ -52,7 +52,7 @@ export class Socket extends Duplex {
   readonly #onread: OnReadOpts | undefined;
   #discard = this.#thread.hold(() => this.#abandon());
   #endpoint: Endpoint | null = null;
-  /** What it connects to, for the message of an error. */
+  /** The address that the socket connects to, for error messages. */
   #target = { address: "", port: 0 };
   #idle: Timer | null = null;
   /** Bytes that were pushed beyond the stream's high-water mark. They still count as unread. */
@@ -147,7 +147,7 @@ export class Socket extends Duplex {
     this.#thread.post(() => this.destroy(error));
   }
 
-  /** Node.js frees an HTTP parser when it hears of the close, and a user's program that has ended hears nothing. */
+  /** Frees the HTTP parser too. Node.js does that on the `close` event, but a user's program that has ended gets no more events. */
   #abandon(): void {
     const parser = Reflect.get(this, "parser") as Record<"remove" | "close", () => void> | null;
     this.destroy();
@@ -283,7 +283,7 @@ export class Socket extends Duplex {
     this.#handle.setActive(false);
     this.#idle?.close();
     this.#discard();
-    // Not `output`: the system closes the sockets of a process that is killed, too.
+    // `output` alone would not do: the system also closes the sockets of a process that is killed before its output takes effect.
     const discard = thread.hold(() => endpoint?.close());
     thread.output(() => {
       discard();

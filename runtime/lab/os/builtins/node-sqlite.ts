@@ -1,6 +1,6 @@
 /**
- * `node:sqlite`. A database in memory is the real one. A file is opened with better-sqlite3, as the node's files are: two
- * copies of SQLite in one real process do not see each other's locks (sqlite.org/howtocorrupt.html, section 2.3).
+ * `node:sqlite` for simulated programs. In-memory databases use the real module. Files use better-sqlite3, like Patina's, since
+ * two copies of SQLite in one real process do not see each other's locks (sqlite.org/howtocorrupt.html, section 2.3).
  */
 import { DatabaseSync as RealSync, type DatabaseSyncOptions } from "node:sqlite";
 import { fileURLToPath } from "node:url";
@@ -96,7 +96,7 @@ class FileStatement {
     if (this.#statement.reader) this.#statement.raw(isOn);
   }
 
-  /** Both are always allowed. */
+  /** Bare and unknown names of parameters are always allowed. */
   setAllowBareNamedParameters(): void {}
   setAllowUnknownNamedParameters(): void {}
 }
@@ -173,12 +173,12 @@ for (const name of Object.getOwnPropertyNames(RealSync.prototype))
   if (!(name in FileDatabase.prototype))
     Reflect.set(FileDatabase.prototype, name, notSimulated(`DatabaseSync.${name} on a file`));
 
-/** Not a class, since it makes one of two. */
+/** A function rather than a class, since it returns either a `FileDatabase` or a real in-memory database. */
 export function DatabaseSync(path: string | URL, options: DatabaseSyncOptions = {}): object {
   if (path !== ":memory:")
     return new FileDatabase(path instanceof URL ? fileURLToPath(path) : path, options);
   const db = new RealSync(path, options);
-  // While it is open, its callbacks keep all of their thread from the collector.
+  // Close it when the thread ends. While it is open, its callbacks keep the thread's objects from being garbage-collected.
   running().hold(() => {
     if (!db.isOpen) return;
     db.setAuthorizer(null);

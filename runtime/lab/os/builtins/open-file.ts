@@ -1,4 +1,4 @@
-/** A file descriptor of a simulated process. Each change of a plain file goes through one, which tells the disk. */
+/** A file descriptor of a simulated process. It tells the simulated disk of each change, which a power loss may then undo. */
 import real from "node:fs";
 import { costs } from "../kernel/costs.ts";
 import { type Disk, type Inode, markSynced, type Synced } from "../kernel/disk.ts";
@@ -13,14 +13,14 @@ const { O_RDONLY, O_WRONLY, O_RDWR, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, O_SYNC, 
 /** By real file descriptor. */
 const openFiles = new Map<number, OpenFile>();
 
-/** @throws EBADF unless the running process has opened it */
+/** @throws EBADF unless the running process has opened the descriptor */
 export function openFileOf(descriptor: number, syscall: string): OpenFile {
   const file = openFiles.get(descriptor);
   if (file?.owner !== acting().process) throw systemError("EBADF", syscall, "bad file descriptor");
   return file;
 }
 
-/** Takes the time of a sync. */
+/** Blocks the calling thread for the simulated duration of an fsync. */
 export function waitForDisk(): void {
   const thread = acting();
   thread.block(costs.syncUs * thread.machine.disk.slowFactor);
@@ -66,7 +66,7 @@ export class OpenFile {
     return real.fstatSync(this.descriptor).size;
   }
 
-  /** @param position null for the descriptor's own, which then advances */
+  /** @param position null for the descriptor's current position, which then advances */
   read(
     into: NodeJS.ArrayBufferView,
     offset: number,
@@ -114,7 +114,7 @@ export class OpenFile {
     waitForDisk();
   }
 
-  /** For a sync whose time has already passed. */
+  /** Syncs without blocking, for a caller that has already waited for the simulated duration of the sync. */
   finishSync(): void {
     beginSync("file");
     if (!real.fstatSync(this.descriptor).isDirectory()) markSynced(this.inode);

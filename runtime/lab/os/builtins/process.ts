@@ -1,4 +1,4 @@
-/** The `process` of a simulated thread. */
+/** Builds the object that code on a simulated thread sees as the global `process`. */
 import { EventEmitter } from "node:events";
 import { resolve } from "node:path";
 import { Readable, Writable } from "node:stream";
@@ -47,7 +47,7 @@ export function processOf(thread: Thread, getBuiltinModule: (name: string) => un
     execPath,
     env: own.env,
     exitCode: undefined,
-    // A node does without these.
+    // A Patina node works without these functions, so they are not simulated.
     execve: undefined,
     send: undefined,
     stdin: Readable.from([]),

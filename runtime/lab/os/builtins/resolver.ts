@@ -1,4 +1,4 @@
-/** A machine's resolver. It knows the names of all machines, and asks the machine's own node about any other. */
+/** A simulated machine's DNS resolver. It knows the names of all machines, and asks the local Patina node about any other name. */
 import type { LookupAddress } from "node:dns";
 import { isIP, type LookupFunction } from "node:net";
 import dnsPacket, { type Answer, type RecordType } from "dns-packet";
@@ -14,10 +14,10 @@ export const defaultServer = "127.0.0.1:8600";
 
 /** As in resolv.conf(5). */
 const defaultTimeoutMs = 5000;
-/** So that no answer needs TCP. */
+/** Large enough that no answer is truncated and needs TCP. */
 const udpPayloadSize = 65_000;
 
-/** Node.js's codes for those of a response. */
+/** Node.js's error code for each response code of DNS. */
 const codes: Readonly<Record<string, string>> = {
   NOERROR: "ENODATA",
   NXDOMAIN: "ENOTFOUND",
@@ -48,7 +48,7 @@ export function query(
       if (outcome instanceof Error) reject(outcome);
       else resolve(outcome);
     };
-    // A closed port of the own machine answers at once, by ICMP.
+    // A closed port on the same machine answers at once, by ICMP.
     const isClosed = machine.resolve(host) === machine && !machine.udpPorts.has(Number(port));
     const limit = timers.setTimeout(
       () => end(queryError(isClosed ? "ECONNREFUSED" : "ETIMEOUT", type, name)),
@@ -88,7 +88,6 @@ async function addressesOf(hostname: string): Promise<string[]> {
   }
 }
 
-/** `lookup` of `node:dns/promises`. */
 export async function lookupAsync(
   hostname: string,
   options?: { readonly all?: boolean | undefined },
@@ -97,7 +96,6 @@ export async function lookupAsync(
   return options?.all === true ? all : (all[0] as LookupAddress);
 }
 
-/** `lookup` of `node:dns`. */
 export const lookup: LookupFunction = (hostname: string, ...args: unknown[]): void => {
   const [[options], callback] = splitCallback<(...results: unknown[]) => void>(args);
   requireFunction(callback);

@@ -1,4 +1,4 @@
-/** What the simulation does around each statement on a real SQLite connection: time, locks and a full disk. */
+/** Wraps the statements of a simulated program's real SQLite connection, to simulate their duration, lock waits and a full disk. */
 import Database from "better-sqlite3";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { costs } from "../kernel/costs.ts";

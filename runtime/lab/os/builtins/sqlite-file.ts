@@ -1,7 +1,7 @@
 /**
- * Tells the disk what a connection has written to a database file and what it has synced, by the rules of
- * sqlite.org/pragma.html#pragma_synchronous and sqlite.org/wal.html. SQLite uses the real file by itself, so we look at the
- * file before and after each statement that may write.
+ * Tells the simulated disk which of a connection's writes to a database file would survive a power loss, by the rules of
+ * sqlite.org/pragma.html#pragma_synchronous and sqlite.org/wal.html. SQLite uses the real file by itself, so we look at the file
+ * before and after each statement that may write.
  *
  *     journal           a commit syncs                       so a power loss may take
  *     WAL, FULL         the log                              nothing
@@ -39,7 +39,7 @@ export class DatabaseFile {
   #log: { readonly descriptor: number; readonly inode: Inode } | null = null;
   /** With a rollback journal, the content before the present transaction. */
   #before: Buffer | null = null;
-  /** Must be known before a write. Only a pragma sets it. */
+  /** Whether `synchronous` is OFF. This must be known before a write, and only a pragma changes it. */
   #isOff = false;
   /** SQLite syncs the folder when a connection first syncs the log. */
   #hasSyncedFolder = false;

@@ -1,4 +1,4 @@
-/** The files of one SQLite connection, and which of its statements may write or sync them. */
+/** Tracks the files of one SQLite connection and the statements that may write or sync them, to simulate power loss. */
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -16,7 +16,7 @@ export function effectOf(sql: string, isReadonly: boolean): Effect {
   if (word !== "PRAGMA") return isReadonly ? "none" : "write";
   if (/\bsynchronous\s*[=(]/i.test(sql)) return "configure";
   if (/\bwal_checkpoint\b/i.test(sql)) return /\bnoop\b/i.test(sql) ? "none" : "checkpoint";
-  // Leaving the mode WAL checkpoints.
+  // Leaving WAL mode causes a checkpoint.
   if (/\bjournal_mode\s*[=(](?!\W*wal)/i.test(sql)) return "checkpoint";
   return /[=(]|optimize|incremental_vacuum/i.test(sql) ? "write" : "none";
 }
@@ -60,7 +60,7 @@ export class DatabaseFiles {
     this.#files.clear();
   }
 
-  /** A process that is killed does not checkpoint. Nor does SQLite, if a read-only connection is the last to close. */
+  /** Closes without a checkpoint, like a killed process. SQLite makes none if a read-only connection is the last to close. */
   abandon(): void {
     const readers = [...this.#files.keys()].map(readerOf);
     this.#db.close();

@@ -1,4 +1,4 @@
-/** better-sqlite3 on the disk of the running thread's machine. */
+/** Wraps better-sqlite3 for simulated programs. Databases live on the simulated machine's disk, and statements take virtual time. */
 import { existsSync } from "node:fs";
 import Real from "better-sqlite3";
 import { splitStatements } from "../../../../core/sql/sql-splitter.ts";
@@ -30,7 +30,7 @@ function forward(wrapper: { prototype: object }, methods: string[], properties: 
   }
 }
 
-/** A statement that names a file, up to the name, and then the name as a parameter or a string. */
+/** Matches a statement that names a file. It captures the text before the name, and the name as a parameter or a string. */
 const namingFile =
   /^(\s*(?:ATTACH(?:\s+DATABASE)?|VACUUM(?:\s+\w+)?\s+INTO)\b\s*)(\?|'(?:[^']|'')*')?/i;
 
@@ -149,7 +149,7 @@ export class Database {
   }
 
   exec(sql: string): this {
-    // The disk must know the settings and the files of each commit.
+    // Such a script runs statement by statement, since the simulated disk must know the settings and the files of each commit.
     const isMixed = /\b(pragma|attach|detach|vacuum|commit)\b/i.test(sql);
     const texts = isMixed ? Array.from(splitStatements(sql), (one) => one.sql) : [sql];
     this.#connection.run(kindOf(sql, false), () => {
@@ -165,7 +165,7 @@ export class Database {
     return connection.run("read", () => connection.files.around(effectOf(sql, false), pragma));
   }
 
-  /** The library's own would commit without our knowledge. */
+  /** Reimplemented, because better-sqlite3's own `transaction` would commit without the simulated disk knowing of it. */
   transaction(work: (...args: unknown[]) => unknown): object {
     const inMode =
       (mode: string) =>
@@ -189,7 +189,7 @@ export class Database {
     });
   }
 
-  /** In one step, through the library's native object: its own method waits for real I/O. */
+  /** Copies the database in one step through better-sqlite3's native object, because its `backup` method waits for real I/O. */
   async backup(path: string): Promise<Real.BackupMetadata> {
     await Promise.resolve();
     const [key] = Object.getOwnPropertySymbols(this.real) as [symbol];

@@ -1,4 +1,4 @@
-/** Node.js's timers, on the virtual time of the running thread. */
+/** Replaces Node.js's timers for simulated programs. They run on virtual time, on the simulated thread that started them. */
 import { promisify } from "node:util";
 import { requireFunction } from "../kernel/errors.ts";
 import { Handle, running, type Thread } from "../kernel/thread.ts";
@@ -79,7 +79,7 @@ export class Timer {
   }
 
   #fire(): void {
-    // It has been refreshed since it was scheduled.
+    // The timer has been refreshed since it was scheduled, so it is not due yet.
     if (this.#dueUs > this.#thread.nowUs) return this.#schedule();
     this.#isScheduled = false;
     if (this.#repeats) this.refresh();
@@ -88,7 +88,7 @@ export class Timer {
   }
 }
 
-/** Node.js takes any delay that it cannot keep for 1 ms. */
+/** As in Node.js, a delay that is out of range becomes 1 ms. */
 function wholeMs(ms = 1): number {
   return ms >= 1 && ms <= maxDelayMs ? Math.trunc(ms) : 1;
 }
@@ -136,7 +136,6 @@ function after<T>(ms: number, value: T, { signal, ref = true }: SleepOptions = {
   });
 }
 
-/** `setTimeout` of `node:timers/promises`. */
 export function sleep<T = void>(ms: number, value?: T, options?: SleepOptions): Promise<T> {
   return after(wholeMs(ms), value as T, options);
 }
@@ -145,7 +144,7 @@ function immediate(value?: unknown, options?: SleepOptions): Promise<unknown> {
   return after(0, value, options);
 }
 
-/** `setInterval` of `node:timers/promises`. It makes up for the times at which its reader was busy. */
+/** `setInterval` of `node:timers/promises`. Intervals that elapse while the consumer is busy are yielded afterwards. */
 async function* every<T>(ms: number, value: T, options: SleepOptions = {}): AsyncGenerator<T> {
   const { signal, ref = true } = options;
   let due = 0;
@@ -185,7 +184,6 @@ export const timerPromises: object = {
   },
 };
 
-/** `AbortSignal.timeout`. */
 export function timeoutSignal(ms: number): AbortSignal {
   const controller = new AbortController();
   const reason = "The operation was aborted due to timeout";

@@ -1,6 +1,6 @@
 /**
- * `node:tls` without encryption. The handshake takes a round trip, in which both sides show their certificates and check
- * the other's by their own clocks. That is all that admission and revocation ask of TLS.
+ * `node:tls` for simulated nodes, without encryption. The handshake takes a round trip, in which both sides show their
+ * certificates and check the other's by their own clocks. Patina needs no more of TLS to admit and revoke members.
  */
 import { X509Certificate } from "node:crypto";
 import type { Segment } from "../kernel/connection.ts";

@@ -1,11 +1,11 @@
-/** Tells the calls of a program that is a function from those that the simulator and Node.js make during its turn. */
+/** Tells from the stack whether a call comes from a simulated program (see `closure.ts`), or from the simulator or Node.js. */
 import { isOwnFile } from "../../../../sim/protocol/user-code.ts";
 
-/** These only pass on a call of the program, as `promisify` does. */
+/** Files of Node.js that only pass on a call of the program, as `promisify` does. */
 const relays =
   /^node:(events|async_hooks|internal\/(util|async_local|per_context|event_target|streams))/;
 const moduleLoader = /^node:internal\/(modules|source_map)\//;
-/** They read files to map stacks. */
+/** Test runners need the real file system, because they read source maps for stack traces. */
 const testRunners = /[/\\]node_modules[/\\](vitest|@vitest|vite|vite-node|source-map-support)[/\\]/;
 
 type Call = (...args: never[]) => unknown;

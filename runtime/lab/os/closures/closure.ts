@@ -1,6 +1,6 @@
 /**
- * A program that is a function. It is a closure of the test's file, which has imported the real Node.js, and cannot be
- * compiled anew. So the real globals and modules lead to the simulated ones while it has its turn.
+ * Runs a simulated program that a test gives as a function rather than as a file. The function has closed over the real Node.js
+ * and cannot be recompiled, so the real globals and modules are redirected to the simulated ones while it runs.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { runningOrNull, type Thread } from "../kernel/thread.ts";
@@ -9,7 +9,7 @@ import { type NodeJs, nodeJsOf } from "../user/node-js.ts";
 const threads = new WeakSet<Thread>();
 const origin = new AsyncLocalStorage<boolean>();
 
-/** Call in the first turn of a thread. */
+/** Call in the thread's first turn (one run of its event loop). */
 export function runClosure<T>(thread: Thread, work: () => T): T {
   threads.add(thread);
   return origin.run(true, work);
@@ -20,7 +20,7 @@ export function leaveClosure(): void {
   origin.enterWith(false);
 }
 
-/** Undefined unless a function has its turn. */
+/** The simulated Node.js of the program that is running now, if that program was given as a function. */
 export function runningClosure(): NodeJs | undefined {
   const thread = runningOrNull();
   return thread !== null && threads.has(thread) ? nodeJsOf(thread) : undefined;

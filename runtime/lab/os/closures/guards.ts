@@ -1,6 +1,6 @@
 /**
- * Refuses what a function does with a real thing that it got before the run, such as a client, or a function that a package
- * has kept. No route catches that, so these stand where Node.js turns to the real machine.
+ * Keeps a simulated program that was given as a function from reaching the real machine through something made before the run,
+ * such as a client. The redirections of `routes.ts` miss such calls, so these guards sit where Node.js performs real I/O.
  */
 import { createHook } from "node:async_hooks";
 import { ChildProcess } from "node:child_process";
@@ -24,7 +24,7 @@ export function guardRealCalls(): void {
   guard(Server.prototype, ["listen"], "a real server");
   guard(UdpSocket.prototype, ["bind", "connect", "send"], "a real UDP socket");
   guard(ChildProcess.prototype, ["spawn"], "a real process");
-  // The only way beneath the synchronous functions. Node.js's documentation deprecates it (DEP0111).
+  // Only `process.binding` gives access to the layer beneath the synchronous functions. It is deprecated (DEP0111).
   const binding = (name: string): Members => (process as Members)["binding"](name);
   guard(binding("spawn_sync"), ["spawn"], "a real process");
   const files = binding("fs");
@@ -73,7 +73,7 @@ function init(_id: number, type: string): void {
 const hook = createHook({ init, trackPromises: false } as object);
 let watches = 0;
 
-/** Makes a function crash that starts a real timer. @returns what ends the watch, which slows all timers */
+/** Crashes such a program if it starts a real timer. Watching slows all timers. @returns a function that ends the watch */
 export function watchRealResources(): () => void {
   if (watches++ === 0) hook.enable();
   return () => void (--watches === 0 && hook.disable());

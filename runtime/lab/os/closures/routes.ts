@@ -1,4 +1,4 @@
-/** Leads the real globals and built-in modules to those of the running function. All other callers get the real ones. */
+/** Redirects the real globals and built-in modules to simulated ones, but only for a program that a test gave as a function. */
 import { syncBuiltinESMExports } from "node:module";
 import { refusal } from "../kernel/errors.ts";
 import { replacedGlobals } from "../user/globals.ts";
@@ -16,7 +16,7 @@ const routedModules = words(
   "sqlite timers timers/promises tls worker_threads zlib",
 );
 
-/** The simulator's own code uses these all the time, or only code in strings would see a difference. */
+/** Globals that are not redirected: the simulator uses them all the time, or only code evaluated from strings would notice. */
 const keptGlobals = words("Function Math eval global globalThis process");
 
 const processMembers = words(
@@ -25,7 +25,7 @@ const processMembers = words(
   "prependOnceListener removeAllListeners removeListener",
 );
 
-/** Patina's client and a test's transactions use these, and are not the simulator. */
+/** Members of `process` that are also redirected for Patina's client and a test's transactions, which run as part of the program. */
 const ofClient = words("getBuiltinModule exit");
 
 const realHttp = process.getBuiltinModule("node:http");
@@ -34,7 +34,7 @@ let isRouting = false;
 /** Set while a member of the simulated Node.js is made, which takes the real one. */
 let isLookingUp = false;
 
-/** Lasts until the thread ends, since a function may have been left waiting for something real. */
+/** Installs the redirections for the life of the real thread, since a program may have been left waiting for something real. */
 export function routeNodeJs(): void {
   if (isRouting) return;
   isRouting = true;
@@ -63,7 +63,7 @@ function lookUp<T>(nodeJs: NodeJs, find: (nodeJs: NodeJs) => T): T {
   }
 }
 
-/** @param isReal whether the code of a file gets the real member even during a function's turn */
+/** @param isReal whether the code of a file gets the real member even while a simulated program runs */
 function routeMember(
   owner: object,
   key: string,
@@ -100,7 +100,7 @@ function routeProcessMember(key: string): void {
   routeMember(process, key, find, isReal);
 }
 
-/** Unlike a getter, this also serves those who have imported the function by its name. */
+/** Replaces a function with a proxy. Unlike a getter, a proxy also redirects code that has imported the function by name. */
 function routeFunction(owner: Members, module: string, key: string): void {
   const real = owner[key] as Call;
   const what = `${module}.${key}`;

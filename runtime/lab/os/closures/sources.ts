@@ -1,6 +1,7 @@
 /**
- * A package may keep `Date.now`, `randomUUID` or `setTimeout` when it is loaded, before any route exists. If Patina was
- * loaded first, it has kept the wrappers of `../../run/outside-calls.ts`, which ask these.
+ * Gives simulated time and randomness to a package that saved `Date.now`, `randomUUID` or `setTimeout` before `routes.ts`
+ * redirected them. If Patina was loaded first, the package has saved the wrappers of `../../run/outside-calls.ts`, which call this
+ * class.
  */
 import { Kernel } from "../../../../sim/kernel/kernel.ts";
 import { Sources } from "../../../../sim/protocol/ambient.ts";

@@ -1,4 +1,4 @@
-/** Starts a function as a process. */
+/** Starts a function from a user's test as a process on a simulated machine. */
 import type { Machine } from "../kernel/machine.ts";
 import type { Process, ProcessOptions } from "../kernel/process.ts";
 import { running } from "../kernel/thread.ts";
@@ -9,7 +9,7 @@ import { watchRealResources } from "./guards.ts";
 import { routeNodeJs } from "./routes.ts";
 import { ThreadSources } from "./sources.ts";
 
-/** Call between turns. */
+/** Call only while no simulated thread is running. */
 export function spawnClosure(
   simulation: Simulation,
   machine: Machine,

@@ -1,6 +1,6 @@
 /**
- * Byte streams as the operating system keeps them: TCP between machines, and pipes or local sockets within one. Bytes
- * arrive whole and in order. A cut or a loss delays them, with Linux's timeouts for retransmissions (tcp(7)).
+ * The byte streams of the simulated operating system: TCP between machines, and pipes or local sockets within one. Bytes arrive
+ * whole and in order. A partition or a lost packet delays them, with Linux's timeouts for retransmissions (tcp(7)).
  */
 import { costs } from "./costs.ts";
 import { isLocal, type Machine } from "./machine.ts";
@@ -23,7 +23,7 @@ export interface Interceptor {
   arrived(segment: Segment, forward: () => void): void;
 }
 
-/** One end of a connection. Its methods are for events of the scheduler. */
+/** One end of a connection. Call its methods from events of the scheduler, not from a simulated program's code. */
 export class Endpoint {
   readonly machine: Machine;
   readonly address: string;
@@ -38,7 +38,7 @@ export class Endpoint {
   #reader: ((segment: Segment) => void) | null = null;
   readonly #early: Segment[] = [];
   readonly #boot: number;
-  /** What waits for a retransmission. Each function is called when its packet arrives. */
+  /** The packets that wait for a retransmission. Each function is called when its packet arrives. */
   readonly #unsent: (() => void)[] = [];
   #lastArrivalUs = 0;
   #isClosed = false;
@@ -50,7 +50,6 @@ export class Endpoint {
     this.#boot = machine.boots;
   }
 
-  /** The two ends of a pipe. */
   static pair(machine: Machine): [Endpoint, Endpoint] {
     const one = new Endpoint(machine);
     return [one, one.#join(new Endpoint(machine))];
@@ -76,7 +75,7 @@ export class Endpoint {
     });
   }
 
-  /** Sets who gets the segments, including those that have already arrived. */
+  /** Sets the function that receives the segments, including those that have already arrived. */
   read(reader: (segment: Segment) => void): void {
     this.#reader = reader;
     for (const segment of this.#early.splice(0)) reader(segment);
@@ -170,7 +169,7 @@ export class Endpoint {
   }
 }
 
-/** It varies, so that seeds differ in which of a node's threads comes first. */
+/** The delay of a message within one machine. It is random, so that different seeds order a node's threads differently. */
 export function localDelayUs({ rng }: Machine): number {
   return costs.localMessageUs + rng.below(2 * costs.localMessageUs);
 }

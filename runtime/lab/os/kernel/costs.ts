@@ -1,6 +1,6 @@
 /**
- * The virtual time that work takes, in microseconds. These are round figures of the right order: they make threads
- * overlap as real ones do, and predict no throughput.
+ * The virtual time that each kind of work takes on a simulated machine, in microseconds. These are round figures of the right
+ * order: they make threads overlap as real ones do, and predict no throughput.
  */
 export const costs = {
   turnUs: 20,

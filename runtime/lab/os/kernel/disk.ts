@@ -1,7 +1,7 @@
 /**
- * A machine's file system. Its files are real, since SQLite must open them, but programs see neither the real folder nor
- * real times and inode numbers, which differ from run to run. The real files are the system's cache: they have all that was
- * written. The disk remembers how to take back what has not been synced, and does so when the power is lost.
+ * A simulated machine's disk. Its files are real, since SQLite must open them, but programs see neither the real folder nor real
+ * times and inode numbers, which differ from run to run. The real files act as the page cache: they have all that was written. The
+ * disk remembers how to take back what has not been synced, and does so when the power is lost.
  */
 import {
   type BigIntStats,
@@ -29,7 +29,7 @@ export interface Inode {
 
 /** A write transaction of a program that is not simulated. */
 export interface ForeignLock {
-  /** When it ends by itself. A thread that waits for it runs in one piece, and so must know beforehand. */
+  /** When the lock is released. A thread that waits for it cannot be suspended, and so must know in advance how long to block. */
   readonly untilUs: number;
   release(): void;
 }
@@ -48,7 +48,7 @@ export class Disk {
   /** Databases cannot grow, but take the writes that fit into their pages. */
   isNearlyFull = false;
   foreignLock: ForeignLock | null = null;
-  /** Called within a turn, when a sync begins. It may cut the power, and the sync then has no effect. */
+  /** Called on the syncing thread when a sync begins. It may cut the power, and the sync then has no effect. */
   beforeSync: ((what: Synced) => void) | null = null;
   readonly folders: FolderChanges;
   /** For each open SQLite connection, a function that closes it and leaves its files as they are. */
@@ -75,7 +75,7 @@ export class Disk {
     return join(this.folder, resolve(cwd, path));
   }
 
-  /** The text with real paths as the machine's programs know them. */
+  /** Turns the real paths in a text into the paths that the machine's programs know. */
   hideFolder(text: string): string {
     return text.replaceAll(this.folder, "");
   }
@@ -122,7 +122,7 @@ export class Disk {
     }
   }
 
-  // For the simulation itself. These take no time, work on a full disk, and are durable at once.
+  // The methods below are for the simulation itself. They take no time, work on a full disk, and are durable at once.
 
   /** As the command `sync`. */
   syncAll(): void {
@@ -157,7 +157,7 @@ export function markSynced(inode: Inode): void {
   inode.log?.sync();
 }
 
-/** File systems reuse the numbers of deleted files. */
+/** Includes the time of creation, because file systems reuse the inode numbers of deleted files. */
 function keyOf(real: BigIntStats | undefined): string {
   return `${real?.ino}/${real?.birthtimeNs}`;
 }

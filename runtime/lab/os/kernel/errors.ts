@@ -1,4 +1,4 @@
-/** The errors of the simulated system. */
+/** Makes the errors that the simulated operating system gives to programs: failed system calls, and features that it lacks. */
 import { runningOrNull } from "./thread.ts";
 
 /** An error as Node.js reports a failed system call. */
@@ -21,7 +21,7 @@ export function refusal(what: string, remedy = ""): NodeJS.ErrnoException {
   return error;
 }
 
-/** For a function that would reach the real machine. */
+/** Makes a stub that throws, to replace a function that would reach the real machine. */
 export function notSimulated(what: string, remedy?: string): () => never {
   // Not an arrow function, since it may stand for a class.
   return function () {

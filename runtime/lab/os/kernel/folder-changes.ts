@@ -1,7 +1,7 @@
 /**
- * The creations, renames and removals that a power loss can still undo. As in POSIX, only a sync of the folder makes one
- * durable, and a sync of the file does not. As in a file system with a journal, a rename is atomic, and the changes that
- * are lost are the latest ones.
+ * Tracks the creations, renames and removals on a simulated disk that a power loss can still undo. As in POSIX, only a sync of the
+ * folder makes one durable, and a sync of the file does not. As in a file system with a journal, a rename is atomic, and the
+ * changes that are lost are the latest ones.
  */
 import { linkSync, lstatSync, mkdirSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join, sep } from "node:path";
@@ -10,7 +10,7 @@ import { drawLoss } from "./unsynced-file.ts";
 
 interface Change {
   readonly paths: readonly string[];
-  /** Where the file that it has removed or replaced is kept meanwhile. */
+  /** Where the removed or replaced file is kept until the change is durable. */
   readonly removed?: string | undefined;
   undo(): void;
 }
@@ -18,7 +18,7 @@ interface Change {
 /** Older changes become durable by themselves, so that a folder which is never synced takes bounded space. */
 const maxChanges = 1000;
 
-/** All paths are real ones. */
+/** All paths are paths on the real file system. */
 export class FolderChanges {
   readonly #root: string;
   readonly #removedFolder: string;
@@ -98,7 +98,7 @@ export class FolderChanges {
     this.syncAll();
   }
 
-  /** A folder that a link leads to outside the machine stands for another machine's. */
+  /** Ignores changes that a link has led outside this machine's folder, since they count as being on another machine's disk. */
   #add(change: Change): void {
     if (change.paths.every((path) => isWithin(path, this.#root))) this.#changes.push(change);
     if (this.#changes.length > maxChanges) release(this.#changes.shift() as Change);

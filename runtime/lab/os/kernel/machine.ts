@@ -10,7 +10,7 @@ import { Process, type ProcessOptions } from "./process.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { Thread } from "./thread.ts";
 
-/** The paths between machines, by their numbers. */
+/** The state of the network between machines, which are identified by number. `cuts` has the partitions and other link faults. */
 export interface Paths {
   readonly cuts: Cuts;
   readonly latency: LatencyModel;
@@ -24,7 +24,7 @@ export interface System {
   readonly paths: Paths;
   /** The machine with this IP address or name. */
   find(host: string): Machine | undefined;
-  /** Evaluates a script, within a turn of a new thread. @param worker what `node:worker_threads` gives that thread */
+  /** Evaluates a script, as the first work of a new thread. @param worker what `node:worker_threads` gives that thread */
   evaluate(thread: Thread, script: URL, worker?: object): Promise<unknown>;
   /**
    * Sees each message that a thread posts to another, and may answer it.
@@ -108,7 +108,7 @@ export class Machine {
     this.disk.losePower(this.rng.fork(`power/${this.boots}`));
   }
 
-  /** Ends all processes. Unlike the end of one, this closes no connection to another machine. */
+  /** Ends all processes. Unlike the exit of a single process, this does not tell other machines that their connections are closed. */
   shutDown(): void {
     this.isOn = false;
     this.#isPaused = false;

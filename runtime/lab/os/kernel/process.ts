@@ -12,7 +12,7 @@ export interface ProcessOptions {
   readonly cwd: string;
   /** The process is killed when this one ends. */
   readonly parent?: Process;
-  /** Present if it is a program of a test, or of the built-in application, and not a node's. */
+  /** Present if the process runs a test's program or the built-in application, rather than a part of a Patina node. */
   readonly program?: { readonly name: string; readonly isBuiltIn?: boolean };
   /** Gets what it writes to standard output (1) and standard error (2). */
   readonly print: (descriptor: number, text: string) => void;
@@ -37,7 +37,7 @@ export class Process {
   /** The pipes that it has inherited, by file descriptor. */
   readonly pipes = new Map<number, Endpoint>();
   cwd: string;
-  /** Null while it runs. */
+  /** Null while the process runs. */
   status: ExitStatus | null = null;
   readonly #rng: Rng;
   readonly #watchers: ((status: ExitStatus) => void)[] = [];

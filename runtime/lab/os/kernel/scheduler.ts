@@ -1,4 +1,4 @@
-/** The virtual time that all simulated machines share. */
+/** The event queue and virtual clock that all simulated machines share. */
 import { crc32 } from "node:zlib";
 import { Kernel } from "../../../../sim/kernel/kernel.ts";
 import { withTurns } from "./turns.ts";
@@ -29,7 +29,7 @@ export class Scheduler {
     this.#hash = crc32(data, this.#hash >>> 0);
   }
 
-  /** `work` belongs to the system. Code of a program must go through `Thread.post`. */
+  /** Schedules work of the simulated operating system at the time `us`. A program's code must go through `Thread.post` instead. */
   at(us: number, work: () => void): void {
     this.#kernel.callAt(us, work);
   }

@@ -1,6 +1,6 @@
 /**
- * A simulated thread: an event loop on virtual time. A turn runs in one piece, and adds up the time that it takes. What
- * it sends leaves at the time that it has reached, and what arrives meanwhile waits.
+ * A simulated thread: an event loop on virtual time. A turn (one callback with its ticks and promise jobs) runs uninterrupted, and
+ * adds up the virtual time that it takes. Its messages leave at the time reached so far, and incoming ones wait until it ends.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import type { Rng } from "../../../../core/base/rng.ts";
@@ -11,8 +11,8 @@ import type { Scheduler } from "./scheduler.ts";
 import { abortTurns, inContext, runTurn, type Uncaught } from "./turns.ts";
 
 /**
- * Unwinds the code of a thread that must not go on, as after `process.exit`. The code may catch it, but each further call
- * of the system throws it again.
+ * Unwinds the code of a thread that must not go on, as after `process.exit`. The code may catch it, but each further system call
+ * throws it again.
  */
 export const halted: Error = new Error("the simulated thread has halted");
 
@@ -47,11 +47,11 @@ export function abortTurn(): Thread | null {
   return thread;
 }
 
-/** What a user's program adds to the turns of its thread. */
+/** Hooks that run around each turn of a thread that belongs to a user's program. */
 export interface EventLoop {
   enter(): void;
   leave(): void;
-  /** Nothing keeps the thread alive. This may find it more to do. */
+  /** Called when nothing keeps the thread alive. It may give the thread more work. */
   beforeExit(): void;
   exit(): void;
 }
@@ -129,14 +129,14 @@ export class Thread {
     return this.workedUs + spunUs + (Math.min(nowUs, this.#busyUntilUs) - this.startedUs) / 1e4;
   }
 
-  /** Takes time of the processor, within a turn. */
+  /** Adds processor time to the current turn. */
   work(us: number): void {
     const slowedUs = Math.ceil(us * this.machine.slowFactor);
     this.workedUs += slowedUs;
     this.#busyUntilUs += slowedUs;
   }
 
-  /** Blocks, within a turn. */
+  /** Adds waiting time to the current turn, without using the processor. */
   block(us: number): void {
     this.#busyUntilUs += Math.ceil(us);
   }
@@ -172,7 +172,7 @@ export class Thread {
     });
   }
 
-  /** Call when the thread may have become free. */
+  /** Runs the next queued callback. Call when the thread may have become free. */
   wake(): void {
     if (this.#isWakeDue || this.#waiting.length === 0 || this.process.isStopped) return;
     this.#isWakeDue = true;

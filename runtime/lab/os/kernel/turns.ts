@@ -1,6 +1,6 @@
 /**
- * Runs a callback with all the ticks and promise jobs that it causes, synchronously. Whatever a simulated thread begins
- * is then over before another thread runs, so shared code can always tell whose turn it is.
+ * Runs a "turn" of a simulated thread: a callback and all the ticks and promise jobs that it causes, synchronously. Whatever a
+ * simulated thread begins is then over before another thread runs, so shared code can always tell whose turn it is.
  */
 import { AsyncResource } from "node:async_hooks";
 import { ScenarioError } from "../../../../sim/scenario/json-reader.ts";

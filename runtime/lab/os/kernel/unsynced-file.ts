@@ -1,4 +1,4 @@
-/** What a power loss does to the content of a file that has changed since its last sync. */
+/** Simulates what a power loss does to the content of a file that has changed since its last sync. */
 import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import type { Rng } from "../../../../core/base/rng.ts";
 

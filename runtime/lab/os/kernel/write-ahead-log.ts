@@ -1,6 +1,6 @@
 /**
- * How much of one of SQLite's write-ahead logs has been synced (sqlite.org/fileformat2.html, section 4). SQLite writes the
- * real file by itself, so its commits are found by reading the headers of the new frames.
+ * Tracks how much of a SQLite write-ahead log has been synced, so that a simulated power loss can drop the rest. SQLite writes the
+ * real file by itself, so its commits are found by reading the headers of the new frames (sqlite.org/fileformat2.html, section 4).
  */
 import { closeSync, ftruncateSync, openSync, readSync } from "node:fs";
 import type { Rng } from "../../../../core/base/rng.ts";
@@ -17,7 +17,7 @@ export class WriteAheadLog {
   /** Changes when the log restarts. Null while the file has no header. */
   #salt: bigint | null = null;
   #frameBytes = 0;
-  /** The end of the last commit. */
+  /** The byte offset at which the last commit ends. */
   #end = 0;
   #syncedEnd = 0;
 

@@ -1,4 +1,4 @@
-/** Keeps rewritten files on disk. Parsing all of a node, or a large package, takes far longer than a run. */
+/** Caches on disk the files compiled for the simulator, since parsing a whole node or a large package takes longer than a run. */
 import { hash } from "node:crypto";
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -7,8 +7,8 @@ import { compileCacheFolder } from "../../../base/process/compile-cache.ts";
 import { readText } from "../../loader/source.ts";
 
 /**
- * Covers what decides the code that a compiler makes. In the package, all of that is in one file.
- * @param helpers the paths of its other files, from its own
+ * Hashes a compiler's source and settings, so that changing them invalidates the cache. In the built package, it is one file.
+ * @param helpers the paths of the compiler's other files, relative to `url`
  */
 export function hashOfCompiler(url: string, settings: string, ...helpers: string[]): string {
   const others = [...helpers, "../../loader/links.ts", "../../loader/edits.ts"];

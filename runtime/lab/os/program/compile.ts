@@ -32,15 +32,15 @@ export interface FileHost {
 export interface Compiled {
   /** Returns a promise if the file has a top-level `await`. */
   readonly body: (host: FileHost, globals: object) => Promise<void> | undefined;
-  /** See `constant-files.ts`. */
+  /** Helps to decide whether all simulated threads can share one instance of the file. See `constant-files.ts`. */
   readonly importsOfConstant?: readonly string[] | null;
 }
 
 const opening = `({body:($patina,{${globalNames.join()}})=>`;
-/** `process` is linked like an import, so that a file which all threads share sees that of the running one. */
+/** `process` is linked like an import, so that a file which all threads share sees the running thread's `process`. */
 const processCode = `$patina.link("node:process",$patinaFrom=>{process=$patinaFrom.default});`;
 
-/** The code of a `Compiled`. Every line stays where it is. */
+/** Rewrites a source file into the code of a `Compiled`, keeping its line numbers. */
 export function rewrite(source: Source): Edited {
   const edits = new Edits(source.text);
   if (source.text.startsWith("#!")) edits.replace({ start: 0, end: 2 }, "//");
@@ -59,7 +59,7 @@ export function rewrite(source: Source): Edited {
   const locals = [...links.exports].filter(
     (entry): entry is [string, string] => typeof entry[1] === "string",
   );
-  // A file in a cycle may take these before this one is evaluated.
+  // Function declarations are exported first, since a file in an import cycle may use them before this file is evaluated.
   const hoisted = locals.filter(
     ([, local]) => source.scopes[0].set.get(local)?.defs[0]?.type === "FunctionName",
   );

@@ -1,6 +1,6 @@
 /**
- * Finds the files that have no state, so that all simulated threads can share one evaluation. V8 compiles their classes
- * once, whereas each copy of a class is new to it. The test is by syntax, and takes a file for stateful when in doubt.
+ * Finds the source files of Patina that have no state, so that all simulated threads can share one evaluation. V8 then compiles
+ * their classes once, rather than once for each thread. The test is syntactic, and treats a doubtful file as stateful.
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -21,7 +21,7 @@ const buildingMethods =
 export function importsOfConstant(source: Source, links: Links): string[] | null {
   if (usesOfGlobals(source, "globalThis").size > 0) return null;
   const path = source.url.replace(rootUrl, "");
-  // The nodes of the light simulator share these too.
+  // The files of `core/` are known to be shareable, since all nodes of the simulator in `sim/` share them too.
   const isOfCore = path.startsWith("core/") && !statefulInCore.includes(path);
   const isHarmless = (name: string): boolean =>
     isOfCore || harmlessVariables[path]?.includes(name) === true;
@@ -63,7 +63,7 @@ export function importsOfConstant(source: Source, links: Links): string[] | null
   return mayHaveState ? null : [...taken];
 }
 
-/** A table with its contents, a pattern, or an error that is thrown again and again. */
+/** Whether `new` makes a set or map with initial contents, a regular expression, or a reusable error. These count as constants. */
 function isConstantObject({ callee, arguments: given }: NewExpression): boolean {
   const name = callee.type === "Identifier" ? callee.name : "";
   return given.length > 0 && /^(Set|Map|RegExp|\w*Error)$/.test(name);

@@ -1,4 +1,4 @@
-/** The files of the node's program, as all simulated threads know them. */
+/** Keeps Patina's source files, compiled once for all simulated threads, and resolves their imports. */
 import { createRequire, isBuiltin } from "node:module";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -31,7 +31,7 @@ export class ProgramFile {
   /** Whether one evaluation can serve all threads. */
   get isConstant(): boolean {
     if (this.#isConstant === undefined) {
-      // For a file in a cycle with this one.
+      // A provisional answer, which ends the recursion if the file is in an import cycle.
       this.#isConstant = false;
       const isConstant = (name: string): boolean =>
         this.find(name)?.isConstant ?? !ofThread.test(name);

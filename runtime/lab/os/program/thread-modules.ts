@@ -1,6 +1,6 @@
 /**
- * The files that one simulated thread has evaluated. As with real threads, no variable is shared with another. A file
- * without state is evaluated only once, and its imports are pointed at a thread's own files whenever that thread runs.
+ * Loads Patina's own modules for one simulated thread. As with real threads, no variable is shared with another. A file without
+ * state is evaluated only once, and its imports are pointed at a thread's own files whenever that thread runs.
  */
 import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
@@ -19,7 +19,7 @@ type Bind = (exports: Exports) => void;
 interface Link {
   readonly specifier: string;
   readonly bind: Bind;
-  /** What the file's variables now hold. */
+  /** The exports that the importing file's variables now point at. */
   bound: Exports | null;
 }
 
@@ -43,7 +43,7 @@ function namespaceOf(value: object): Exports {
 }
 
 export class ThreadModules {
-  /** Those of the thread that runs. */
+  /** The modules of the thread that is running. */
   static #entered: ThreadModules;
 
   readonly #thread: Thread;
@@ -51,10 +51,10 @@ export class ThreadModules {
   readonly #globals: object;
   readonly #own: Readonly<Record<string, object>>;
   readonly #evaluations = new Map<ProgramFile, Evaluation>();
-  /** The imports of shared files that lead to this thread's own. */
+  /** The imports by which shared files refer to this thread's own modules. They are rebound whenever this thread runs. */
   readonly #bindings: { readonly link: Link; readonly exports: Exports }[] = [];
 
-  /** Call in a turn of the thread. @param worker `parentPort` and `workerData`, unless it is the main thread */
+  /** Call while the thread is running. @param worker `parentPort` and `workerData`, unless it is the main thread */
   constructor(thread: Thread, sharesFiles: boolean, worker?: object) {
     const process = processOf(thread, (name) => this.#external(import.meta.url, name));
     const own = { ...globals, process };
@@ -78,7 +78,7 @@ export class ThreadModules {
   }
 
   async import(file: ProgramFile): Promise<Exports> {
-    // The importer goes on first.
+    // As with a real `import()`, the caller continues before the file is evaluated.
     await Promise.resolve();
     const { exports, done } = this.#evaluate(file);
     await done;

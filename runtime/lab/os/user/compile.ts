@@ -1,6 +1,6 @@
 /**
- * Compiles a file of a user's program or of its packages into a function that each process calls. Globals and imports are
- * found through `with`, so that they stay live, and every line stays where it is.
+ * Compiles a file of a user's program or of its packages into a function that each simulated process calls. Globals and imports
+ * are found through `with`, so that they stay live, and every line stays where it is.
  */
 import { fileURLToPath } from "node:url";
 import { runInThisContext } from "node:vm";
@@ -51,7 +51,7 @@ export interface ModuleFile {
   bind(globals: object, host: FileHost, imports: object): () => Generator | AsyncGenerator;
 }
 
-/** A search through `with` takes far longer than reading a variable, so a file takes these once. */
+/** A search through `with` takes far longer than reading a variable, so each file copies these globals into variables. */
 const commonGlobals =
   "undefined Array Boolean Buffer Error JSON Map Math Number Object Promise Reflect Set String Symbol Uint8Array".split(
     " ",
@@ -60,7 +60,7 @@ const commonGlobals =
 /** The code of `bind`, around that of a function. The function's body begins on the second line. */
 function bindCode(text: string, code: string, imported: ReadonlySet<string> = new Set()): string {
   const taken = commonGlobals.filter((name) => !imported.has(name));
-  // Only the real function sees the variables around its call. It sees the process's globals too.
+  // Only the real `eval` sees the variables around its call. Through `with`, it sees the process's globals too.
   const evaluator = /\beval\(/.test(text) ? ",eval" : "";
   const scopes =
     imported.size > 0 ? "with($patinaGlobals)with($patinaImports)" : "with($patinaGlobals)";

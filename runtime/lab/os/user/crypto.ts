@@ -1,4 +1,4 @@
-/** `node:crypto` and Web Crypto for a user's program: what only computes, and what the seed can give its random bytes. */
+/** `node:crypto` and Web Crypto for a user's simulated program. It has the functions that need no randomness or can be seeded. */
 import real, { type webcrypto as Web } from "node:crypto";
 import type { Any } from "../../../../sim/protocol/api.ts";
 import { wallMs } from "../builtins/clocks.ts";
@@ -21,7 +21,7 @@ function withOptionalCallback(call: Call): Call {
   return (...args) => (typeof args.at(-1) === "function" ? start(...args) : call(...args));
 }
 
-/** OpenSSL draws real random numbers for ECDSA, DSA and PSS. */
+/** Refuses signatures that would differ between runs: OpenSSL draws real random numbers for ECDSA, DSA and PSS. */
 function requireRepeatable(key: Members): void {
   const inner = key["key"] ?? key;
   const { asymmetricKeyType: type } =
@@ -129,7 +129,7 @@ function deriveBits(algorithm: Members, key: Web.CryptoKey, bits: number): Buffe
   return Buffer.from(real.hkdfSync(hash, secret, bytesOf(salt), bytesOf(info), bits / 8));
 }
 
-/** Node.js would compute on threads of its pool, in real time. It imports and exports keys on the spot. */
+/** Replaces `crypto.subtle`, which would compute on real threads, in real time. Keys are imported and exported as usual. */
 function subtleCrypto(): object {
   const { subtle } = real.webcrypto;
   const own = {

@@ -1,4 +1,4 @@
-/** `node:dns` for a user's program. */
+/** `node:dns` for a user's program on a simulated machine. By default, queries go to the Patina node on that machine. */
 import { promisify } from "node:util";
 import type { RecordType } from "dns-packet";
 import { defaultServer, lookup, lookupAsync, query } from "../builtins/resolver.ts";
@@ -7,7 +7,7 @@ import { type Call, type Members, refusedFunction, refuseOthers, withCallback } 
 
 const real = process.getBuiltinModule("node:dns");
 
-/** The types that a node serves, with what Node.js makes of a record's data. */
+/** For each record type that a Patina node serves, converts a record's data to the form that Node.js returns. */
 const readers: Readonly<Record<string, Call>> = {
   A: (address: string) => address,
   AAAA: (address: string) => address,

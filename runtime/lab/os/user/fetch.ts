@@ -1,6 +1,6 @@
 /**
- * `fetch`, `WebSocket` and their classes are Node.js's own: its bundle of undici is evaluated for each process that uses
- * one of them, and gets that process's sockets and timers.
+ * Gives a user's simulated program `fetch`, `WebSocket` and their classes. Node.js's own bundle of undici is evaluated for each
+ * process that uses one of them, and gets that process's simulated sockets and timers.
  */
 import { refusal } from "../kernel/errors.ts";
 import { compileScript, type CommonJsFile } from "./compile.ts";

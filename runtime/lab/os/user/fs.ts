@@ -1,4 +1,4 @@
-/** `node:fs` for a user's program: the machine's disk, on which the program's own files appear as it asks for them. */
+/** `node:fs` for a user's simulated program. The files of the program's packages are copied to the simulated disk on first use. */
 import real from "node:fs";
 import { isAbsolute, join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-/** The global object of a user's program. Each global of Node.js is listed here, as pure, simulated or refused. */
+/** The global object of a user's simulated program. Each global of Node.js is listed here, as pure, simulated or refused. */
 import { performance, wallMs } from "../builtins/clocks.ts";
 import { globals as ofNodes, withMembers } from "../builtins/globals.ts";
 import { requireFunction } from "../kernel/errors.ts";
@@ -55,7 +55,7 @@ export const replacedGlobals: readonly string[] = [
   ]),
 ].filter((name) => name in globalThis);
 
-/** Without a date, the real one would format the real time. */
+/** Defaults to the simulated time. Given no date, the real `Intl.DateTimeFormat` would format the real time. */
 class DateTimeFormat extends Intl.DateTimeFormat {
   static {
     const { get } = Object.getOwnPropertyDescriptor(
@@ -90,7 +90,7 @@ function simulatedTemporal(real: Members): object {
   return withMembers(real, { Now });
 }
 
-/** V8 would compile on other threads, in real time. */
+/** Compiles synchronously. V8 would otherwise compile on other threads, in real time. */
 function simulatedWebAssembly(real: Members): object {
   const { Module, Instance } = real;
   const instantiate = (given: unknown, imports?: object): object => {
@@ -116,7 +116,7 @@ function simulatedPerformance(): object {
   return refuseOthers(own, globalThis.performance, "performance");
 }
 
-/** Without a time, the real one would take the real time. */
+/** Defaults `lastModified` to the simulated time, where the real `File` would take the real time. */
 const SimulatedFile: typeof File = new Proxy(File, {
   construct: (real, [parts, name, options], target) =>
     Reflect.construct(real, [parts, name, { lastModified: wallMs(), ...options }], target),

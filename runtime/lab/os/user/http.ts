@@ -1,4 +1,4 @@
-/** `node:http` and `node:https` for a user's program: Node.js's own classes, over simulated sockets. */
+/** `node:http` and `node:https` for a user's simulated program: Node.js's own classes, over simulated sockets. */
 import type { RequestOptions, ServerResponse } from "node:http";
 import { Duplex } from "node:stream";
 import { urlToHttpOptions } from "node:url";
@@ -20,7 +20,7 @@ class Server extends real.Server {
 
   constructor(...args: []) {
     super(...args);
-    // That listener starts the check for slow requests, which has a real timer.
+    // Node.js's own listener for this event starts the check for slow requests, which has a real timer.
     this.removeAllListeners("listening");
     Object.defineProperty(this, "listening", { get: () => this.#listener.listening });
     for (const event of ["listening", "connection", "error", "close"])
@@ -98,7 +98,7 @@ function optionsOf([first, second]: readonly unknown[]): RequestOptions {
   };
 }
 
-/** @param globals those of the process */
+/** @param globals the globals of the simulated process */
 export function httpModule(globals: Members): Members {
   class ClientRequest extends real.ClientRequest {
     constructor(...args: unknown[]) {
@@ -125,7 +125,7 @@ export function httpModule(globals: Members): Members {
   return http;
 }
 
-/** Many clients make an agent for HTTPS that they never use. */
+/** HTTPS is not simulated, but an agent can be created, because many clients make one that they never use. */
 export function httpsModule(): Members {
   class SecureAgent extends real.Agent {
     readonly protocol = "https:";
@@ -134,7 +134,7 @@ export function httpsModule(): Members {
   return { Agent: callable(SecureAgent), globalAgent: new SecureAgent() };
 }
 
-/** It is refused when it is used. `got` makes one as it loads, only to find an internal class. */
+/** Can be constructed, but throws when used. The package `got` makes one as it loads, only to find an internal class. */
 export class TLSSocket extends Duplex {
   readonly _handle: object = { _parentWrap: { constructor: refusedFunction("TLS", httpsRemedy) } };
   readonly connect: Call = refusedFunction("tls.TLSSocket", httpsRemedy);

@@ -1,6 +1,6 @@
 /**
- * All processes share JavaScript's prototypes and Node.js's classes, and some of their members lead to the real globals.
- * Those are replaced while a user's program has its turn.
+ * All simulated processes share JavaScript's prototypes and Node.js's classes, and some of their members lead to the real globals.
+ * This file replaces those members while a user's program is running, so that it cannot reach the real machine through them.
  */
 import { SimulatedDate } from "../builtins/clocks.ts";
 import { storingHeaderWith } from "./http.ts";
@@ -9,7 +9,7 @@ import { type Call, type Members, refusedFunction } from "./surface.ts";
 
 type Replacement = readonly [object: object, key: string, value: unknown];
 
-/** Those of the program whose turn it is. */
+/** The globals of the program that is running. */
 let globals: Members = globalThis;
 let replaced: Replacement[] = [];
 
@@ -48,7 +48,7 @@ function streamText(this: Blob): ReadableStream {
   return streamBlob.call(this).pipeThrough(new TextDecoderStream());
 }
 
-/** Node.js gives some warnings once in the real process, so that only the first run would have them. */
+/** Drops the warnings that Node.js gives only once in the real process, since only the first run would have them. */
 function emitWarning(warning: unknown, kind?: string | Members, ...rest: unknown[]): void {
   const type: unknown = typeof kind === "object" ? kind["type"] : kind;
   if (type !== "DeprecationWarning" && type !== "ExperimentalWarning")

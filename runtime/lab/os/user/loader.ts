@@ -1,4 +1,4 @@
-/** The files that one process has loaded: ES modules, CommonJS and JSON, linked and evaluated as Node.js does. */
+/** The module loader of a user's simulated process. It links and evaluates ES modules, CommonJS and JSON as Node.js does. */
 import { dirname, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
@@ -56,7 +56,7 @@ export class Loader {
   }
 
   async import(url: string): Promise<Members> {
-    // The importer goes on first.
+    // As with a real `import()`, the caller continues before the module is loaded.
     await Promise.resolve();
     this.#link(url);
     // An async generator takes a promise job to reach its `yield`.

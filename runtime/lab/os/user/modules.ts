@@ -1,6 +1,6 @@
 /**
- * The built-in modules of a user's program. Each process has its own module objects. An export that is not given here is
- * a refusal, and a module that is not named here cannot be imported.
+ * The built-in modules of a user's simulated program. Each process has its own module objects. An export that is not given here
+ * throws when it is used, and a module that is not named here cannot be imported.
  */
 import { builtinModules, isBuiltin } from "node:module";
 import { pathToFileURL } from "node:url";
@@ -84,7 +84,7 @@ function utilModule({ globals }: ModuleContext): Members {
   };
 }
 
-/** Channels are found by name, in all of the real process. So each simulated one has a prefix. */
+/** Channel names are global to the real process, so each simulated process gets its own prefix. */
 function channelsModule(): Members {
   const all = process.getBuiltinModule("node:diagnostics_channel") as Members;
   const prefix = `simulated-${++processesWithChannels}:`;
@@ -148,7 +148,7 @@ function pathModule(): Members {
   return Object.assign(path, { posix: path });
 }
 
-/** Makes the members that are simulated or pure. */
+/** For each partly supported module, makes the members that are simulated or only compute. */
 const partial: Readonly<Record<string, (context: ModuleContext) => Members>> = {
   async_hooks: () => real("async_hooks", "AsyncLocalStorage AsyncResource"),
   buffer: ({ globals }) => ({ ...process.getBuiltinModule("node:buffer"), File: globals["File"] }),

@@ -1,4 +1,4 @@
-/** Node.js for one process of a user's program: its globals, its modules, and how it begins and ends. */
+/** Simulates Node.js for one process of a user's program: its globals, its modules, and how it begins and ends. */
 import { isBuiltin } from "node:module";
 import { inspect } from "node:util";
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
@@ -23,10 +23,10 @@ export function nodeJsOf(thread: Thread): NodeJs | undefined {
 }
 
 export class NodeJs implements EventLoop {
-  /** The process's `globalThis`. Read its members in the thread's turns. */
+  /** The process's `globalThis`. Read its members only while the thread is running. */
   readonly globals: Members;
   readonly loader: Loader;
-  /** For a function: see `../closures/sources.ts`. */
+  /** Set if the program was given as a function rather than a file. See `../closures/sources.ts`. */
   sources: Sources | null = null;
   readonly #thread: Thread;
   readonly #process: ProcessObject;
@@ -81,7 +81,7 @@ export class NodeJs implements EventLoop {
   }
 
   leave(): void {
-    // A function has the real `process`, and this member cannot be redefined.
+    // A program given as a function sets `exitCode` on the real `process`, since that member cannot be redirected.
     if (process.exitCode !== this.#realExitCode) {
       this.#process["exitCode"] = process.exitCode;
       process.exitCode = this.#realExitCode;

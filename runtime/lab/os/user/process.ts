@@ -1,4 +1,4 @@
-/** The `process` and the `console` of a user's program. */
+/** Builds the `process` and the `console` that a user's program sees on a simulated machine. */
 import { Console } from "node:console";
 import type { EventEmitter } from "node:events";
 import { format, parseEnv } from "node:util";

@@ -1,4 +1,4 @@
-/** Finds the file that a program's `import` or `require` names. Node.js does the search. */
+/** Finds the file that a simulated program's `import` or `require` names. Node.js does the search. */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
 import { dirname, extname, join } from "node:path";
@@ -8,7 +8,7 @@ import { programFolder } from "../../../base/program-folder.ts";
 import { resolveImport } from "../../loader/source.ts";
 import { refusal } from "../kernel/errors.ts";
 
-/** The one native add-on that is simulated. It stands among the built-in modules. */
+/** The one native add-on that is simulated. It is treated as a built-in module. */
 export const sqlitePackage = "better-sqlite3";
 
 const found = new Map<string, string>();
@@ -34,7 +34,7 @@ export function resolve(parent: string, specifier: string, how: "import" | "requ
   return url;
 }
 
-/** A TypeScript file may name another as the compiler would write it. */
+/** Finds the file for a URL. A TypeScript file may import another with the extension `.js`, with none, or by its folder. */
 function existing(url: string, parent: string): string {
   if (!url.startsWith("file:")) return url;
   const isFile = (one: string): boolean =>

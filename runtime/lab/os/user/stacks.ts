@@ -1,9 +1,9 @@
-/** A program's stacks have its own frames, and none of the simulator's, which differ with whoever has started the run. */
+/** Removes the simulator's frames from a simulated program's stack traces, since they would vary with how the run was started. */
 import { pathToFileURL } from "node:url";
 
 type Prepare = (error: Error, frames: NodeJS.CallSite[]) => unknown;
 
-/** V8 lists the callers of an `await` last, after the frames that are left out. */
+/** Larger than `shownFrames`, because V8 lists the callers of an `await` last, after the frames that are removed. */
 export const stackTraceLimit = 50;
 const shownFrames = 10;
 

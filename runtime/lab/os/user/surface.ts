@@ -1,4 +1,4 @@
-/** Helpers that give a simulated module the shape of the real one. */
+/** Helpers that give a simulated Node.js module all the members of the real one. Those that are not simulated throw when used. */
 import { promisify } from "node:util";
 import type { Any } from "../../../../sim/protocol/api.ts";
 import { splitCallback } from "../builtins/dgram.ts";
@@ -50,7 +50,7 @@ export function defineLazy(target: object, name: string, make: () => unknown): v
 }
 
 /**
- * Adds a refusal for each member of `real` that `own` lacks, so that none is silently undefined, also in a later version of
+ * Adds a throwing stub for each member of `real` that `own` lacks, so that none is silently undefined, also in a later version of
  * Node.js. Constants keep their values.
  */
 export function refuseOthers<T extends object>(
@@ -82,7 +82,7 @@ export function callable<T extends new (...args: Any[]) => unknown>(Class: T): T
   return new Proxy(Class, { apply: (_target, _this, args) => new Class(...args) });
 }
 
-/** Does in a later turn what Node.js would do on a thread of its pool. */
+/** Wraps a function to run after a short simulated delay, where Node.js would run it on a thread of its pool. */
 export function later(call: Call): (...args: unknown[]) => Promise<unknown> {
   return (...args) =>
     new Promise((resolve) => {

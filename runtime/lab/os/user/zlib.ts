@@ -1,4 +1,4 @@
-/** `node:zlib` for a user's program. Node.js would compress on threads of its pool, in real time. */
+/** `node:zlib` for a user's simulated program. It compresses on the simulated thread, since Node.js's pool runs in real time. */
 import { Duplex, type Transform } from "node:stream";
 import real from "node:zlib";
 import { costs } from "../kernel/costs.ts";
@@ -10,7 +10,7 @@ const classes = [
   "BrotliCompress BrotliDecompress ZstdCompress ZstdDecompress",
 ].flatMap((line) => line.split(" "));
 
-/** Node.js's own stream, whose handle works on the spot, as it does for `gzipSync`. */
+/** Node.js's own stream, whose handle works synchronously, as it does for `gzipSync`. */
 function streamOf(name: string, options?: object): Transform {
   const stream: Transform & Members = new (real as Members)[name](options);
   const handle: Members = stream["_handle"];

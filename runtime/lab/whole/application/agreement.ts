@@ -1,4 +1,4 @@
-/** Asks the nodes of each side, as a client would, whether they hold the same versions and show the same rows. */
+/** Checks through the client API that simulated nodes which reach each other hold the same versions and show the same rows. */
 import { isDeepStrictEqual } from "node:util";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -7,13 +7,13 @@ import { within } from "../hosts/cluster.ts";
 import type { Circumstances } from "../nodes/circumstances.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";
 
-/** A check of the catalog may change while the nodes are asked. */
+/** How long the answers may differ. The result of a health check in the catalog may change while the nodes are asked. */
 const patienceMs = 10_000;
 
 interface Question {
   readonly check: CheckName;
   readonly kind: string;
-  /** The object of a sentence. */
+  /** What is compared, as words for the failure message. */
   readonly what: string;
   readonly isRegional: boolean;
   ask(node: HostedNode): Promise<unknown>;

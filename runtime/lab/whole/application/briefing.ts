@@ -1,4 +1,4 @@
-/** What passes between a judge and its programs. */
+/** The formats in which a workload's judge (its checker) configures its simulated client programs, and gets their reports. */
 
 /** A program gets this as JSON, in its environment. */
 export interface Briefing {

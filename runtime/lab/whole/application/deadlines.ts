@@ -1,4 +1,4 @@
-/** Turns observations into violations: what is wrong may stay wrong for a stated time, and no longer. */
+/** Lets a workload's checker tolerate a symptom for a stated time, and reports a violation if the symptom lasts longer. */
 import type { CheckName } from "../../../../sim/host/check.ts";
 import type { Circumstances } from "../nodes/circumstances.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";

@@ -1,15 +1,14 @@
-/** A host's files, as an operator with `find` and `grep` sees them. */
+/** Lists the files of a simulated host, so that a checker can search them as an operator would with `find` and `grep`. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { HostedNode } from "../nodes/hosted-node.ts";
 
 export interface HostFile {
-  /** On the host. */
+  /** The path on the simulated host. */
   readonly path: string;
   readonly realPath: string;
 }
 
-/** The files below a folder, sorted. */
 export function filesBelow({ host }: HostedNode, folder: string): HostFile[] {
   const { disk } = host.machine;
   return readdirSync(disk.realPath(folder), { recursive: true, withFileTypes: true })

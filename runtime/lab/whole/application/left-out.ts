@@ -1,4 +1,4 @@
-/** The writes that nodes list as left out, which a judge must not miss. */
+/** Finds the writes that nodes could not apply and list in `patina_left_out`, so that a checker does not count them as lost. */
 import type { HostedNode } from "../nodes/hosted-node.ts";
 
 /** @returns whether a write that one of these nodes lists has this text as a key or a value */

@@ -1,6 +1,6 @@
 /**
- * What an operator does with the command line. Under faults any command may be refused, and the task then ends. What a
- * command has reported as done must hold.
+ * A simulated operator, who runs tasks such as backups and schema changes with the `patina` command during a run. Under faults any
+ * command may be refused, which ends the task. What a command has reported as done is checked.
  */
 import { pick } from "../../../../sim/kernel/rng.ts";
 import type { commonTasks, Variant } from "../../../../sim/scenario/host-faults.ts";
@@ -19,7 +19,7 @@ export class Refusal extends Error {}
 
 export type Task = (node: HostedNode) => Promise<void>;
 
-/** Each is added to the schema, filled, changed and undone. */
+/** Table definitions before and after a change. The task `schema` creates and fills the table, changes it, and undoes that. */
 const reports = [
   ["(id INTEGER PRIMARY KEY, body TEXT)", "(id INTEGER PRIMARY KEY, body TEXT, seen INTEGER MAX)"],
   ["(id INTEGER PRIMARY KEY, body TEXT)", "(id INTEGER PRIMARY KEY, body TEXT UNIQUE)"],
@@ -241,7 +241,7 @@ export class Operator {
     return stdout.trim();
   }
 
-  /** Requires something, in time, of each healthy member that reaches the issuer. */
+  /** Reports a violation unless `holds` becomes true in time on each healthy member that reaches the issuer. */
   async #expectOfAll(
     kind: string,
     otherwise: string,

@@ -1,4 +1,4 @@
-/** Which nodes may have lost touch with each other at some time in the run so far. It errs toward saying that they have. */
+/** Tells a workload's checker which nodes may have lost contact so far in a simulated run. In doubt, it says that they have. */
 import type { Fault } from "../../../../sim/scenario/scenario.ts";
 import type { Circumstances } from "../nodes/circumstances.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";

@@ -1,4 +1,4 @@
-/** What the application's programs have in common. This file runs in their processes, on the simulated hosts. */
+/** Helpers for the client programs of the simulator's built-in test application. They run on the simulated hosts. */
 import { PatinaClient } from "../../../client/client.ts";
 import { type Briefing, briefingVariable, reportMark } from "./briefing.ts";
 
@@ -24,18 +24,17 @@ export const postgres = {
   password: host.token as string,
 };
 
-/** Tells the workload's judge. */
+/** Sends a report to the workload's judge (its checker), through standard output. */
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- callers name the type that their judge reads
 export function report<Report>(value: Report): void {
   process.stdout.write(`${reportMark}${JSON.stringify(value)}\n`);
 }
 
-/** @param name that of a host; this one by default */
+/** @param name the name of a host; this host by default */
 export function apiUrl(name?: string): string {
   return `http://${name === undefined || name === host.name ? "127.0.0.1" : name}:8080`;
 }
 
-/** A client of this host's node. */
 export function connect(options: ClientOptions = {}): PatinaClient {
   return new PatinaClient({ address: apiUrl(), token: host.token, ...options });
 }
@@ -45,7 +44,6 @@ export function tokenOf(name: string): string {
   return name === host.name ? host.token : (briefing.tokens[name] ?? "");
 }
 
-/** A client of the node on one of the `peers`. */
 export function clientOf(name: string, options: ClientOptions = {}): PatinaClient {
   return connect({ address: apiUrl(name), token: tokenOf(name), ...options });
 }

@@ -1,4 +1,4 @@
-/** How the application's programs use a node without `PatinaClient`: with `fetch`, and with `pg`. */
+/** Lets the programs of the simulator's built-in test application use a node with `fetch` and `pg`, without `PatinaClient`. */
 import pg from "pg";
 import type { Any } from "../../../../sim/protocol/api.ts";
 import { apiUrl, authorization, postgres } from "./program.ts";

@@ -1,4 +1,4 @@
-/** The tables of every run, which the operator's tasks and some faults use. Releases change `items`, and never `events`. */
+/** The built-in test application's tables, used by operator tasks and some faults. Migrations change `items`, never `events`. */
 export const commonTables: readonly string[] = [
   "CREATE TABLE items (id TEXT NOT NULL PRIMARY KEY, price INTEGER)",
   "CREATE TABLE events (id TEXT NOT NULL PRIMARY KEY, host TEXT)",

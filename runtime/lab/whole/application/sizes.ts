@@ -1,4 +1,4 @@
-/** The further tables, rows and instances that `application.sizes` asks for. */
+/** Makes the extra tables, rows and service instances with which a scenario's `application.sizes` enlarges the test data. */
 import type { ApplicationSizes } from "../../../../sim/scenario/scenario.ts";
 
 type Sizes = Partial<ApplicationSizes>;

@@ -1,4 +1,4 @@
-/** What one workload's judge can know and do. All of it is for the outside thread. */
+/** The services that a workload's judge (its checker) uses. Call them on the outside thread, which drives the simulation. */
 import { basename } from "node:path";
 import type { Rng } from "../../../../core/base/rng.ts";
 import type { CheckName } from "../../../../sim/host/check.ts";
@@ -62,7 +62,7 @@ export class Stage {
     this.now.bridge.inWorld(() => this.now.report(check, kind, node, detail));
   }
 
-  /** For what may be wrong for a while. The judge notes it in each round. */
+  /** Makes a tracker for symptoms that may last for a limited time. The judge must note them again in each round. */
   deadlines<Symptom extends string>(bounds: Bounds<Symptom>): Deadlines<Symptom> {
     const deadlines = new Deadlines(this.now, bounds);
     this.#deadlines.push(deadlines as Deadlines);
@@ -73,7 +73,6 @@ export class Stage {
     for (const deadlines of this.#deadlines) deadlines.endRound();
   }
 
-  /** Writes to the trace. */
   note({ n, name }: HostedNode, text: string): void {
     this.now.bridge.note(n, `the application on ${name}`, text);
   }

@@ -1,4 +1,4 @@
-/** A workload of the built-in application: programs that use the nodes as any client would, and a judge of what they see. */
+/** A workload of the simulator's built-in test application: client programs, and a judge that checks what they see. */
 import type { HostFault } from "../../../../sim/scenario/host-faults.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";
 import type { Task } from "./operator.ts";
@@ -22,13 +22,13 @@ export interface Workload<Report = never> {
 /** Where and when a program has reported something. */
 export interface Origin {
   readonly node: HostedNode;
-  /** That of the node when the program was started. */
+  /** The node's boot count when the program was started. */
   readonly boot: number;
   /** The run's time, which no host's clock affects. */
   readonly atMs: number;
 }
 
-/** It knows the programs' reports and the faults. Its methods are called on the outside thread. */
+/** Checks the programs' reports, knowing the faults. It runs on the outside thread, which drives the simulation. */
 export interface Judge<Report = never> {
   /** Called when the cluster has been founded, before the run's time begins. */
   prepare?(): Promise<void>;
@@ -37,9 +37,9 @@ export interface Judge<Report = never> {
   heard?(report: Report, from: Origin): void;
   /** Called once a second. */
   round?(): void;
-  /** Whether the programs must go on after `durationMs`, because a verdict is not yet known. */
+  /** Whether the programs must go on after `durationMs`, because the judge cannot yet tell whether a check has failed. */
   readonly isUndecided?: boolean;
-  /** Those that `workloadTasks` names. */
+  /** The workload's own tasks for the simulated operator, as named in `workloadTasks`. */
   readonly tasks?: Readonly<Record<string, Task>>;
   /** Called for each of the `applicationEvents` that is no operator's task. */
   begin?(event: HostFault, node: HostedNode, lifted: AbortSignal): void;

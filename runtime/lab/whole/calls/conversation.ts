@@ -1,4 +1,4 @@
-/** What the reader of a protocol finds in the bytes of one connection. */
+/** The interface of the parsers that turn a simulated program's traffic into calls and answers, for the history checker. */
 import type { Answer, Call } from "../../../../sim/module/api.ts";
 
 export interface Asked

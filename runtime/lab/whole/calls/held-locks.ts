@@ -1,4 +1,4 @@
-/** Tells from a process's calls whether it takes itself for the holder of a lock: Patina's, Consul's or an advisory one. */
+/** Infers from a program's calls whether it believes it holds a Patina, Consul or advisory lock, so that faults can aim at it. */
 import type { Call } from "../../../../sim/module/api.ts";
 
 const releasePattern = /\/locks\/release|[?&]release=|\/session\/destroy|pg_advisory_unlock/i;

@@ -1,4 +1,4 @@
-/** Turns HTTP requests and responses into calls and answers. No header that could hold a token is kept. */
+/** Turns a simulated program's HTTP messages into calls and answers for the history. It keeps no header that may hold a token. */
 import { isReal, type Value } from "../../../../core/crdt/value.ts";
 import type { Answer, Call, SqlParams } from "../../../../sim/module/api.ts";
 import { success } from "../../../../sim/module/call-log.ts";
@@ -21,7 +21,7 @@ const sqlRoutes = new Map<string, "execute" | "query">([
 
 /** The names of parameters and fields whose values are left out. A fencing token is a number, and stays. */
 const secretPattern = /token|secret|password|authorization/i;
-/** A longer body is kept as the beginning of its text. */
+/** A longer body is not parsed, and only its length is kept. */
 const maxParsedLength = 64 * 1024;
 const nothing = [{ rows: [], rowsAffected: 0 }];
 
@@ -111,7 +111,7 @@ export function answerOf({ op, mayCommit }: Asked, status: number, text: string)
   return { ...success(results, actor, version), ...ok, ...(peers && { peers }) };
 }
 
-/** @param lines those of a query's response, or the first ones of a live query */
+/** @param lines the lines of a query's response, or the first ones of a live query */
 export function rowsAnswer(lines: readonly string[]): Answer {
   const result = { columns: [] as readonly string[], rows: [] as (readonly Value[])[] };
   for (const line of lines.map(readLine)) {

@@ -1,4 +1,4 @@
-/** Finds the calls, answers and streams on a connection to Patina's or Consul's HTTP API. */
+/** Parses a simulated program's traffic to Patina's or Consul's HTTP API into calls and answers, for the history checker. */
 import { StringDecoder } from "node:string_decoder";
 import type { Asked, Conversation, Heard } from "./conversation.ts";
 import { answerOf, askedOf, rowsAnswer } from "./http-calls.ts";
@@ -57,7 +57,7 @@ export class HttpConversation implements Conversation {
   }
 }
 
-/** One response. That of a query is complete with its last row, and a stream is answered with its first rows. */
+/** Parses one response. A query counts as answered at its last row, and a stream once its initial rows have arrived. */
 class Response {
   readonly #asked: Asked;
   readonly #status: number;

@@ -1,10 +1,10 @@
-/** Splits one direction of an HTTP/1.1 connection into messages, with the parser that Node.js itself uses. */
+/** Splits one direction of a simulated HTTP/1.1 connection into messages, with Node.js's own parser, to record its calls. */
 
 export interface Head {
-  /** Those of a request. */
+  /** `method` and `url` are set only in a request. */
   readonly method: string;
   readonly url: string;
-  /** That of a response. */
+  /** Set only in a response. */
   readonly status: number;
   /** By their names in lower case. */
   readonly headers: ReadonlyMap<string, string>;
@@ -23,7 +23,7 @@ type Constant =
   | "RESPONSE"
   | `kOn${"Headers" | "HeadersComplete" | "Body" | "MessageComplete"}`;
 
-/** The public interface needs a socket and reports in later ticks, which exist only within a thread's turn. */
+/** An internal module. `node:http` needs a socket and reports in later ticks, which run only within a simulated thread. */
 const { HTTPParser, methods } = process.getBuiltinModule("node:_http_common") as {
   readonly HTTPParser: (new () => Parser) & Readonly<Record<Constant, number>>;
   readonly methods: readonly string[];

@@ -1,4 +1,4 @@
-/** Watches the connections that programs open. Whichever library a program uses, its calls pass here. */
+/** Intercepts the connections that simulated programs open, so that their calls are recorded whichever library they use. */
 import type { CallFaults } from "../../../../sim/faults/call-faults.ts";
 import type { CallLog } from "../../../../sim/module/call-log.ts";
 import { clientName } from "../../../../sim/module/programs.ts";

@@ -1,7 +1,7 @@
 /**
- * Records the calls on one connection, and lets faults strike them. It stands at the program's end, so the history has
- * what the program could see. A segment that completes a request or an answer waits here until the run's world has
- * decided its fate, which takes no virtual time unless a fault delays it.
+ * Records the calls on one connection from a simulated program to a node, and lets faults strike them. It sits at the program's
+ * end, so the history has what the program could see. A segment that completes a request or an answer waits here until the
+ * simulator's main loop (the "world") has passed or dropped it, which takes no virtual time unless a fault delays it.
  */
 import type { CallFaults, CallMoment } from "../../../../sim/faults/call-faults.ts";
 import type { Answer, Call } from "../../../../sim/module/api.ts";

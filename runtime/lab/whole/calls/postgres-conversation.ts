@@ -1,6 +1,7 @@
 /**
- * Finds the calls and answers of a PostgreSQL session. A call is a simple query, or what an extended query executes up
- * to its Sync. See "Frontend/Backend Protocol" in PostgreSQL's manual. The messages of the login are not kept.
+ * Parses a simulated program's PostgreSQL session into calls and answers, for the history checker. A call is a simple query, or
+ * what an extended query executes up to its Sync. See "Frontend/Backend Protocol" in PostgreSQL's manual. The messages of the
+ * login are not kept.
  */
 import { firstWord } from "../../../../core/sql/sql-text.ts";
 import { shapeOf } from "../../../../sim/faults/call-faults.ts";

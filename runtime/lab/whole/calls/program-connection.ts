@@ -1,6 +1,6 @@
 /**
- * Tells the HTTP requests from one program to another as notes of the trace. They are no calls, so nothing that judges
- * nodes sees them, and no fault aims at them. Each segment goes on at once.
+ * Writes the HTTP requests from one simulated program to another into the trace, as notes. They do not count as calls to a node,
+ * so no checker sees them, and no fault aims at them. Each segment is forwarded at once.
  */
 import { shortened } from "../../../../sim/scenario/json-values.ts";
 import type { Interceptor, Segment } from "../../os/kernel/connection.ts";
@@ -17,7 +17,7 @@ interface Listener {
 
 /** Puts the parts of one direction together. */
 class Messages {
-  /** That of the message which is under way. */
+  /** The head of the message that is being read. */
   head: Head | null = null;
   #body: Buffer[] = [];
   #bytes = 0;

@@ -1,4 +1,4 @@
-/** A DNS query of a program on a simulated machine, to that machine's node. */
+/** A minimal DNS client, with which the simulator's checks query the node on a simulated machine. */
 import dnsPacket from "dns-packet";
 import { UdpSocket } from "../../os/builtins/dgram.ts";
 import { timers } from "../../os/builtins/timers.ts";
@@ -7,7 +7,7 @@ import type { Machine } from "../../os/kernel/machine.ts";
 export interface DnsAnswer {
   /** Such as "NOERROR" or "NXDOMAIN"; "timeout" if no response came. */
   readonly code: string;
-  /** Those of the A records, sorted. */
+  /** The addresses of the A records, sorted. */
   readonly addresses: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** `fetch` for the outside thread, as if a program on some machine called it. So no fault of the network affects it. */
+/** `fetch` for the code that drives a simulation. It acts as a local client on a machine, so no network fault affects it. */
 import type { IncomingMessage, RequestOptions } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Any } from "../../../../sim/protocol/api.ts";

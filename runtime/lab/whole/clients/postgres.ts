@@ -1,6 +1,6 @@
 /**
- * A PostgreSQL session of a program on a simulated machine, with simple queries only. A driver would use the real clock and
- * real randomness. See "Frontend/Backend Protocol" in PostgreSQL's manual, and RFC 5802 for the login.
+ * A minimal PostgreSQL client for the code that drives a simulation, with simple queries only. A driver would use the real clock
+ * and real randomness. See "Frontend/Backend Protocol" in PostgreSQL's manual, and RFC 5802 for the login.
  */
 import { createHmac, hash, pbkdf2Sync } from "node:crypto";
 import { connect, type Socket } from "../../os/builtins/net.ts";
@@ -10,7 +10,7 @@ export interface PgAnswer {
   /** The SQLSTATE of the error; null on success. */
   readonly code: string | null;
   readonly message: string;
-  /** Those of all statements of the query, as text. */
+  /** The rows of all statements of the query, as text. */
   readonly rows: readonly (readonly (string | null)[])[];
 }
 

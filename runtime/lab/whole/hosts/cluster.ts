@@ -1,4 +1,4 @@
-/** Hosts that form a cluster as the manual says: the first runs `patina agent --init`, and the others join with its token. */
+/** Forms a cluster of simulated hosts as an operator would: the first runs `patina agent --init`, and the others join it. */
 import type { WallClock } from "../../../../sim/host/wall-clock.ts";
 import { sleep } from "../../os/builtins/timers.ts";
 import { running } from "../../os/kernel/thread.ts";
@@ -21,7 +21,7 @@ export interface ClusterOptions {
 
 export const schemaFile = "/etc/patina/schema.sql";
 
-/** All other settings are the defaults. QUIC is native code, and API workers are handed real sockets. */
+/** The settings that simulation needs. QUIC is native code and API workers are handed real sockets, so neither can be used. */
 const ofSimulation: NodeSettings = {
   "gossip.transport": "tcp",
   "api.workers": 0,
@@ -43,7 +43,7 @@ const ofOpenNodes: NodeSettings = {
 /** Any number of hosts may join a simulated cluster. */
 export const joinTokenUses = 1_000_000;
 
-/** Methods that return a promise must be called on the simulation's outside thread. */
+/** Methods that return a promise must be called on `Simulation.outside`, the thread that drives the simulation. */
 export class WholeCluster {
   readonly simulation: Simulation;
   /** By the numbers of their machines. */

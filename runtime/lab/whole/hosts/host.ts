@@ -15,7 +15,7 @@ import { dig, type DnsAnswer } from "../clients/dns.ts";
 import { fetchOn, Reply } from "../clients/fetch.ts";
 import { PgSession } from "../clients/postgres.ts";
 
-/** The sources in a clone, and the bundle in the package. */
+/** The entry point of `patina`: the source file in a checkout, or the bundle in the installed package. */
 const program = pathToFileURL(
   join(programFolder, `runtime/cli/main${extname(import.meta.filename)}`),
 );
@@ -43,11 +43,11 @@ export interface CommandResult {
   readonly stderr: string;
 }
 
-/** Methods that return a promise must be called on the simulation's outside thread. */
+/** Methods that return a promise must be called on `Simulation.outside`, the thread that drives the simulation. */
 export class WholeHost {
   readonly machine: Machine;
   apiPort: number = ports.api;
-  /** They are passed in the environment, so a change takes a restart. For a reload, edit `patina.toml`. */
+  /** The settings are passed in the environment, so a change takes a restart. For a reload, edit `patina.toml`. */
   settings: NodeSettings;
   /** The options of `patina agent`. */
   args: readonly string[] = [];
@@ -99,7 +99,6 @@ export class WholeHost {
     return this.#token;
   }
 
-  /** The last line of the log. */
   get lastWords(): string {
     return this.log.trim().split("\n").at(-1) ?? "";
   }
@@ -180,7 +179,6 @@ export class WholeHost {
     return Reply.of(this.fetch(path, { signal, headers, body: JSON.stringify(json) }));
   }
 
-  /** A request to Consul's API. */
   consul(method: string, path: string, json?: unknown, init?: RequestInit): Promise<Reply> {
     const body = json === undefined ? {} : { body: JSON.stringify(json) };
     return Reply.of(this.fetch(path, { method, ...body, ...init }, ports.consul));

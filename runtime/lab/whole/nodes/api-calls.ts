@@ -1,4 +1,4 @@
-/** Sends the calls of a module's clients, and the writes of a scenario's workload, to a node's HTTP API. */
+/** Sends the calls of a module's clients, and the writes of a scenario's workload, to a simulated node's HTTP API. */
 import { isStartValue } from "../../../../core/crdt/policies.ts";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
@@ -43,7 +43,7 @@ export async function execute(host: WholeHost, { statements, options }: ApiCall)
   return { ...success(results, actor, version), status, ...(peers && { peers }) };
 }
 
-/** @param actor that of the node */
+/** @param actor the node's actor */
 export async function query(host: WholeHost, call: ApiCall, actor: string): Promise<Answer> {
   const { minVersion: wanted, waitTimeoutMs } = call.options;
   const headers = {

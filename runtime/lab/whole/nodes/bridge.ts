@@ -1,6 +1,6 @@
 /**
- * Keeps the simulated machines in step with a run's world, and passes work between the two. The machines have their own
- * queue of events, because their cluster is formed before the run's time begins.
+ * Keeps the simulated machines in step with the "world" (the main simulator, which has the faults, checks and trace), and passes
+ * work between them. The machines have their own event queue, because their cluster is formed before the run's time begins.
  */
 import type { SimWorld } from "../../../../sim/world/world.ts";
 import type { Simulation } from "../../os/simulation.ts";
@@ -40,12 +40,11 @@ export class Bridge {
     this.world.kernel.callAt(this.#nowUs, work);
   }
 
-  /** Starts `work` on the outside thread. */
+  /** Starts `work` on the outside thread, which runs the clients and checkers that drive the simulated machines. */
   outside(work: () => unknown): void {
     this.simulation.outside.post(work);
   }
 
-  /** Writes a note to the trace. */
   note(n: number, client: string, text: string): void {
     const { trace, kernel } = this.world;
     this.inWorld(() => trace.write({ t: kernel.nowUs, k: "note", n, client, text }));

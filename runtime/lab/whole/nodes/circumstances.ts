@@ -1,4 +1,4 @@
-/** What the faults in force allow a judge to expect of each node. */
+/** Tells the checkers of a run of whole nodes what they may expect of each node, given the faults that are in force. */
 import type { Faults } from "../../../../sim/faults/faults.ts";
 import type { CheckName } from "../../../../sim/host/check.ts";
 import { sidesOf } from "../../../../sim/run/sides.ts";
@@ -71,7 +71,7 @@ export class Circumstances {
     return this.#faultsOn(node).some(({ kind }) => isSickness(kind) || kind === "slow");
   }
 
-  /** Whether this fault is the node's only sickness. */
+  /** Whether this is the only fault that makes the node sick (running, but slow or unable to store). */
   hasOnly(kind: FaultKind, node: HostedNode): boolean {
     const sicknesses = this.#faultsOn(node).filter(
       (one) => isSickness(one.kind) || one.kind === "slow",

@@ -1,4 +1,4 @@
-/** What every run of whole nodes must end with, whatever its clients are. */
+/** The checks at the end of every run of whole nodes: the nodes have converged, and no acknowledged write is lost. */
 import { isDeepStrictEqual } from "node:util";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { objectsOf } from "../../../../sim/module/statements.ts";

@@ -1,4 +1,4 @@
-/** Begins the faults of a whole node's host. Each acts from outside the node, as its cause would on a real host. */
+/** Injects faults such as a full disk or a hung writer into a simulated host. Each acts from outside the node, as in reality. */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { HostFault, Variant } from "../../../../sim/scenario/host-faults.ts";
 import { endlessMark } from "../../os/builtins/sqlite-connection.ts";

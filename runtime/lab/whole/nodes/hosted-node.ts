@@ -1,4 +1,4 @@
-/** A run's node on a simulated host. It turns the run's faults and calls into what an operator or a client would do. */
+/** Presents a complete `patina agent` to the simulator as a node. Faults and calls become what an operator or client would do. */
 import { tablesOf } from "../../../../sim/scenario/parse-schemas.ts";
 import type { Event } from "../../../../core/node/event.ts";
 import type { NodeParts } from "../../../../sim/host/node.ts";
@@ -20,7 +20,7 @@ import { type ApiCall, execute, query, statementOfOp } from "./api-calls.ts";
 import type { Bridge } from "./bridge.ts";
 import { NodeFile } from "./node-file.ts";
 
-/** As in `packaging/patina.service`. */
+/** The delay before an agent that has exited is restarted, as in `packaging/patina.service`. */
 const restartUs = 1_000_000;
 
 /** How a node's log tells of an exception that it has caught. */

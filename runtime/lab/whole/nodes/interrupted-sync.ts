@@ -1,4 +1,4 @@
-/** A power loss that is aimed at a sync. One at a random time hardly ever falls between a write and its sync. */
+/** Injects a power loss just before an fsync. A power loss at a random time hardly ever falls between a write and its fsync. */
 import type { Faults } from "../../../../sim/faults/faults.ts";
 import type { HostFault } from "../../../../sim/scenario/host-faults.ts";
 import type { Circumstances } from "./circumstances.ts";

@@ -1,6 +1,6 @@
 /**
- * Makes the run's trace from what each node's network thread reports to its main thread. These are the events of the live
- * trace. They are always asked for, so that a run is the same with and without a trace file.
+ * Makes the trace of a simulated run of whole nodes from what each node's network thread reports to its main thread. These are the
+ * events of the live trace. They are always asked for, so that a run is the same with and without a trace file.
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";

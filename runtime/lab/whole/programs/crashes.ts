@@ -1,4 +1,4 @@
-/** What an exception that a program has not caught means, and how it is told. */
+/** Decides whether an uncaught exception in a simulated program is a bug or only an outage, and formats it for the report. */
 import { isAbsolute, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { inspect } from "node:util";
@@ -10,8 +10,8 @@ const maxCauses = 4;
 const testFolder = process.cwd();
 
 /**
- * The codes of the system, of Patina's client, and of PostgreSQL (the classes 08, 53 and 57, and a transaction that
- * must be repeated).
+ * The error codes that mean an outage: those of the system, of Patina's client, and of PostgreSQL (the classes 08, 53 and 57, and
+ * a transaction that must be repeated).
  */
 const outageCodes =
   /^(ECONN(REFUSED|RESET|ABORTED)|EPIPE|ETIMEDOUT|E(HOST|NET)UNREACH|ENOSPC|UND_ERR_(SOCKET|\w+_TIMEOUT)|CONNECTION_(CLOSED|ENDED)|unreachable|timeout|version_timeout|disk_full|store_failed|(08|53|57)\w{3}|40\w{3}|55P03)$/;

@@ -1,6 +1,6 @@
 /**
- * Decides when a module's programs have had their time after the faults. Most never end by themselves, and one that
- * waits for a lease to expire looks like one that has nothing left to do. So the properties have a say.
+ * Decides when to stop a user's simulated programs after the faults have ended. Most never exit, and one that waits for a lease to
+ * expire looks idle. So they keep running, up to a time limit, until the test's properties would pass.
  */
 import { isOneOff, type ProgramStage } from "../../../../sim/module/programs.ts";
 import type { SimWorld } from "../../../../sim/world/world.ts";

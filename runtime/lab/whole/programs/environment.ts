@@ -1,4 +1,4 @@
-/** Where a program finds itself, and its node. */
+/** The working folder and environment variables of a simulated program, by which it finds the node on its host. */
 import type { WholeCluster } from "../hosts/cluster.ts";
 import { ports, type WholeHost } from "../hosts/host.ts";
 

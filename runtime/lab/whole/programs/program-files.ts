@@ -1,4 +1,4 @@
-/** Finds the files of a module's programs. */
+/** Resolves the paths of the programs that a user's test module asks to run on simulated hosts. */
 import { realpathSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -8,7 +8,7 @@ import { StartError } from "../../../../sim/run/whole-run.ts";
 
 /**
  * The module with the URL of each program's file.
- * @param folder that of the file which names them. A relative path begins there, or else in the working folder
+ * @param folder the folder of the file that names them. A relative path begins there, or else in the working folder
  * @throws StartError if a file is missing
  */
 export function withProgramFiles<Module extends SimModule>(module: Module, folder = "."): Module {

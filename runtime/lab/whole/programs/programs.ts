@@ -1,4 +1,4 @@
-/** The programs of a run: it starts them with their hosts, records what they print, and judges how they end. */
+/** Supervises the client programs of a simulated run: starts them with their hosts, records their output, and checks their exits. */
 import type { Rng } from "../../../../core/base/rng.ts";
 import type { ProgramExit, ProgramLine, ProgramStage } from "../../../../sim/module/programs.ts";
 import type { HostFault } from "../../../../sim/scenario/host-faults.ts";
@@ -55,7 +55,7 @@ export class Programs implements Supervisor {
     return service;
   }
 
-  /** Call when the run's time begins. @param stage that of the module, if there is one */
+  /** Call when the run's time begins. @param stage the hooks of the user's module, if there is one */
   begin(stage?: ProgramStage): void {
     this.#stage = stage;
     this.#hasBegun = true;
@@ -127,7 +127,7 @@ export class Programs implements Supervisor {
     const { spec } = service;
     const { program, node: n, code, signal, error } = exit;
     spec.exited?.(exit);
-    // The end of the run is no event in a program's life.
+    // An exit that the end of the run has caused is not recorded.
     if (this.#ending.hasStopped && spec.heard === undefined && error === undefined) return;
     const status = code === null ? { signal: signal as string } : { code };
     if (spec.heard === undefined || error !== undefined)

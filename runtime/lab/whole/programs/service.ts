@@ -1,4 +1,4 @@
-/** One program on one host, under a supervisor such as systemd. */
+/** Runs one client program on one simulated host, and restarts it as a supervisor such as systemd would. */
 import { unlessThrown } from "../../../../core/base/unless-thrown.ts";
 import type { ProgramExit, ProgramLine, ProgramOptions } from "../../../../sim/module/programs.ts";
 import type { ExitStatus, Process, ProcessOptions } from "../../os/kernel/process.ts";
@@ -7,7 +7,7 @@ import type { HostedNode } from "../nodes/hosted-node.ts";
 import { crashText } from "./crashes.ts";
 import { environmentOf, folderOfProgram } from "./environment.ts";
 
-/** As in `packaging/patina.service`. */
+/** The delay before a restart, as in `packaging/patina.service`. */
 const restartUs = 1_000_000;
 /** How often a host that is joining looks whether it has its API token. */
 const joiningUs = 100_000;
@@ -15,7 +15,7 @@ const joiningUs = 100_000;
 export interface ProgramSpec extends Omit<ProgramOptions, "run"> {
   readonly name: string;
   readonly run: URL | Extract<ProgramOptions["run"], (host: never) => unknown>;
-  /** Makes it a program of the simulator itself. Gets each line at once, within the program's turn. */
+  /** Set only for the simulator's built-in programs. Gets each line of output at once, on the program's thread. */
   heard?(line: ProgramLine): void;
   exited?(exit: ProgramExit): void;
 }
@@ -31,7 +31,6 @@ export interface Supervisor {
 export class Service {
   readonly spec: ProgramSpec;
   readonly node: HostedNode;
-  /** Null while none runs. */
   process: Process | null = null;
   /** When the last process was started, in the run's time. */
   startedMs = 0;
@@ -94,7 +93,7 @@ export class Service {
     return () => process?.kill("SIGCONT");
   }
 
-  /** The program gets it by `process.on("message")`. */
+  /** Sends a message, which the program receives through `process.on("message")`. */
   send(message: unknown): void {
     this.#unheard.push(structuredClone(message));
     this.#deliver();

@@ -1,4 +1,4 @@
-/** A scenario's `application`: its workloads run on every host, and are judged once a second. */
+/** Runs the built-in test application (a scenario's `application`): its workloads run on every host, and are checked each second. */
 import type { Rng } from "../../../../core/base/rng.ts";
 import type { HostFault, Variant } from "../../../../sim/scenario/host-faults.ts";
 import { tablesOf } from "../../../../sim/scenario/parse-schemas.ts";
@@ -20,7 +20,7 @@ import { type ApplicationOptions, Stage } from "../application/stage.ts";
 import type { Judge, Workload } from "../application/workload.ts";
 
 const roundMs = 1000;
-/** The programs go on after `durationMs` until each verdict is known: for at least, and at most, this long. */
+/** The programs go on after `durationMs` until every check is decided: for at least, and at most, this long. */
 const aftermathMs = { least: 3000, most: 60_000 };
 const tokenPollMs = 200;
 
@@ -47,7 +47,7 @@ export function tablesOfApplication(options: Choice): string[] {
   return [...commonTables, ...own, ...spareTables(options.sizes)];
 }
 
-/** Apart from `begin`, its methods are for the outside thread. */
+/** Apart from `begin`, call its methods on the outside thread, which drives the simulation. */
 export class Application {
   isOver = false;
   readonly #now: Circumstances;

@@ -1,4 +1,4 @@
-/** The workloads of the built-in application. `../application/workload.ts` says what one consists of. */
+/** The workloads of the simulator's built-in test application. `../application/workload.ts` says what one consists of. */
 import type { WorkloadName } from "../../../../sim/scenario/workloads.ts";
 import type { Workload } from "../application/workload.ts";
 import { agreedKeys } from "./agreed-keys/workload.ts";

@@ -1,4 +1,6 @@
-/** The texts on messages. Every arrow first gets its kind and fate; then its fields are added where there is room. */
+/**
+ * Labels the arrows in the view by steps. Each first gets its message's kind and fate (such as lost), then its fields if they fit.
+ */
 import { isObject } from "../../../../core/base/is-object.ts";
 import type { Ctx } from "../../../draw/ctx.ts";
 import { font } from "../../../draw/palette.ts";

@@ -1,4 +1,4 @@
-/** Messages as arrows from step to step. One that does not arrive in a shown step may be only a stub. */
+/** Draws messages as arrows in the view by steps. A message that does not arrive in a shown step may be drawn as only a stub. */
 import type { Ctx } from "../../../draw/ctx.ts";
 import { circle, cross, strokeLine } from "../../../draw/shapes.ts";
 import type { Column } from "../../../model/steps/axis.ts";
@@ -11,7 +11,7 @@ import { type Card, dimAlpha, isDimmed } from "./cards.ts";
 import type { StepGeometry } from "./geometry.ts";
 
 export interface Arrow extends Flight, Line {
-  /** An `idle` message arrives in a folded step, and an `aside` in one that is no cause of the violation. */
+  /** An `idle` message arrives in a folded (collapsed) step, and an `aside` in one that is no cause of the violation. */
   readonly sort: "cause" | "aside" | "idle" | "stub";
 }
 
@@ -57,7 +57,7 @@ export function placeArrows(
   return arrows;
 }
 
-/** Moves a stub along its card, away from other messages: a cross on one of those would call it lost. */
+/** Moves a stub along its card, away from other messages: a cross on one of those would make that message look lost. */
 function movedClear(stub: Arrow, card: Card, arrows: readonly Arrow[]): Arrow {
   const others = arrows.filter((one) => one !== stub && one.sort !== "idle");
   const roomAt = (x: number): number =>

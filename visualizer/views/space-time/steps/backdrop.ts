@@ -1,4 +1,4 @@
-/** What lies behind the steps: their columns with numbers and times, the folds, the lanes and the faults in force. */
+/** Draws the background of the view by steps: columns with their numbers and times, collapsed steps, lanes and faults in force. */
 import type { Ctx } from "../../../draw/ctx.ts";
 import { font } from "../../../draw/palette.ts";
 import type { Column } from "../../../model/steps/axis.ts";

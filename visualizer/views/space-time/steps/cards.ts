@@ -1,4 +1,4 @@
-/** Steps on their lanes: a card with the node's new state, or a dot. */
+/** Draws each step on its node's lane in the view by steps: as a card with the node's new state, or as a dot. */
 import type { Ctx } from "../../../draw/ctx.ts";
 import { font } from "../../../draw/palette.ts";
 import { circle } from "../../../draw/shapes.ts";

@@ -1,4 +1,4 @@
-/** Where steps and lanes lie on the canvas. */
+/** Maps steps and lanes (one for each node) to positions on the canvas of the view by steps. */
 import type { Size } from "../../../draw/ctx.ts";
 import type { Column, StepAxis } from "../../../model/steps/axis.ts";
 import type { Scene } from "../../view.ts";

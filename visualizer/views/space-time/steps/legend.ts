@@ -1,4 +1,4 @@
-/** What the signs in a picture of steps mean, and what the picture leaves out. */
+/** Builds the legend of the view by steps, and the notes that say what the view leaves out. */
 import { areaSign, type LegendItem, lineSign, strokeSign } from "../../../draw/legend.ts";
 import { circle } from "../../../draw/shapes.ts";
 import { formatCount } from "../../../model/format.ts";

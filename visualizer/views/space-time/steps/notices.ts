@@ -1,4 +1,7 @@
-/** The rows above the lanes: the clients' calls and the faults, each tied to its step by a dotted line. */
+/**
+ * Draws the notices above the lanes of the view by steps: the clients' calls and the faults, each tied to its step by a dotted
+ * line.
+ */
 import { operationText } from "../../../../sim/history/operation.ts";
 import type { Ctx } from "../../../draw/ctx.ts";
 import { fitEnds } from "../../../draw/labels.ts";

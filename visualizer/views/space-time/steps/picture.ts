@@ -1,4 +1,4 @@
-/** The whole picture of steps, from top to bottom: the violation, calls and faults, the lanes, the ruler. */
+/** Lays out and draws the whole view by steps, from top to bottom: the violation, calls and faults, the lanes, the ruler. */
 import type { Ctx, Size } from "../../../draw/ctx.ts";
 import { fitStart } from "../../../draw/labels.ts";
 import { font } from "../../../draw/palette.ts";
@@ -17,7 +17,7 @@ import { drawNotices, noticeRow, type PlacedNotice, placeNotices } from "./notic
 export interface Picture {
   readonly g: StepGeometry;
   readonly headline: readonly string[];
-  /** Those in the window; none if they are too dense to draw. */
+  /** The steps in the window; none if they are too dense to draw. */
   readonly columns: readonly Column[];
   readonly cards: ReadonlyMap<Column, Card>;
   readonly arrows: readonly Arrow[];

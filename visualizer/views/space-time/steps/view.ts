@@ -1,4 +1,4 @@
-/** The space-time view with one column for each step, however little or much time lies between two steps. */
+/** The view by steps: a space-time diagram with a column for each step (a node's handling of one input), whatever its time. */
 import type { Ctx, Size } from "../../../draw/ctx.ts";
 import { type Figure, type FigureWidth, figureWidths, stacked } from "../../../draw/figure.ts";
 import { drawLegend, type LegendItem, legendRow, legendRows } from "../../../draw/legend.ts";

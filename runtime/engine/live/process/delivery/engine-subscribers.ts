@@ -113,7 +113,6 @@ export class EngineSubscribers {
     this.leave(number);
   }
 
-  /** Takes a listener out of its group, and puts it into another. */
   #move(number: number, to: Group | null): void {
     const listener = this.#all.get(number);
     if (listener === undefined) return;

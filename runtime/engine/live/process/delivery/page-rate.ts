@@ -1,4 +1,4 @@
-/** Limits how fast pages of first rows and past changes are sent. */
+/** Limits how fast a live query's initial rows and past changes are sent, in pages, to clients that are catching up. */
 import type { LiveRoom } from "../../../config/memory.ts";
 
 /**

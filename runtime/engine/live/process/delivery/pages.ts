@@ -1,4 +1,4 @@
-/** Builds the pages that a listener reads before it can receive broadcasts: first rows, then past changes. */
+/** Builds the pages that a live query's client reads until it has caught up: the initial rows, then past changes. */
 import type { LiveEvent } from "../../../service/live.ts";
 import type { LiveRow } from "../../../../client/wire/live-row.ts";
 import { ServiceError } from "../../../service/node-service.ts";

@@ -1,4 +1,7 @@
-/** SQL that counts what a run reads. SQLite cannot be interrupted, but these functions throw after too much. */
+/**
+ * Builds SQL that counts the rows and bytes that a live query reads. SQLite cannot be interrupted, so the counting functions stop
+ * a run by throwing when it exceeds its budget.
+ */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../../core/sql/quoting.ts";
 import { type Edit, edited } from "../../../../../core/sql/sql-edits.ts";
@@ -33,7 +36,7 @@ export function countedRows(
   return overlaid.inPlace === undefined ? `SELECT * FROM (${rows}) WHERE ${ofKey}` : rows;
 }
 
-/** The conditions that select the key `patina_0`, `patina_1`… A group's may have NULL. */
+/** The conditions that select the key `patina_0`, `patina_1`… They use IS, because a GROUP BY key may contain NULL. */
 export function keyTerms(columns: readonly string[]): string[] {
   return columns.map((column, i) => `${quoteName(column)} IS @patina_${i}`);
 }

@@ -1,8 +1,9 @@
 /**
- * Finds the ways from a written row to the keys that must be re-run: the query's equalities, followed backwards.
+ * Finds the paths from a written row to the keys for which a live query must be re-run, by following the query's equalities
+ * backwards. A key is the primary or GROUP BY key of a source, which is a table that contributes to every result row.
  *
- * Only the written row's former values are needed, and all other rows are read as they are now. If several rows on a
- * way have changed, the one nearest to the key still leads there, since the rest of its way is as it was.
+ * Only the written row's former values are needed, and all other rows are read as they are now. If several rows on a path have
+ * changed, the one nearest to the key still leads there, since the rest of its path is as it was.
  */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { encodedConstants, type Links, linksTo, lookupBy, lookups, type Pair } from "./links.ts";
@@ -75,7 +76,8 @@ export function keyPathsOf(shape: QueryShape, keyed: readonly Source[]): KeyPath
       continue;
     }
     const { use: root, columns: key } = sources[source] as Source;
-    // It goes on to a source with a constant, to wake only the queries that select it. That must not cost a scan.
+    // The path goes on to a source that is compared with a constant, so as to wake only the queries that select that value. That
+    // must not cost a scan.
     const further = chainOf(root, toFilters);
     const isCheap = further.every((one) => toFilters.get(one)?.lookup !== lookups.byScan);
     const whole = isCheap ? [...chain, ...further.slice(1)] : chain;

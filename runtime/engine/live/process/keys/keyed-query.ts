@@ -1,6 +1,6 @@
 /**
- * Prepares a query to be re-run by key: only for the result rows that a written row can affect. SQLite computes those
- * rows from the query's own expressions. This folder only decides which rows to ask for.
+ * Prepares a live query to be re-run by key: only for the result rows that a written row can affect. SQLite computes those rows
+ * from the query's own expressions. This folder only decides which rows to ask for.
  */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { SchemaError } from "../../../../../core/sql/sql-tokens.ts";
@@ -26,7 +26,7 @@ export interface KeyedQuery extends KeyPaths {
   readonly sql: KeyedSql;
   /** All have names, since `sql` may have them in another order than the query. */
   readonly parameters: Parameters;
-  /** The number of columns in the key of each source. A query without sources has only full runs. */
+  /** The number of key columns of each source (a table that every result row draws on). Without sources, all runs are full runs. */
   readonly keyWidths: readonly number[];
   /** The sort order. Null if only SQLite can determine it, by running the full query. */
   readonly sort: readonly SortTerm[] | null;
@@ -43,7 +43,7 @@ export interface KeyedSql {
   readonly full: string;
   /** The same as `full`, but it counts the rows that it visits, so that it can be stopped. */
   readonly counted: string;
-  /** For each source, the same for only the key `patina_0`, `patina_1`… */
+  /** For each source, `counted` restricted to the key `patina_0`, `patina_1`… */
   readonly byKey: readonly string[];
 }
 

@@ -1,6 +1,6 @@
 /**
- * Writes a query with its views and common table expressions in place, so that the keys can be selected through them,
- * and each use of a table can be replaced by a subquery. All expressions stay as they were written.
+ * Generates the SQL that re-runs a live query by key. Views and common table expressions are inlined, so that the keys can be
+ * selected through them, and each use of a table can be replaced by a subquery. All expressions stay as they were written.
  */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { quoteName } from "../../../../../core/sql/quoting.ts";

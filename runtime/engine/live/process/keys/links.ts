@@ -1,4 +1,7 @@
-/** Ties each use of a table to another by equalities, so that the uses form trees around some given ones. */
+/**
+ * Links each use of a table in a live query to another by the query's equalities, so that the uses form trees with given roots.
+ * `key-paths.ts` follows these links from a written row to the result rows that it can affect.
+ */
 import { normalise } from "../../../../../core/crdt/affinity.ts";
 import { encodeKeyText } from "../../../../../core/crdt/key.ts";
 import type { LiveColumn, LiveTable } from "../queries/live-schema.ts";

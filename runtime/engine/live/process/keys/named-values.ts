@@ -1,4 +1,4 @@
-/** Rewrites the values in a query as named variables. */
+/** Rewrites a live query's parameters and literals as named variables, so that its SQL can be rearranged and its plan shared. */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import { isPunctuation } from "../../../../../core/sql/quoting.ts";

@@ -1,4 +1,4 @@
-/** Follows written rows along the paths of `key-paths.ts`, within the open snapshot and with bounded work. */
+/** Finds the keys that live queries must re-run, by following written rows along the paths of `key-paths.ts`, with bounded work. */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { quoteName } from "../../../../../core/sql/quoting.ts";
 import { encodeNullableKey } from "../../../../base/sqlite/nullable-key.ts";
@@ -32,7 +32,7 @@ const walksWithoutGuard = 1000;
 
 export class PathWalker {
   readonly #runner: QueryRunner;
-  /** By the guard as JSON. A number stands for the walks that still do without it. */
+  /** By the guard as JSON. A number in place of rows says how many more walks will skip the guard. */
   readonly #guarded = new Map<string, { readonly guard: Guard; rows: Guarded | number }>();
   /** For each step, its statements by their SQL. */
   readonly #prepared = new WeakMap<Step, Map<string, PreparedQuery>>();

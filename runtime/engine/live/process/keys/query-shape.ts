@@ -1,6 +1,6 @@
 /**
- * What a query reads, with its views and common table expressions resolved: each use of a table, and the equalities
- * that tie its rows to other rows. `read-query.ts` finds them.
+ * Types that describe what a live query reads, with its views and common table expressions resolved: each use of a table, and the
+ * equalities that tie its rows to other rows. `read-query.ts` finds them.
  */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import type {
@@ -12,7 +12,7 @@ import type {
 import type { Token } from "../../../../../core/sql/sql-tokens.ts";
 import type { LiveColumn, LiveTable } from "../queries/live-schema.ts";
 
-/** Thrown with the part of the SQL that keeps a query from being followed by key, as `patina subs` shows it. */
+/** Thrown with the part of the SQL that keeps a query from being re-run by key, as `patina subs` shows it. */
 export class NeedsFullRuns extends Error {
   override name = "NeedsFullRuns";
 }

@@ -1,6 +1,7 @@
 /**
- * Restricts a table to the rows that can matter to one key, by following the query's equalities from the key's source.
- * SQLite does that itself, unless it has to copy the table's rows first, as under some overlays (`readers/overlaid-rows.ts`).
+ * When a live query is re-run for one key, restricts a table to the rows that can matter, by following the query's equalities from
+ * the key's source. SQLite does that itself, unless it has to copy the table's rows first, as under some overlays
+ * (`readers/overlaid-rows.ts`).
  */
 import { quoteName } from "../../../../../core/sql/quoting.ts";
 import type { Overlay } from "../../../readers/overlay.ts";

@@ -1,4 +1,4 @@
-/** Reads the shape of a query that SQLite has accepted (`query-shape.ts`). */
+/** Analyzes the SQL of a valid live query: which tables it reads, and which equalities tie their rows (`query-shape.ts`). */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { outlineCreate } from "../../../../../core/sql/outline-create.ts";
@@ -35,7 +35,7 @@ import { columnsOf, groupsOf, obstacleOf, resultsOf } from "./result-columns.ts"
 import { scanExpressions } from "./scan-expressions.ts";
 import { columnIn, equalitiesIn, type Resolved, type Restricts, type Scope } from "./scope.ts";
 
-/** Views that use other views several times can stand for any number of queries. */
+/** Limits the expansion of views, because views that use other views several times can expand to any number of subqueries. */
 const maxQueries = 100;
 const jsonFunctions = new Set(["json_each", "json_tree", "jsonb_each", "jsonb_tree"]);
 const jsonColumns = [

@@ -1,6 +1,6 @@
 /**
- * Finds the queries that a write may affect, and the keys that each must re-run. Queries that differ only in a constant,
- * as in `WHERE app = ?`, share their paths, and are found by that constant. So a write costs the same however many there are.
+ * Finds the live queries that a write may affect, and the keys that each must re-run. Queries that differ only in a constant, as
+ * in `WHERE app = ?`, share their paths, and are found by that constant. So a write costs the same however many there are.
  */
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";

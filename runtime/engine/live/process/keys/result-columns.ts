@@ -1,4 +1,4 @@
-/** The columns and groups of a query, and where their values come from. */
+/** Finds a live query's result columns and GROUP BY terms, and the table column that each comes from, for `read-query.ts`. */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { sortedTerm } from "../../../../../core/sql/outline-create.ts";
 import type {

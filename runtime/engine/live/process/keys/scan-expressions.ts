@@ -1,4 +1,4 @@
-/** Finds the subqueries, aggregates and window functions in the expressions of one SELECT. */
+/** Finds the subqueries, aggregates and window functions in the expressions of one SELECT of a live query. */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { callAt, columnAt, endsOperand } from "../../../../../core/sql/outline-expression.ts";
 import { isPunctuation } from "../../../../../core/sql/quoting.ts";

@@ -1,4 +1,4 @@
-/** Resolves names of columns as SQLite does, and finds the equalities in conditions. */
+/** For the analysis of a live query, resolves column names as SQLite does, and finds the equalities in conditions. */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { columnAt, outlineExpression } from "../../../../../core/sql/outline-expression.ts";
@@ -16,7 +16,7 @@ import type { Column, Equality, Item, Origin, Subquery } from "./query-shape.ts"
 /** What a name in one SELECT may refer to. */
 export interface Scope {
   readonly items: readonly Item[];
-  /** Those of the result columns, in lower case. */
+  /** The aliases of the result columns, in lower case. */
   readonly aliases: ReadonlySet<string>;
   readonly subqueries: ReadonlyMap<Token, Subquery>;
   /** The statement's parameters, by their names without a prefix. */

@@ -1,4 +1,4 @@
-/** Works out a query's order from single rows, so that a changed row can be put in its place without a full run. */
+/** Derives a live query's sort keys, so that a changed row can be put in its place without running the whole query again. */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { sortedTerm } from "../../../../../core/sql/outline-create.ts";
 import { isPunctuation, isWord } from "../../../../../core/sql/quoting.ts";

@@ -1,6 +1,6 @@
 /**
- * Chooses the tables by whose keys a query is re-run. Each result row must come from one key of each: from one row of a
- * table that is not optional, or from one group.
+ * Chooses a live query's sources: the tables by whose keys it can be re-run in part after a write. Each result row must come from
+ * one key of each source: from one row of a table that is not on the optional side of an outer join, or from one group.
  */
 import { quoteName } from "../../../../../core/sql/quoting.ts";
 import {
@@ -100,7 +100,7 @@ class SourceFinder {
 
   /** Adds the keys to the columns of a view or subquery. */
   #through(query: Query, selected: (column: string) => string): Found {
-    // In practice its order is that of the result, although SQL does not promise it.
+    // In practice the subquery's order becomes that of the result, although SQL does not promise it.
     if (query.outline.order.length > 0 && this.#shape.query.outline.order.length === 0)
       return none(query.obstacle ?? "ORDER BY in a view or subquery");
     const found = this.ofQuery(query);
@@ -117,7 +117,7 @@ class SourceFinder {
   }
 }
 
-/** The key is those terms that are columns of one table. It may stand for several groups. */
+/** The source of a GROUP BY or DISTINCT query. Its key is the terms that are columns of one table, and may cover several groups. */
 function grouped(select: Select, terms: readonly Expression[], clause: string): Found {
   const plain = terms.filter((term): term is { sql: string; origin: Origin } => {
     return term.sql !== null && term.origin !== null && separatesRows(select, term.origin);

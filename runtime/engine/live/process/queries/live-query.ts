@@ -1,6 +1,6 @@
 /**
- * One live query: how and where it is run. It re-runs only for the written rows if it can
- * (`../keys`), and in full otherwise.
+ * Runs one live query. If it can, it re-runs "by key", only for the keys that writes have affected (`../keys`), and otherwise in
+ * full. A run happens inline (in this process, which all live queries share), or in a reader process if it may take long.
  */
 import { assert } from "../../../../../core/base/assert.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
@@ -36,7 +36,7 @@ const firstWaitMs = 30_000;
 const againMs = 60_000;
 /** A query whose inline run takes more CPU time than this moves to readers. Its limits should keep it far below. */
 const blockingMs = 200;
-/** A longer program, as from a list of a thousand values, takes too long to analyze here. It runs in a reader. */
+/** Longer bytecode, as from a list of a thousand values, takes too long to analyze here. Such a query runs in a reader. */
 const maxInstructions = 2000;
 const tooManyRows =
   "a key that reads too many rows: a large group, a join without an index, or a LEFT JOIN to a grouped subquery";
@@ -55,7 +55,7 @@ export class SubscribedQuery implements QueryDependencies {
   readonly #analysis: QueryAnalysis;
   /** Called when `sources` or `keyed` has been worked out again. */
   analyzed = (): void => {};
-  /** Whether its last re-run by key was given up for what one key costs. */
+  /** Whether the last re-run by key was abandoned because a single key cost too much. */
   #wasKeyTooLarge = false;
   /** The latest schema for which its analysis is known to hold; null until it has adopted the current one. */
   schema: LiveSchema | null = null;
@@ -64,7 +64,7 @@ export class SubscribedQuery implements QueryDependencies {
   #checkedConnection = -1;
   /** The keys that writes have led to since the last run; null if any row may have changed. */
   #written: WrittenRows | null = null;
-  /** A re-run by key that continues in the next turn. */
+  /** An unfinished re-run by key, which continues in the scheduler's next turn (batch of re-runs). */
   #keyedRun: KeyedRun | null = null;
   /** The last run in a reader. Its rows take memory until they have replaced the former ones. */
   #readRows: RunUsage | null = null;
@@ -114,7 +114,7 @@ export class SubscribedQuery implements QueryDependencies {
       const isShort = program.length <= maxInstructions || this.#runner.readers === null;
       if (!isShort) this.request = { ...this.request, prompt: false };
       this.#analyze(prompt && isShort ? program : null, schema);
-      // A run that is too large for its keys is repeated without them.
+      // If the result does not fit into memory together with its keys, the run is repeated without them.
       while (this.mayRunInline()) {
         const replacing = this.runNow();
         if (replacing !== null) return replacing;
@@ -172,7 +172,7 @@ export class SubscribedQuery implements QueryDependencies {
     return this.sources !== null && !schema.mayDifferFor(statement.sql, this.schema);
   }
 
-  /** Call when it does not hold under a new schema. It must `adopt` that before its next run. */
+  /** Call when `holdsUnder` is false for a new schema. The query must then `adopt` that schema before its next run. */
   outdate(): void {
     this.#schemas++;
     this.schema = null;
@@ -215,7 +215,7 @@ export class SubscribedQuery implements QueryDependencies {
     return this.asksAll || !this.costs.affords(0);
   }
 
-  /** Whether a re-run by key continues in the next turn. */
+  /** Whether a re-run by key is unfinished, and continues in the scheduler's next turn (batch of re-runs). */
   get isAmidRun(): boolean {
     return this.#keyedRun !== null;
   }
@@ -413,7 +413,7 @@ export class SubscribedQuery implements QueryDependencies {
       reads: (isReading) => {
         this.place = isReading ? "reader" : "queued";
         this.readingSinceMs = isReading ? performance.now() : null;
-        // The reader's snapshot has the writes for which it has waited.
+        // The reader's snapshot includes the writes that were made while the run was queued, so they need no further run.
         if (isReading && schemas === this.#schemas) this.#written = new Map();
       },
       begin: () => {

@@ -1,4 +1,4 @@
-/** The schema of a snapshot, as far as live queries need it. */
+/** Reads the schema of a database snapshot, to tell which tables a live query depends on and which schema changes affect it. */
 import { isDeepStrictEqual } from "node:util";
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
@@ -30,7 +30,7 @@ export interface LiveTable {
   readonly hasRowid: boolean;
   /** The columns in declaration order, including generated ones. */
   readonly columns: readonly LiveColumn[];
-  /** With the primary key, and without partial indexes. An expression is null among the columns. */
+  /** The indexes, including the primary key but not partial indexes. An indexed expression appears as a null column. */
   readonly indexes: readonly {
     readonly unique: boolean;
     readonly columns: readonly (string | null)[];
@@ -58,7 +58,7 @@ export class LiveSchema {
   readonly #statements: readonly string[];
   readonly #objects: ReadonlyMap<string, SchemaObject>;
   readonly #tables = new Map<string, LiveTable | null>();
-  /** By the earlier schema. */
+  /** Caches the results of `#namesChangedSince` for each earlier schema. */
   readonly #changedNames = new WeakMap<LiveSchema, readonly string[]>();
   #aggregates: ReadonlySet<string> | null = null;
   #inspector: SqlInspector | null = null;
@@ -208,7 +208,7 @@ export class LiveSchema {
   }
 }
 
-/** A cluster's first schema change lays all tables out anew. The layout of a view may be in the names of its columns. */
+/** Ignores white space, since a cluster's first schema change reformats all tables. In a view it counts: it can name a column. */
 function isSame(one: SchemaObject | undefined, other: SchemaObject | undefined): boolean {
   if (one === undefined || other === undefined) return false;
   if (one.sql === other.sql) return true;

@@ -1,4 +1,7 @@
-/** How one live query can be re-run, kept current as the schema, the statistics and the overlay change. */
+/**
+ * Works out whether a live query is "keyed" (can be re-run for only the keys that a write affects), and where it may run. This is
+ * redone when the schema, the statistics or the overlay (rows that the catalog shows in place of stored ones) change.
+ */
 import type { Program } from "../../../../base/sqlite/analysis/bytecode.ts";
 import type { Overlay } from "../../../readers/overlay.ts";
 import { ServiceError, type Statement } from "../../../service/node-service.ts";
@@ -51,7 +54,7 @@ export class QueryAnalysis {
     this.renew();
   }
 
-  /** Plans again if the statistics or the overlaid tables have changed. It may lose its keys. Call within a snapshot. */
+  /** Plans again if the statistics or the overlaid tables have changed. `keyed` may become null. Call within a snapshot. */
   renew(): void {
     const [{ schemaVersion, plans }, overlaid] = [this.#runner, this.#overlaidTables];
     const before = this.#plannedFor;
@@ -67,7 +70,7 @@ export class QueryAnalysis {
     if (this.keyed === null) this.#storedSql = null;
   }
 
-  /** Until the next `renew`, it then runs only in readers. */
+  /** Gives up re-runs by key. Until the next `renew`, the query then runs only in reader processes. */
   dropKeys(): void {
     this.keyed = this.#storedSql = null;
     this.plan = onlyInReaders;

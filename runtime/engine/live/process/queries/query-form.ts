@@ -1,4 +1,4 @@
-/** The statement from which a live query is planned. Queries that differ only in their values get one, and so share plans. */
+/** Replaces a live query's literals by parameters, so that queries that differ only in values have one "form" and share plans. */
 import { SchemaError } from "../../../../../core/sql/sql-tokens.ts";
 import { accessesOf, type Program } from "../../../../base/sqlite/analysis/bytecode.ts";
 import { valueText } from "../../../../client/wire/value-text.ts";
@@ -19,9 +19,9 @@ export function ownForm(statement: Statement): QueryForm {
 }
 
 /**
- * A partial index, a LIKE pattern or the statistics can make SQLite's plan depend on the values. Such a query keeps its
- * own form. Call within a snapshot.
- * @param program that of the statement as it was written.
+ * A partial index, a LIKE pattern or the statistics can make SQLite's plan depend on the values. Such a query keeps its own form.
+ * Call within a snapshot.
+ * @param program the bytecode of the statement as it was written.
  */
 export function formOf(runner: QueryRunner, written: Statement, program: Program): QueryForm {
   try {
@@ -45,7 +45,7 @@ export function programOfForm(runner: QueryRunner, form: QueryForm): Program | n
   return runner.programOf({ sql: sqlToPlan(form, sql), parameters });
 }
 
-/** Equal for forms that SQLite plans alike. */
+/** A cache key, which is equal for forms that SQLite plans alike. */
 export function textOfForm({ statement: { sql, parameters }, needsValues }: QueryForm): string {
   const values = needsValues ? Object.entries(parameters) : null;
   return JSON.stringify([sql, values?.map(([name, value]) => [name, valueText(value)])]);

@@ -1,4 +1,7 @@
-/** Decides which runs of a query the shared process can do. That depends on SQLite's plan, which changes with the statistics. */
+/**
+ * Decides which runs of a live query are safe in the process that all live queries share, and which need a reader process. A run
+ * is full, or "by key" (only for the keys that writes affect). The decision depends on SQLite's plan, and so on the statistics.
+ */
 import { lengthOf } from "../../../../base/sqlite/analysis/bounded-query.ts";
 import {
   callsFunctions,
@@ -16,7 +19,7 @@ export interface RunPlan {
   readonly inline: string | null;
   /** Whether it can be re-run by key without blocking others, whatever the tables hold. */
   readonly areKeysSafe: boolean;
-  /** Why a keyed query cannot; null if it can, or has no keys. */
+  /** Why `areKeysSafe` is false for a query that has keys; null if it is true, or the query has no keys. */
   readonly obstacle: string | null;
   /** Whether a re-run by key reads one row, and calls no function. */
   readonly isKeyShort: boolean;
@@ -36,7 +39,7 @@ interface Planned {
   readonly form: QueryForm;
   readonly program: Program;
   readonly keyed: KeyedQuery | null;
-  /** Whether an overlay changes its tables. Only the counted statements of a keyed query read that. */
+  /** Whether an overlay (rows shown in place of stored ones) covers its tables. Only a keyed query's row-counting SQL reads it. */
   readonly isOverlaid: boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The plans of recent queries. An overlay or new statistics outdate the plans of all queries at once, and a thousand
- * queries for a thousand services then need only one new plan.
+ * Caches plans for live queries that differ only in their values. New statistics or an overlay (rows shown in place of stored
+ * ones) invalidate all plans at once, and a thousand queries for a thousand services then need only one new plan.
  */
 import type { KeyedSql } from "../keys/keyed-query.ts";
 import type { PreparedQuery } from "../scheduling/query-runner.ts";
@@ -9,10 +9,10 @@ import type { RunPlan } from "./run-plan.ts";
 /** The cache is cleared when its keys have this many characters: some hundreds of queries of a large view. */
 const maxLength = 2_000_000;
 
-/** It holds no values of parameters. */
+/** A plan holds no parameter values, so that queries with different values can share it. */
 export interface SharedPlan {
   readonly plan: RunPlan;
-  /** Null if the query is not keyed. */
+  /** The SQL that re-runs the query for single keys; null if the query always runs in full. */
   readonly sql: KeyedSql | null;
   /** Why it cannot be keyed under the overlay; null if it can, or has no keys anyway. */
   readonly whyUnkeyed: string | null;

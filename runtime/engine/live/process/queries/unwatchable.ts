@@ -1,4 +1,4 @@
-/** Refuses queries whose result can change without any report of changed rows or of a new schema. */
+/** Refuses subscriptions to queries whose result can change without any report of changed rows or of a new schema. */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { ServiceError } from "../../../service/node-service.ts";
 import { pragmaTells, pragmaTellsOfRows } from "../../../../base/sqlite/text/read-only-pragmas.ts";
@@ -40,7 +40,7 @@ function refuseOwn(reads: readonly string[] | null): void {
   if (own !== undefined) throw cannotFollow(own === ownPrefix ? "an internal table" : own);
 }
 
-/** Such as `table_info` and `index_list`. The other pragmas describe the file, the connection or the build. */
+/** True for pragmas such as `table_info` and `index_list`. The others describe the file, the connection or the build. */
 function describesTables(pragma: string): boolean {
   return pragmaTells(pragma, true) && !pragmaTellsOfRows(pragma);
 }

@@ -1,6 +1,7 @@
 /**
- * A query's result rows, indexed by the keys of the table rows that they come from (`../keys/sources.ts`). They are kept in
- * the query's order. Among rows that sort equal, existing rows keep their position and new ones come last.
+ * A live query's result rows, indexed by their keys in the tables that they come from (the sources, `../keys/sources.ts`), so that
+ * a write replaces only the rows that it affects. They are kept in the query's order. Among rows that sort equal, existing rows
+ * keep their position and new ones come last.
  */
 import { assert } from "../../../../../core/base/assert.ts";
 import type { LiveRow } from "../../../../client/wire/live-row.ts";
@@ -13,7 +14,7 @@ import { type IsBefore, SortedRows } from "./sorted-rows.ts";
 /** A result row from the latest run. */
 export interface FreshRow {
   readonly cells: string;
-  /** Its key in each of the query's sources. A further one may tell it from other rows with the same keys. */
+  /** Its key in each of the query's sources. An extra last entry may distinguish rows that have the same keys. */
   readonly keys: readonly string[];
   /** The sort values, encoded as strings that compare in the same order. */
   readonly sort: readonly string[];
@@ -55,7 +56,7 @@ export class KeyedRows {
     return this.#known.size;
   }
 
-  /** An immutable snapshot. Do not ask for it while steps are pending. */
+  /** An immutable snapshot. Do not ask for it while one of the generators below is unfinished. */
   get rows(): readonly LiveRow[] {
     this.#snapshot ??= this.#rows.all();
     return this.#snapshot;

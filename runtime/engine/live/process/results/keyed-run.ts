@@ -1,7 +1,7 @@
 /**
- * A re-run of a keyed query for the keys that writes have led to. Many keys take several turns, each in a newer
- * snapshot. That is sound, because a key that is affected meanwhile is queried again: when no key is left, all rows
- * found are valid in the last snapshot. If writes keep it from ending, a full run replaces it (`../scheduling/run-costs.ts`).
+ * Re-runs a live query for only the keys that writes have affected. Many keys take several batches, each in a newer snapshot. That
+ * is sound, because a key that is affected meanwhile is queried again: when no key is left, all rows found are valid in the last
+ * snapshot. If writes keep it from ending, a full run replaces it (`../scheduling/run-costs.ts`).
  */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import type { FreshRow } from "./keyed-rows.ts";

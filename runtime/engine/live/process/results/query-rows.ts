@@ -1,4 +1,4 @@
-/** The rows of a live query, in the form that suits how it is re-run: a plain list, or indexed by keys. */
+/** The rows of a live query, as a plain list or, if the query is "keyed" (re-run only for the keys that writes affect), by key. */
 import { encodeKeyText } from "../../../../../core/crdt/key.ts";
 import type { Value } from "../../../../../core/crdt/value.ts";
 import { encodeNullableKey } from "../../../../base/sqlite/nullable-key.ts";
@@ -94,7 +94,7 @@ export class CurrentRows {
 
 /** Marks a text that may not have been valid UTF-8. SQLite sorts by its bytes, which decoding has lost. */
 const unknownOrder = "\uFFFD";
-/** An encoded value has only bytes. */
+/** Sorts after every encoded value, since the characters of those are all below 256. */
 const afterAll = "\u0100";
 
 /** Whether these rows can be sorted without SQLite. */

@@ -1,4 +1,4 @@
-/** Bounds the rows that runs in progress have read, so that a result that is too large is never fully loaded. */
+/** Limits the memory of the rows that running live queries have read, so that a result that is too large is never fully loaded. */
 import { assert } from "../../../../../core/base/assert.ts";
 import { ServiceError } from "../../../service/node-service.ts";
 
@@ -6,7 +6,7 @@ import { ServiceError } from "../../../service/node-service.ts";
 const smallPart = 1 / 32;
 /** What a first run may read while the node is short of memory, and for how long that lasts. */
 const scarce = { bytes: 1024 * 1024, ms: 15_000 };
-/** A row is handled in one piece, which blocks the process, and is in memory several times over meanwhile. */
+/** Limits the size of one row: it is handled in one piece, which blocks the process and takes several copies in memory. */
 const rowBytes = { part: 1 / 10, min: 2 * 1024 * 1024, max: 16 * 1024 * 1024 };
 
 export class RunMemory {
@@ -30,7 +30,7 @@ export class RunMemory {
     this.#scarceUntilMs = performance.now() + scarce.ms;
   }
 
-  /** The caller must `end` the run. @param isFirst whether it is that of a new subscription. */
+  /** The caller must `end` the run. @param isFirst whether this is the first run of a new subscription. */
   begin(isFirst = false): RunUsage {
     const run = { bytes: 0, isFirst };
     this.#runs.add(run);

@@ -1,6 +1,6 @@
 /**
- * Snapshots of a result, from which new clients read their first rows. Once the result has changed, a snapshot takes
- * memory of its own, which a stalled client would hold for a minute.
+ * Keeps the snapshots of a live query's result from which new clients read their first rows. Once the result has changed, a
+ * snapshot takes memory of its own, which a stalled client would hold for a minute. Their total size is therefore limited.
  */
 import type { LiveRow } from "../../../../client/wire/live-row.ts";
 import type { Subscription } from "../subscription.ts";

@@ -1,4 +1,4 @@
-/** A sorted list in chunks, so that inserting or removing a row does not move all later rows. */
+/** A live query's rows as a sorted list in chunks, so that inserting or removing a row does not move all later rows. */
 import { assert } from "../../../../../core/base/assert.ts";
 import { countBefore } from "../../../../../core/base/bisect.ts";
 import type { LiveRow } from "../../../../client/wire/live-row.ts";
@@ -8,7 +8,7 @@ export type IsBefore = (row: LiveRow) => boolean;
 
 export class SortedRows {
   readonly #maxChunk: number;
-  /** None is empty. */
+  /** No chunk is empty. */
   readonly #chunks: LiveRow[][] = [];
   size: number;
 
@@ -24,7 +24,7 @@ export class SortedRows {
     return ([] as LiveRow[]).concat(...this.#chunks);
   }
 
-  /** The first row that is not before. There must be one. */
+  /** The first row for which `isBefore` is false. There must be one. */
   get(isBefore: IsBefore): LiveRow {
     const [chunk, at] = this.#find(isBefore);
     const row = this.#chunks[chunk]?.[at];
@@ -60,7 +60,7 @@ export class SortedRows {
     return this.#position(chunk, at);
   }
 
-  /** After the last row, if all are before. */
+  /** Locates the first row for which `isBefore` is false, or the place after the last row if there is none. */
   #find(isBefore: IsBefore): [chunk: number, at: number] {
     const chunks = this.#chunks;
     const earlier = countBefore(chunks, (rows) => isBefore(rows.at(-1) as LiveRow));

@@ -1,4 +1,4 @@
-/** Runs long jobs in slices, round robin, so that the process can handle messages between them. */
+/** Runs long jobs in slices, round robin, so that the live query process can handle messages between them. */
 import { assert } from "../../../../../core/base/assert.ts";
 import { beginWork } from "../../../../base/process/clock.ts";
 import { TaskQueue } from "../../../../base/process/time-slice.ts";

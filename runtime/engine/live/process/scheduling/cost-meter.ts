@@ -1,4 +1,4 @@
-/** Measures CPU use as a fraction of one core over the last minute, from 0 to 1. */
+/** Measures a live query's CPU use as a fraction of one core over the last minute, from 0 to 1. */
 const spanMs = 60_000;
 
 export class CostMeter {

@@ -1,7 +1,7 @@
 /**
- * The reader processes of live queries, in three lanes that never wait for each other:
+ * Runs live queries that may take long in reader processes, which form three lanes (pools) that never wait for each other:
  *
- * - scans: full runs of queries that are otherwise re-run by key. They read one table once, and others by an index.
+ * - scans: full runs of queries that usually re-run only for written keys. They read one table once, and others by an index.
  * - quick: new queries, and those whose last run was quick. A run that stalls is killed, and restarts in the slow lane.
  * - slow: limited only by the query's timeout. A long run goes on at the lowest priority.
  */

@@ -1,4 +1,4 @@
-/** Holds a kind of work to a tenth of a core by pauses, as a token bucket does. */
+/** Limits a live query's re-runs to a tenth of a core by pausing between them, as a token bucket does. */
 const restTimes = 9;
 
 export class Pause {

@@ -1,6 +1,6 @@
 /**
- * Runs queries for subscriptions. Quick ones run inline, in the snapshot that all queries of the turn share. The rest
- * run in reader processes, which can be killed if they take too long.
+ * Executes the SQL of live queries. Quick ones run inline (in this process), in a snapshot that a batch of re-runs shares. The
+ * rest run in reader processes, which can be killed if they take too long.
  */
 import { assert } from "../../../../../core/base/assert.ts";
 import { ReadConnection } from "../../../readers/read-connection.ts";
@@ -50,7 +50,7 @@ export class QueryRunner {
   readonly overlay = new CurrentOverlay();
   /** The plans for the schema and the statistics of the current snapshot. */
   readonly plans = new SharedPlans();
-  /** The overlay of the open snapshot. Only the SQL of `counted-rows.ts` reads it. */
+  /** The open snapshot's overlay (rows shown in place of stored ones). Only the SQL of `counted-rows.ts` reads it. */
   shownOverlay: Overlay | null = null;
   /** How many table rows all runs and all searches for keys have visited. */
   visits = 0;

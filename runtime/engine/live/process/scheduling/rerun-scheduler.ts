@@ -1,6 +1,6 @@
 /**
- * Schedules the re-runs of queries. All stale queries run in one turn, from one snapshot, once the rows changed by its
- * commits have been reported. Slow queries pause between runs, and queries on different tables take turns.
+ * Schedules the re-runs of live queries. Stale queries run in batches, called turns. A turn reads one snapshot, once the rows
+ * changed by its commits have been reported. Slow queries pause between runs, and queries on different tables alternate.
  */
 import { assert } from "../../../../../core/base/assert.ts";
 import type { TableChange } from "../../../service/node-service.ts";
@@ -139,7 +139,8 @@ export class RerunScheduler {
     live.cost.add(tookMs);
     if (isAmidRun || this.#options.runner.readers === null) return;
     live.pauses.keys.add(costs.takeExcessMs(), costs.fullMs + noiseMs);
-    // A keyed query rarely runs in full, but then often twice: after a restart, or a write in several large parts.
+    // A query that can re-run by key gets one full run without a pause: it rarely runs in full, but then often twice, as after a
+    // restart or a write in several large parts.
     if (ranAll && tookMs > cheapMs) live.pauses.full.add(tookMs, plan.areKeysSafe ? tookMs : 0);
   }
 
@@ -278,7 +279,7 @@ export class RerunScheduler {
   }
 }
 
-/** A write may make thousands of queries stale. Those of other tables, and quicker ones, do not wait for them. */
+/** The query's group in the fair queue. If a write makes thousands stale, quicker queries and those on other tables do not wait. */
 function groupOf({ query: { asksAll, tookMs, request } }: Subscription): string {
   const cost = tookMs > (asksAll ? cheapMs : sliceMs) ? "costly" : "cheap";
   return `${cost} ${asksAll ? "all" : "keys"} ${request.reads?.join() ?? ""}`;

@@ -1,12 +1,12 @@
 /**
- * Chooses between a re-run by key and a full run, by their measured CPU time. As in the ski rental problem, a query
- * spends on keys at most what full runs would have cost: each result allows it the cost of one full run. So it never
- * costs much more than twice the better choice, whatever its plan and its tables are.
+ * Chooses by measured CPU time between re-running a live query in full and only for the keys that writes have affected. As in the
+ * ski rental problem, a query spends on keys at most what full runs would have cost: each result allows it the cost of one full
+ * run. So it never costs much more than twice the better choice, whatever its plan and its tables are.
  */
 
 /** What a run in a reader is taken to cost besides its own time: the round trip, and at times the start of a process. */
 const readerMs = 10;
-/** No key takes less. This also bounds the keys that wait in memory. */
+/** The least time that re-running one key is assumed to take. This also bounds the number of keys that wait in memory. */
 const leastMsOfKey = 0.02;
 /** A key that takes no longer than this costs about as much as the write that led to it. */
 const usualMsOfKey = 0.1;
@@ -21,7 +21,7 @@ export class RunCosts {
   /** The whole cost of the last full run. */
   fullMs: number;
   readonly #leastFullMs: number;
-  /** The work on keys that no result has made up for yet. */
+  /** The time spent on keys, less the cost of one full run for each result produced since. */
   #spentMs = 0;
   /** The work on keys for which the query has not paused yet. */
   #excessMs = 0;

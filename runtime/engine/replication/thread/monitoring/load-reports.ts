@@ -1,4 +1,4 @@
-/** Tells the log and the main thread when the node begins and ceases to shed work (`core/swim/pace.ts`). */
+/** Tells the log and the main thread when the node begins and ceases to shed load by slowing membership (`core/swim/pace.ts`). */
 import type { Reports } from "../reports.ts";
 
 const sheddingMessage =
@@ -12,7 +12,7 @@ export class LoadReports {
     if (sheds === this.#sheds) return;
     this.#sheds = sheds;
     reports.send({ type: "shedding", sheds });
-    // A fleet that starts does this for a while, so it is no warning.
+    // This is normal for a while when a whole fleet starts, so it is not a warning.
     reports.log("info", sheds ? sheddingMessage : "the node has stopped shedding work");
   }
 }

@@ -1,4 +1,4 @@
-/** Logs the protocol's notices. */
+/** Writes the replica's notices (its reports of events such as a member going down or a rejected message) to the node's log. */
 import type { Notice, Silence } from "../../../../../core/node/event.ts";
 import type { Reports } from "../reports.ts";
 import type { Member } from "../../../../../core/swim/member-list.ts";
@@ -70,7 +70,7 @@ export function logNotice(notice: Notice, reports: Reports, listed: Set<string>)
   }
 }
 
-/** A failure report also ends when its member is down, which has a line of its own. */
+/** Logs that a member is silent, or no longer is. Silence also ends when the member is declared down, which is logged separately. */
 export function logSilence(
   member: Member | undefined,
   silence: Silence | null,

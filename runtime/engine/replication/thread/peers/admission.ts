@@ -1,4 +1,4 @@
-/** Runs `core/lineage` for the transport's handshakes, and stores its state. */
+/** Decides in each handshake whether the peer belongs to this cluster or is a "stranger", and stores the state of `core/lineage`. */
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
@@ -20,12 +20,12 @@ import { replaceFile } from "../../../store/file/sync.ts";
 
 const retryMs = 1000;
 const drainPollMs = 10;
-/** How long a refusal is reported. BootstrapNodes are dialled again well within this time. */
+/** How long a refusal is reported. Bootstrap nodes are dialled again well within this time. */
 const reportedMs = 300_000;
 /** Anybody can fail a handshake. Overflow policy: further hosts are not recorded, since one is enough for the report. */
 const maxUntrusted = 1024;
 
-/** A peer that dials does so from any port. */
+/** Strips the port, since an incoming connection may come from any port. */
 const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
 
 export class Admission {
@@ -38,11 +38,11 @@ export class Admission {
   readonly #parts: NodeParts;
   readonly #gossip: NetOptions["gossip"];
   readonly #voterFile: string;
-  /** A voter's file outlasts its database, so a copy of the marks lies beside it. */
+  /** A voter's file outlasts its database, so the ids that identify the cluster are also kept in this file beside it. */
   readonly #voterMarks: string;
   #saved = newLineage;
   #hasGroup = false;
-  /** By address or host: when a handshake last failed for its authority, unless one has succeeded since. */
+  /** By address or host: when a handshake last failed over the certificate authority, unless one has succeeded since. */
   readonly #untrusted = new Map<string, number>();
   /** When each stranger was last refused, unless it has been admitted since. */
   readonly #strangers = new Map<Address, number>();
@@ -154,14 +154,17 @@ export class Admission {
     return marks === null ? null : { ...newLineage, stage: "member", marks, origins };
   }
 
-  /** The writer process has the last word, since a statement may be taking a key, or a row arriving, at this moment. */
+  /**
+   * Joins the peer's cluster instead. The writer process may still refuse, since it may just be assigning a key or receiving a
+   * row.
+   */
   async #yieldTo(
     peer: Address,
     lineage: SavedLineage,
     done: (hasYielded: boolean) => void,
   ): Promise<void> {
     const { store, transport, host } = this.#parts;
-    // No peer is heard any more, so this ends.
+    // Messages from peers are ignored by now, so this loop ends.
     while (host?.replica.hasUnstoredChunks === true) await sleep(drainPollMs, null, { ref: false });
     const answer = await store?.call({ type: "yield", peer, lineage });
     if (answer?.type === "done") {

@@ -1,4 +1,4 @@
-/** Runs `core/clock/peer-clocks.ts`, and reports when this machine's clock is far off, and when it no longer is. */
+/** Compares this machine's clock with the peers' (`core/clock/peer-clocks.ts`), and reports when it is far off or right again. */
 import type { Address } from "../../../../../core/base/ids.ts";
 import { type ClockOffset, PeerClocks } from "../../../../../core/clock/peer-clocks.ts";
 import { decodeClockMessage, encodeClockMessage } from "../../../../../core/wire/clock-messages.ts";

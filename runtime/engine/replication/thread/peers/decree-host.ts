@@ -1,4 +1,7 @@
-/** Runs `core/decree` on the network thread, and refuses the keys that are void, or whose names were given to others. */
+/**
+ * Spreads decrees (`core/decree`): signed facts that all members must know, such as which key belongs to a node's name. Refuses
+ * peers whose key is void (its node has left for good), or whose name has been given to another key.
+ */
 import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
@@ -54,14 +57,14 @@ export interface DecreeOptions {
   readonly save: (decrees: readonly Decree[]) => Promise<string | null>;
 }
 
-/** Any peer that still accepts the node talks to it within this time, so one that lies cannot take it out of service. */
+/** A refusal counts only after this long. Any peer that accepts the node talks to it sooner, so one liar cannot stop it. */
 const excludedAfterMs = 2000;
 /** A leaving node still needs its connections while it stops, which takes less than this. */
 const leavingMs = 30_000;
 
 /** What became of the key of a node that leaves. */
 export type Voiding =
-  /** Nobody else could use it: the node has no certificate, or is the only member. */
+  /** Nobody else could use the key: the node has no certificate, or is the only member. */
   | { readonly type: "needless" }
   /** Another member has shown a certificate of the same name, and would be shut out too. */
   | { readonly type: "shared" }
@@ -158,7 +161,10 @@ export class DecreeHost {
     else if (why.includes(leftReason(name))) this.#exclude("left");
   }
 
-  /** For the node's next run. It may then reach nobody, and must not take writes that every member would reject. */
+  /**
+   * The exclusion to save for the node's next run, which may reach nobody, and must not take writes that every member would
+   * reject.
+   */
   get toSave(): SavedExclusion | null {
     return this.#exclusion && { why: this.#exclusion, certificate: this.#fingerprint };
   }

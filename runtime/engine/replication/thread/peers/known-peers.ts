@@ -1,8 +1,8 @@
 /**
- * The peers that this node knew, in a file beside its database. It contacts them after a restart, so that even the node
+ * Keeps the peers that this node knew in a file beside its database. The node contacts them after a restart, so that even the node
  * that all others name as their bootstrap node can find the cluster. The file is optional: if anything is wrong with it, the node
- * starts without it. It also holds the records of members (`core/members`), the electors of migrations (`core/migration-lock`), and
- * whether the members refuse this node, or have been reseeded without it.
+ * starts without it. It also holds the records of members (`core/members`), the "rolls" of members among which the migration lock
+ * counts a majority (`core/migration-lock`), and whether the members refuse this node, or have been reseeded without it.
  */
 import { open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -24,7 +24,7 @@ import { syncFolderLater } from "../../../store/file/sync.ts";
 const keptMs = 24 * 3_600_000;
 /** Delay before saving, because membership changes come in bursts. */
 const settleMs = 1000;
-/** Room for as many members and ends as a node holds. */
+/** The largest file that is read. It is enough for all records of present and removed members that a node may hold. */
 const maxBytes = 64 * 1024 * 1024;
 /** The interval of periodic saves. A crash extends the wait for absent members by at most this much. */
 const saveEveryMs = 10 * 60_000;
@@ -287,7 +287,7 @@ function read(
         seen.set(address as Address, ms);
       }
     }
-    // A member without a version has that of the release that wrote the file. Release 0.6.0 does not say so.
+    // A member without a protocol version has the file's. Release 0.6.0 wrote none, and its version is 1.
     const protocol = v.parse(count, file.protocol ?? 1);
     const withProtocol = <T extends object>(one: T): T =>
       protocol === protocolVersion ? one : { protocol, ...one };

@@ -1,4 +1,7 @@
-/** Hosts the node's life cycle: gives it the bootstrap nodes, the peers of earlier runs and the time, and reports its state. */
+/**
+ * Runs `core/life-cycle`, which decides whether the node is joining, ready, behind or leaving. Gives it the bootstrap nodes, the
+ * peers of earlier runs and the time, and reports its state to the main thread.
+ */
 import { Alarm } from "../../../../base/process/alarm.ts";
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { AllocatorView } from "../../../../../core/sequence/peers.ts";
@@ -24,7 +27,7 @@ export interface LifeCycleHostOptions {
   readonly self: Address;
   readonly isComplete: boolean;
   readonly isRestored: boolean;
-  /** Resolves with whether the mark is stored. */
+  /** Records in the database whether it has the cluster's data. Resolves with whether that was stored. */
   readonly saveComplete: (isComplete: boolean) => Promise<boolean>;
   /** When the node's certificate expires, in ms since 1970. */
   readonly expiresMs: () => number;
@@ -68,7 +71,7 @@ export class LifeCycleHost {
   #logged = "";
   readonly #alarm = new Alarm(() => this.#poll());
   #stopped = false;
-  /** The mark in the database; null while it is being written. */
+  /** The value of `isComplete` that the database has; null while it is being written. */
   #savedComplete: boolean | null;
   #handedOver: PromiseWithResolvers<HandedOver> | null = null;
 
@@ -211,7 +214,7 @@ export class LifeCycleHost {
   }
 
   unreached(to: Address, why: string, cause: Cause): void {
-    // A stranger among a member's peers must not keep it from serving. Only a node with no bootstrap node of its own cluster is astray.
+    // A peer of another cluster keeps this node from serving only if it is a bootstrap node, and none of those is in this cluster.
     const isAtHome =
       !this.#bootstrapNodes.includes(to) ||
       this.#bootstrapNodes.some((bootstrapNode) => this.#knows(bootstrapNode));

@@ -1,5 +1,5 @@
 /**
- * Carries a question to the members and their answers back (`service/member-questions.ts`). Both are bytes here: the
+ * Sends an operator's question to all members and collects their answers (`service/member-questions.ts`). Both are bytes here: the
  * main threads read and write them.
  */
 import type { Address } from "../../../../../core/base/ids.ts";
@@ -30,7 +30,7 @@ const tooMuch: NoAnswer = {
 export interface MemberPollOptions {
   readonly replica: Replica;
   send(to: Address, message: HostMessage): void;
-  /** Has the main thread answer. @param region that of the member that asks */
+  /** Has the main thread answer. @param region the region of the member that asks */
   answer(question: Uint8Array, region: string): Promise<Uint8Array>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The nodes that are refused because their release is too old (SW44). Release 0.5.0 has the handshake of 0.6.0, and shows
- * only in its identity. From then on its process is refused in the handshake, so that it logs the reason too.
+ * Tracks the nodes that are refused because their release is too old (SW44). Release 0.5.0 passes the handshake, and is recognized
+ * only by its membership identity. That process's later handshakes are refused, so that it logs the reason too.
  */
 import type { Address } from "../../../../../core/base/ids.ts";
 
@@ -23,7 +23,7 @@ interface OldNode {
 export class OldNodes {
   readonly #nodes = new Map<Address, OldNode>();
 
-  /** Each with its name and address. */
+  /** Describes each recently refused node by its name and address. */
   list(nowMs: number): string[] {
     return [...this.#nodes].flatMap(([address, { name, atMs }]) =>
       nowMs - atMs < reportedMs ? described(address, name) : [],

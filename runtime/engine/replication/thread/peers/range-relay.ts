@@ -1,4 +1,7 @@
-/** Gives `cluster-numbers.ts` in the writer process its messages, its timer and the members. Idle without sequences. */
+/**
+ * Nodes claim ranges of sequence numbers by a vote, which `cluster-numbers.ts` runs in the writer process. This file relays its
+ * messages, and gives it a timer and the member list. It is idle if the schema has no sequences.
+ */
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { AllocatorInput } from "../../../../../core/sequence/allocator.ts";
 import type { AllocatorView } from "../../../../../core/sequence/peers.ts";
@@ -17,7 +20,7 @@ const retryMs = 500;
 export class RangeRelay {
   /** Null until the node has begun to join. */
   view: (away: readonly Address[]) => AllocatorView | null = () => null;
-  /** As the writer last reported it. */
+  /** What this thread needs to vote in place of a stalled writer process, as the writer last reported it. */
   mandate: Mandate | null = null;
   readonly #parts: NodeParts;
   readonly #send: (to: Address, message: RangeMessage) => void;

@@ -1,4 +1,4 @@
-/** Runs `core/revoke` on the network thread, and carries out the steps of `patina members revoke`. */
+/** Spreads and enforces the revocations that shut members out (`core/revoke`), and runs the steps of `patina members revoke`. */
 import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
@@ -113,7 +113,7 @@ export class RevocationHost {
     return { revoked_members: machine.list().length, void_versions: machine.taint.count };
   }
 
-  /** Whether this node may hold void versions: it knows so, or may not have heard. */
+  /** Whether this node may hold void versions (cancelled by a revocation): it knows so, or may not have heard of the revocation. */
   get isCutOff(): boolean {
     const absent = this.#options.host.absentMembers().filter(({ name }) => !this.has(name ?? ""));
     const states = [...this.#machine.others(), ...absent].map(({ state }) => state);
@@ -196,7 +196,7 @@ export class RevocationHost {
     if (sizes.reduce((sum, size) => sum + size) > maxRevocationBytes)
       return "the list of revocations is full; replace the authority instead";
     const why = this.#whyUnproven(one);
-    // If the signature came too late, the answer proposes another cut.
+    // If the signature came too late, the answer proposes another cut (the last versions of the member that stay valid).
     if (why === null && isCleanUnder(this.#machine, one)) this.#machine.learn([one]);
     return why;
   }

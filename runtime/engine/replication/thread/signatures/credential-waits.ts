@@ -1,12 +1,13 @@
 /**
- * Waits for the credentials of unknown keys. A slow link or a busy peer can delay the answer for long, and a broken
- * connection loses it, so the question is repeated. A missing answer proves nothing about the peer.
+ * When a version is signed with an unknown key, asks the sender for the key's credential (the proof of its owner) and waits. A
+ * slow link or a busy peer can delay the answer for long, and a broken connection loses it, so the question is repeated. A missing
+ * answer proves nothing about the peer.
  */
 import type { Address } from "../../../../../core/base/ids.ts";
 
 /** The question is repeated after this long, doubled each time. */
 const askAgainMs = 2000;
-/** How long to wait for a credential in all. For as long again, versions that need it do not hold up that peer's others. */
+/** The total wait for a credential. For as long again it is not awaited, so that it does not delay the peer's other versions. */
 export const proofWaitMs = 30_000;
 /** The limit on remembered keys that peers did not prove. On overflow all are discarded, and are requested again. */
 const maxUnprovenKeys = 4096;

@@ -1,12 +1,12 @@
 /**
- * Decides which versions signed under a former authority to accept. The holder of such a key may have been expelled,
- * and the current authority does not vouch for the key. So it may prove history, but not extend it on one member's
- * claim. Such a version is accepted:
+ * Decides which versions to accept that were signed under a former, since replaced, certificate authority. The holder of such a
+ * key may have been expelled, and the current authority does not vouch for the key. So it may prove history, but not extend it on
+ * one member's claim. Such a version is accepted:
  *
  * - if it fills a gap below the newest version held;
  * - by a node that started empty, for as long as such versions keep arriving;
- * - otherwise only from the actor's own node, or when two members have it, or when one has offered it for a while and
- *   the actor's node is not up.
+ * - otherwise only from the actor's own node, or when two members have it, or when one has offered it for a while and the actor's
+ *   node is not up.
  */
 import type { ActorId, Address } from "../../../../../core/base/ids.ts";
 import type { Peer } from "../../../transport/transport.ts";

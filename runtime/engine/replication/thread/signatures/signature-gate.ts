@@ -1,11 +1,10 @@
 /**
- * Sits between the transport and the replica if versions are signed. A version without a valid signature never reaches
- * the replica, so it is neither applied nor forwarded. Messages of one peer and channel stay in order. A message
- * without versions passes at once unless it is queued behind others of the same peer and channel. Membership datagrams
- * bypass the gate.
+ * Sits between the transport and the replica if versions are signed. A version without a valid signature never reaches the
+ * replica, so it is neither applied nor forwarded. Messages of one peer and channel stay in order. A message without versions
+ * passes at once unless it is queued behind others of the same peer and channel. Membership datagrams bypass the gate.
  *
- * Unsigned data is handled here too: row states (repair) are rejected, since nothing proves their actor, and markers
- * need a witness (`marker-witness.ts`).
+ * Unsigned data is handled here too: row states (repair) are rejected, since nothing proves their actor, and markers (which stand
+ * for overwritten versions) need a witness: a second peer that confirms them (`marker-witness.ts`).
  */
 import { backoffMs } from "../../../../../core/base/backoff.ts";
 import type { ActorId, Address } from "../../../../../core/base/ids.ts";
@@ -111,7 +110,7 @@ export class SignatureGate {
     return { rejected: this.#rejected, overflowed: this.#overflowed, waiting: this.#waiting };
   }
 
-  /** Whether more has arrived than one turn can check. The gate catches up by itself. */
+  /** Whether more has arrived than one turn of the event loop can check. The gate catches up by itself. */
   get behind(): boolean {
     return this.#options.pace.behind;
   }

@@ -1,6 +1,6 @@
 /**
- * Everything that a host needs for signed versions: the gate, the known keys, and the exchange of credentials. Takes
- * the transport's messages on the channels gossip, sync and host, and passes on those that the replica may see.
+ * Assembles the checking of signed versions: the signature gate, the known keys, and the exchange of credentials (proofs of whose
+ * a key is). Takes the transport's messages on the channels gossip, sync and host, and passes on those that the replica may see.
  */
 import type { ActorId, Address } from "../../../../../core/base/ids.ts";
 import type { Peer } from "../../../transport/transport.ts";

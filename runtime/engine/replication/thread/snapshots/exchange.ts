@@ -1,4 +1,7 @@
-/** Connects the snapshot sender and receiver to the node: its transport, its replica and its main thread. */
+/**
+ * Exchanges the snapshots from which nodes are rebuilt: connects the sender and receiver to the transport, replica and main
+ * thread.
+ */
 import type { Address } from "../../../../../core/base/ids.ts";
 import { isTooOld } from "../../../../../core/purge/older-members.ts";
 import { noSnapshot } from "../../../../../core/snapshot/transfer.ts";
@@ -50,7 +53,7 @@ export class SnapshotExchange {
       progress: (what) => this.#report(what, null),
       nameOf: (peer) => this.#unconfirmed.names.get(peer) ?? "",
       taken: (from, path, digest, name) => {
-        // The download was overtaken by the decision to believe an earlier snapshot.
+        // While this one was being downloaded, the node decided to accept an earlier snapshot.
         if (this.#offered !== null) this.#receiver.wantAnother();
         else this.#offer({ from, name, path }, digest);
       },
@@ -139,7 +142,7 @@ export class SnapshotExchange {
     const { era } = this.#need;
     const expected = {
       era,
-      // After a revocation the era rests on one member's report.
+      // After a revocation, the era (the number of the latest purge) rests on one member's report, so it is not required.
       leastEra: replica.outdated ? era : replica.era,
       ownEra: replica.era,
       region: replica.membership.identity.region,

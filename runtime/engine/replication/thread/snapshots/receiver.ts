@@ -1,4 +1,4 @@
-/** Runs the snapshot receiver, which downloads into a file beside the database. */
+/** Downloads a peer's snapshot into a file beside the database, for a node that must be rebuilt. `core/snapshot` has the protocol. */
 import { existsSync, statSync } from "node:fs";
 import { appendFile, rename, rm, writeFile } from "node:fs/promises";
 import type { Address } from "../../../../../core/base/ids.ts";

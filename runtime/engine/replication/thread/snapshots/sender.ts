@@ -1,4 +1,4 @@
-/** Runs the snapshot sender, which keeps its copies in files beside the database. */
+/** Serves snapshots to peers that must be rebuilt, from copies kept beside the database. `core/snapshot` has the protocol. */
 import { open, rm, stat } from "node:fs/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
 import {

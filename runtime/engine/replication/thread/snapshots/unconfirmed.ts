@@ -1,4 +1,4 @@
-/** Runs the confirmation of snapshots (CT11): keeps those that wait for a second member, and says what they wait for. */
+/** Keeps downloaded snapshots that a second member must confirm before a rebuild may use them (CT11), and explains the wait. */
 import { rm } from "node:fs/promises";
 import type { Address } from "../../../../../core/base/ids.ts";
 import type { Replica } from "../../../../../core/node/replica.ts";

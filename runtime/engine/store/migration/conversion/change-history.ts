@@ -12,7 +12,7 @@ export interface ChangeHistory {
   readonly foreign: number;
 }
 
-/** Each member is sent these with every request. Older changes have had time to spread. */
+/** `latest` is limited because it is sent with every request to every member. Older changes have had time to spread. */
 const maxActors = 8;
 
 export function changeHistory({ plans, statements, identity, actors }: Engine): ChangeHistory {

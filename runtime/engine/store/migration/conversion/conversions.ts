@@ -1,6 +1,6 @@
 /**
- * The record of what a migration has done to existing rows, from which a node that was absent does the same to its own
- * writes (`late-writes.ts`). Each record is a row of the cluster's schema table.
+ * A conversion is the record of what a migration has done to existing rows. With it, a node that was absent does the same to its
+ * own writes (`late-writes.ts`). Each record is a row of the cluster's schema table.
  */
 import * as v from "valibot";
 import { unlessThrown } from "../../../../../core/base/unless-thrown.ts";
@@ -69,9 +69,9 @@ const recordForm = v.object({
     ),
     [],
   ),
-  /** Of regional tables it saw only the rows of this region. */
+  /** Of regional tables, the migration saw only the rows of this region. */
   region: v.string(),
-  /** The version that holds the results of its statements. */
+  /** The version that holds the results of the migration's statements. */
   wrote: v.nullable(
     v.object({
       actor: v.string(),
@@ -81,7 +81,7 @@ const recordForm = v.object({
   ),
 });
 
-/** A peer may have written any text. */
+/** Whether a recorded statement is an UPDATE or DELETE. This is checked because a peer may have written any text. */
 export function isRepeatable(sql: string): boolean {
   return unlessThrown(() => ["UPDATE", "DELETE"].includes(keywordAt(wordsOf(sql), 0)), false);
 }
@@ -116,7 +116,7 @@ export function opOfConversion(
   return ["insert", schemaTable, { kind: conversionKind, owner: "", id, name: "", sql, place }];
 }
 
-/** In the order in which they were made. */
+/** The ids of all conversions, in the order in which they were made. */
 export function conversionIds({ plans, statements }: Engine): string[] {
   if (!plans.has(schemaTable)) return [];
   const all = `SELECT id FROM ${typedSchemaTable} WHERE kind = ? AND owner = '' ORDER BY place, id`;

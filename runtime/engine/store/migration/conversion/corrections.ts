@@ -1,4 +1,7 @@
-/** Decides what a node must write and list so that its late rows (`late-row.ts`) become what the migrations meant. */
+/**
+ * Corrects a node's late rows, which it wrote while a migration ran without it (`late-row.ts`). Decides what the node must write
+ * so that they become what the migration meant, and which writes it must list as left out.
+ */
 import {
   type ColumnSchema,
   declaredPolicy,
@@ -207,7 +210,7 @@ export class Corrections {
     );
   }
 
-  /** Whether a migration has ended the generation. Once its version is stripped, only its steps tell that it may have. */
+  /** Whether a migration has deleted the generation. Once a purge has dropped its writes, only its steps tell that it may have. */
   #mayHaveDeleted(change: RowChange): boolean {
     const { inserter, causalLength } = change;
     const ends = ({ change: one }: UnseenWrite): boolean =>

@@ -1,6 +1,7 @@
 /**
- * An increment travels as its actor's running total, and the log keeps only the last. So an absent member cannot tell
- * how much of its total the cluster had when a counter was dropped. The node that drops the counter records that (CT31).
+ * Works out which increments of a dropped counter the cluster never received. An increment travels as its actor's running total,
+ * and the log keeps only the last. So an absent member cannot tell how much of its total the cluster had when a counter was
+ * dropped. The node that drops the counter records that (CT31).
  */
 import { hashText } from "../../../../../core/base/hash.ts";
 import { encodeKeyText } from "../../../../../core/crdt/key.ts";
@@ -24,7 +25,10 @@ import { allRows } from "../../merge/key-range.ts";
 import type { TablePlan } from "../../tables/table-plan.ts";
 import { type Conversion, conversionIds, readConversion } from "./conversions.ts";
 
-/** For one change. Overflow policy: late increments whose totals are not recorded are listed as not converted. */
+/**
+ * The most totals that one schema change records. Overflow policy: late increments whose totals are not recorded are listed as not
+ * converted.
+ */
 const maxTotals = 5000;
 
 type CounterTotals = Conversion["totals"][number];

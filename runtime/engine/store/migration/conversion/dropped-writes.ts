@@ -1,4 +1,4 @@
-/** The entries for late writes to a table or column that was dropped (CT31). */
+/** Builds the `patina_left_out` entries for writes to a table or column that another node had meanwhile dropped (CT31). */
 import { formatHlc } from "../../../../../core/clock/hlc.ts";
 import { countOf } from "../../../../../core/crdt/policies.ts";
 import { type ColumnSchema, idOf, type TableSchema } from "../../../../../core/crdt/schema.ts";
@@ -18,7 +18,7 @@ import { columnById } from "./redefinitions.ts";
 import type { UnseenWrite } from "./unseen-writes.ts";
 
 /**
- * One entry for the assignments, and one for the increments. Those are running totals, for `withoutCounted`.
+ * One entry for the assignments, and one for the increments. The increments are running totals, for `withoutCounted`.
  * @param table the definition that the row was written for
  */
 export function droppedWrites(

@@ -1,4 +1,4 @@
-/** Takes what a node wrote to one row through the steps of the migrations that lacked it. Nothing is stored here. */
+/** Replays a migration's steps, in memory, on a node's "late" writes to one row: those that the migration did not see. */
 import { boundValuesOf, type Conversion, type ConversionStep } from "./conversions.ts";
 import {
   type ColumnSchema,
@@ -15,7 +15,7 @@ import { columnById, computedColumns } from "./redefinitions.ts";
 import { renamed } from "../copy-writer.ts";
 import { keptDefault } from "../backfill.ts";
 
-/** A step, with what all rows need of it. */
+/** A step of a migration, with the parts that are parsed once for all rows. */
 export interface PreparedStep {
   readonly conversion: Conversion;
   readonly step: ConversionStep;
@@ -45,7 +45,7 @@ export class LateRow {
   isDisplaced = false;
   /** Whether a step may have written the row in a way that is not recorded. */
   mayBeOverwritten = false;
-  /** Why the write must be listed; null if the cluster has all of it. */
+  /** Why the write must be listed as left out; null if the cluster has all of it. */
   loss: LeftOutReason | null = null;
   /** The ids of the late columns that were dropped; null if all count as dropped, as with their table. */
   dropped: Set<string> | null = new Set();
@@ -55,7 +55,7 @@ export class LateRow {
   #key = new Map<string, Value>();
   /** Late columns that have gone into another column, so that nothing is lost if they are dropped. */
   readonly #used = new Set<string>();
-  /** For these, `values` has the last increment. */
+  /** The counter columns that were incremented. For these, `values` has the last increment. */
   readonly #incremented = new Set<string>();
   readonly #isInsert: boolean;
   readonly #former: FormerValue;

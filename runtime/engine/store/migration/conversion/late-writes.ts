@@ -1,6 +1,6 @@
 /**
- * A node that wrote while another migrated without it converts those writes when the migration arrives, or lists them
- * in `patina_left_out` (TU06). Only the actor can do that: nobody else knows for which schema a write was meant.
+ * A node that wrote while another migrated without it converts those writes when the migration arrives, or lists them in
+ * `patina_left_out` (TU06). Only the node that wrote can do that: nobody else knows for which schema a write was meant.
  */
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { Chunk, CommitOutcome } from "../../../../../core/node/store.ts";
@@ -30,7 +30,10 @@ import type { SchemaStep } from "../../../../../core/schema/schema-history.ts";
 import { withoutCounted } from "./dropped-totals.ts";
 import { notConverted } from "../../../../../core/node/left-out.ts";
 
-/** The conversions for which this database has corrected its writes. Doing that twice would convert them twice. */
+/**
+ * The conversions (records of migrations) for which this database has corrected its writes. Doing that twice would convert them
+ * twice.
+ */
 const settledTable = "patina_converted";
 
 /** Stores versions of this node and runs `also`, in one transaction. */

@@ -1,6 +1,6 @@
 /**
- * A migration overwrites the timestamps of the cells that it converts. So it records the latest ones, by which an absent
- * member tells that its own write had lost before the migration.
+ * A migration overwrites the timestamps of the cells that it converts. So it records when the most recent cells were written. From
+ * that, an absent member can tell that its own write had already lost to a later one.
  */
 import { hashText } from "../../../../../core/base/hash.ts";
 import { Row } from "../../../../../core/crdt/row.ts";
@@ -14,7 +14,7 @@ import type { LoggedVersion } from "../../log/version-log.ts";
 import { allRows } from "../../merge/key-range.ts";
 import type { TablePlan } from "../../tables/table-plan.ts";
 
-/** Overflow policy of both: older cells are not recorded, and lose to a late write. */
+/** Overflow policy of both limits: older cells are not recorded, and lose to a late write. */
 const maxCells = 5000;
 const maxReadBytes = 4 * 1024 * 1024;
 
@@ -23,7 +23,7 @@ export function cellName(row: Pick<RowChange, "table" | "key">, column: string):
   return `${(hi >>> 0).toString(36)}.${(lo >>> 0).toString(36)}`;
 }
 
-/** Collects them for one migration. The log has the latest; of stripped versions only the clocks tell. */
+/** Collects those times for one migration: from the log, or from row clocks if a purge has dropped a version's content. */
 export class RecentCells {
   readonly #engine: Engine;
   /** The last version of this node before the migration. */
@@ -91,7 +91,7 @@ export class RecentCells {
 /** The `maxCells` cells that were written last, of any number. */
 class LatestCells {
   #writtenMs = new Map<string, number>();
-  /** An earlier cell cannot be among them. */
+  /** A cell written before this time cannot be among the latest. */
   leastMs = 0;
 
   get size(): number {
@@ -115,7 +115,7 @@ class LatestCells {
   }
 }
 
-/** The log from its end. */
+/** Yields the changes in the log, newest first, each with the time of its version. */
 function* latestChanges(
   { actors, log, own }: Engine,
   upTo: number,

@@ -1,7 +1,7 @@
 /**
- * A member that a purge went on without may return with a migration, which lacked some of this node's stripped versions.
- * Only the rows still show those writes, and the migration is about to overwrite them. So they are saved when its record
- * arrives, which is before any of it is applied (OR03), and kept until `late-writes.ts` has converted them.
+ * A member that missed a purge may return with a migration that did not see some of this node's versions, whose content the purge
+ * has stripped from the log. Only the rows still show those writes, and the migration is about to overwrite them. So they are
+ * saved when its record arrives, which is before any of it is applied (OR03), and kept until `late-writes.ts` has converted them.
  */
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import type { Chunk } from "../../../../../core/node/store.ts";
@@ -18,7 +18,7 @@ import {
   writeNameOf,
 } from "./unseen-writes.ts";
 
-/** `patina_awaited` has the versions with such records. `name` in `patina_saved` is by `writeNameOf`. */
+/** `patina_awaited` has the versions with such records. `name` in `patina_saved` is the result of `writeNameOf`. */
 const tablesSql = `
 CREATE TABLE IF NOT EXISTS patina_awaited (actor TEXT, version INTEGER, PRIMARY KEY (actor, version));
 CREATE TABLE IF NOT EXISTS patina_saved (

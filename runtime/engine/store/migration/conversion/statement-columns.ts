@@ -1,4 +1,4 @@
-/** Which columns of a table a statement assigns and reads, by id. A name that may be a column counts as one. */
+/** Finds the ids of the columns that a migration's statement assigns and reads. A name that may be a column counts as one. */
 import { definedBy } from "./conversions.ts";
 import { idOf, type TableSchema } from "../../../../../core/crdt/schema.ts";
 import { findClause, keywordAt, stepOver, wordsOf } from "../../../../../core/sql/token-lists.ts";
@@ -12,7 +12,7 @@ import { callAt } from "../../../../../core/sql/outline-expression.ts";
 export interface StatementColumns {
   readonly assigned: readonly string[];
   readonly read: readonly string[];
-  /** Apart from the condition by which a front end locks rows. */
+  /** Whether the statement has a WHERE condition, apart from the one by which a front end locks rows. */
   readonly hasWhere: boolean;
   readonly isDelete: boolean;
 }

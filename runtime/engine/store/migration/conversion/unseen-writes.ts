@@ -1,4 +1,4 @@
-/** Reads what this node wrote that a conversion did not see: from the log, or from the rows if a purge has stripped it. */
+/** Reads this node's writes that a migration did not see: from the log, or from the rows if a purge has stripped the log. */
 import type { ActorId } from "../../../../../core/base/ids.ts";
 import { compareHlc } from "../../../../../core/clock/hlc.ts";
 import type { LoggedVersion } from "../../log/version-log.ts";
@@ -102,7 +102,7 @@ export function readWrites(
   return [...writes, ...stripped].sort((a, b) => a.logged.id - b.logged.id);
 }
 
-/** What the rows of these tables show of those of the versions that are stripped. */
+/** Reconstructs from the tables' rows the writes of the given versions whose content a purge has stripped from the log. */
 export function readStrippedWrites(
   engine: Engine,
   versions: readonly VersionRange[],

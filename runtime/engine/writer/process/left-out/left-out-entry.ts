@@ -1,4 +1,4 @@
-/** An entry of `patina_left_out` against today's tables: where it belongs, and the SQL that writes it again (CT30). */
+/** Maps a left-out write (an entry of `patina_left_out`) onto the current schema, and builds the SQL that redoes it (CT30). */
 import { formatHlc } from "../../../../../core/clock/hlc.ts";
 import { encodeKeyText } from "../../../../../core/crdt/key.ts";
 import type { Origin } from "../../../../../core/crdt/origin.ts";
@@ -84,7 +84,7 @@ export class LeftOutEntry {
     };
   }
 
-  /** Without a record of the ids, the names stand for today's table and columns, unless those may be successors. */
+  /** For an entry without ids, assumes that its names mean today's table and columns, unless those may have been recreated. */
   #assumedSource(): LeftOutSource {
     const { table, reason, action, written_at: at } = this.#stored;
     const plan = this.#store.engine.plans.get(table);
@@ -155,7 +155,7 @@ export class LeftOutEntry {
     );
   }
 
-  /** The increments that the row has from their actors. */
+  /** Looks up, by counter column and actor, how much of that actor's increments the row already includes. */
   counted(): Counted {
     const row = this.listed.action === "add" ? this.ownRow() : undefined;
     return (column, actor) => {
@@ -274,7 +274,7 @@ export class LeftOutEntry {
     return rows[0]?.map(fromSqlExact) ?? null;
   }
 
-  /** The writer never saw the rows of such a table, so any other value counts as later. */
+  /** Like `#later`, for a recreated table. The entry's writer never saw its rows, so any different value counts as later. */
   #differing(values: NamedValues, shown: readonly Value[] | null): string | null {
     const { action } = this.listed;
     if (shown === null || action === "add") return null;

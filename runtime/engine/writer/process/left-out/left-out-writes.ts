@@ -1,6 +1,7 @@
 /**
- * Applies entries of `patina_left_out`, each at most once in the cluster (CT29). An entry is written, removed from the
- * list and noted in one transaction. The notes of a command are then replicated together, also after a crash.
+ * Applies left-out writes (entries of `patina_left_out`), each at most once in the cluster (CT29). One transaction writes an
+ * entry, removes it from the list and stores a *note* that it was applied. The notes of a command are then replicated together,
+ * also after a crash.
  */
 import { formatHlc } from "../../../../../core/clock/hlc.ts";
 import type { CommitOutcome } from "../../../../../core/node/store.ts";
@@ -26,7 +27,7 @@ import { versionsOf } from "../group-runner.ts";
 import { EntryRefusedError, LeftOutEntry } from "./left-out-entry.ts";
 import { addIncrements, areReceiptsStable } from "./listed-increments.ts";
 
-/** Other writes to their tables wait meanwhile. */
+/** The most entries of counter increments that are applied at once, since other writes to their tables wait meanwhile. */
 const incrementsAtOnce = 200;
 
 export class LeftOutWrites {
@@ -35,7 +36,7 @@ export class LeftOutWrites {
   readonly #timestamps = new Map<number, string>();
   /** The numbers of records and of entries when they were last compared. */
   #compared = "";
-  /** Only a rebuild lists them, and the writer starts anew after it. */
+  /** Once false, it stays false: only a rebuild lists increments, and the writer process restarts after a rebuild. */
   #mayHaveIncrements = true;
 
   constructor(store: SqliteStore) {

@@ -1,6 +1,6 @@
 /**
- * Adds the increments that a rebuild has listed because it wrote their versions again (CT40). They go to the generation that
- * they were made in and fire no trigger, as if those versions had arrived.
+ * Applies the counter increments that a rebuild has listed in `patina_left_out` because it rewrote their versions (CT40). They go
+ * to the row generation that they were made in and fire no trigger, as if those versions had arrived.
  */
 import { formatHlc } from "../../../../../core/clock/hlc.ts";
 import { nameOfGeneration } from "../../../../../core/crdt/generation.ts";
@@ -17,7 +17,7 @@ import { CopyWriter } from "../../../store/migration/copy-writer.ts";
 import type { TablePlan } from "../../../store/tables/table-plan.ts";
 import type { LeftOutEntry } from "./left-out-entry.ts";
 
-/** Until all members hold the receipts, a node that returns at the same time may bring the increments unchanged. */
+/** Whether all members hold the receipts (records of rewritten versions). Until then a returning node may bring the originals. */
 export function areReceiptsStable({ actors, purges, log }: Engine): boolean {
   return [...actors.logs].filter(mayBeReceipt).every(({ n, actor, head }) => {
     const isReceipt = head > 0 && log.highest(n, head, head) === null;

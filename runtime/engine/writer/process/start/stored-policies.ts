@@ -1,8 +1,8 @@
 /**
- * Finds applied writes that the node's merge modules would no longer accept (CR35). The node has their rows, so without
- * this check nothing would show until a host is added or rebuilt.
+ * Finds applied writes that the node's merge modules would no longer accept (CR35). The node has their rows, so without this check
+ * nothing would show until a host is added or rebuilt.
  *
- * The search reads the whole log. `patina_policy_versions` lists the labels that were accepted when it last found
+ * The search reads the whole log. `patina_policy_versions` lists the merge policy labels that were accepted when it last found
  * nothing, and it is repeated only if one of them is no longer accepted.
  */
 import {

@@ -1,6 +1,7 @@
 /**
- * Replaces the credentials that no stored version needs by name records. Only a starting node may do this: a running one
- * remembers its keys, and would not save one again when a further version needs it.
+ * Saves space: replaces the credentials (proofs of actors' keys) that no stored version needs by short records of the actor's
+ * name. Only a starting node may do this: a running one remembers its keys, and would not save one again when a new version needs
+ * it.
  */
 import { nodePrefixOf } from "../../../../../core/node/region.ts";
 import { isNameRecord, nameRecordOf, ownerOf } from "../../../security/credential-owner.ts";

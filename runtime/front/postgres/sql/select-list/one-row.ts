@@ -1,4 +1,4 @@
-/** Finds the calls that change the session and that PostgreSQL is certain to evaluate exactly once. */
+/** Finds the calls of functions that change the session, such as set_config(), that PostgreSQL would evaluate exactly once. */
 import type { FuncCall, Node, SelectStmt } from "libpg-query";
 import { changesSession } from "./session-calls.ts";
 import { withSetsInFrom } from "./set-functions.ts";

@@ -14,8 +14,8 @@ export const changesSession = (name: string): boolean =>
   name === "set_config" || name === "pg_notify" || advisoryFunctions.test(name);
 
 /**
- * Makes a call that reads or changes the session take its turn among the statement's other such calls. That is the
- * order of their translation, in which FROM comes before the select list, unlike in SQLite's text.
+ * Makes a call that reads or changes the session run in order with the statement's other such calls. That is the order of their
+ * translation, in which FROM comes before the select list, unlike in SQLite's text.
  */
 export function inTurn(context: Context, call: Expr): Expr {
   const get = call.known as Getter;

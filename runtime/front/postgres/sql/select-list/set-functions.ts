@@ -1,9 +1,9 @@
-/** Functions that return a set, in the select list of a query without FROM. */
+/** Supports set-returning functions, such as unnest(), in the select list of a query without FROM. SQLite has them only in FROM. */
 import type { Node, SelectStmt } from "libpg-query";
 import { nameOf } from "../targets.ts";
 import { as, builtInName, only } from "../tree.ts";
 
-/** A subquery has a select list of its own, and PostgreSQL allows no set in the others. */
+/** Nodes that are not searched: a subquery has its own select list, and PostgreSQL allows no set in CASE or COALESCE. */
 const closed = new Set(["subselect", "CaseExpr", "CoalesceExpr"]);
 
 /**

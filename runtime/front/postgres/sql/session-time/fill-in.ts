@@ -1,4 +1,4 @@
-/** Gives the defaults and views that a statement uses the time and the time zone of its session. */
+/** Substitutes the session's current time and time zone into the defaults and views that a statement uses. */
 import { quoteName } from "../../../../../core/sql/quoting.ts";
 import { PgError } from "../../errors.ts";
 import { clockIn, replaceMarked } from "../../marked-expressions.ts";

@@ -1,4 +1,4 @@
-/** Finds where a schema's defaults, views and triggers read the clock or depend on a time zone. */
+/** Finds the defaults, views and triggers that depend on the clock or a time zone, so that a session can substitute its own. */
 import { foldCase } from "../../../../../core/schema/parse-schema.ts";
 import { type SchemaObject, targetOf } from "../../../../../core/schema/schema-source.ts";
 import { isPunctuation } from "../../../../../core/sql/quoting.ts";
@@ -17,7 +17,7 @@ import { currentTime } from "../defaults.ts";
 export interface SessionView {
   readonly name: string;
   readonly columns: readonly string[];
-  /** In SQLite's SQL, with its marks. */
+  /** In SQLite's SQL, with the marks of `marked-expressions.ts`. */
   readonly query: string;
 }
 

@@ -1,4 +1,4 @@
-/** Random requests for agreed keys and sessions through Consul's API, and what their answers mean to the model. */
+/** Makes random Consul requests for agreed keys and sessions, and translates their answers for the linearizability checker. */
 import type { Operation } from "../../../../../sim/history/operation.ts";
 import type { Draw } from "../../../../../sim/random-schema/draw.ts";
 import { type Input, type Key, keyText, type Step, versionOf } from "./model.ts";
@@ -66,7 +66,7 @@ export class KeyRequests {
   readonly #prefix: string;
   readonly #newValue: () => string;
   readonly #sessions: string[] = [];
-  /** As they were last read. */
+  /** The keys as they were last read. */
   readonly #seen = new Map<string, ShownKey>();
 
   /** @param newValue gives a value that no other write has */

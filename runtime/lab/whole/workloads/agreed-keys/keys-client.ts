@@ -1,6 +1,6 @@
 /**
- * A client of agreed keys. It makes random requests for two keys. It also writes *receipts*, keys that nothing
- * overwrites, so that the effect of one write still shows much later.
+ * The client program of the simulated workload `agreed-keys`. It makes random requests for two keys. It also writes *receipts*,
+ * keys that nothing overwrites, so that the effect of one write still shows much later.
  */
 import { createRng } from "../../../../../sim/kernel/rng.ts";
 import { Draw } from "../../../../../sim/random-schema/draw.ts";

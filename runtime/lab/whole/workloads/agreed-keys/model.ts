@@ -1,6 +1,6 @@
 /**
- * Keys, sessions and transactions as one server would run them. It shares no code with the machine, and has no indexes:
- * whoever records a history turns each into the version that it names.
+ * The sequential model of agreed keys, sessions and transactions, for the linearizability checker. It shares no code with the
+ * voters' state machine, and has no modify indexes: whoever records a history turns each index into the key's state that it names.
  */
 import type { Model, Transition } from "../../../../../sim/history/model.ts";
 

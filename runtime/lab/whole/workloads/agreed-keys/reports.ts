@@ -1,4 +1,4 @@
-/** What the client of agreed keys reports, before and after each request. */
+/** What the client program of the workload `agreed-keys` reports to its checker, before and after each request. */
 import type { ConsulAnswer, KeyRequest } from "./key-requests.ts";
 import type { Input } from "./model.ts";
 
@@ -8,7 +8,7 @@ export interface Asked {
   readonly sort: KeyRequest["sort"];
   /** See `KeyRequest.input`. */
   readonly input?: Input | null;
-  /** The key of the receipt that it writes. */
+  /** Set if the request writes a receipt: a new key that nothing overwrites, so that its effect can be checked later. */
   readonly receipt?: string;
 }
 

@@ -1,4 +1,4 @@
-/** The sixth guarantee of locks: a request succeeds while its node reaches a majority of the voters, and otherwise fails. */
+/** Checks the sixth guarantee of locks: a request succeeds while its node reaches a majority of the voters, and otherwise fails. */
 import type { Deadlines } from "../../application/deadlines.ts";
 import type { Outages } from "../../application/outages.ts";
 import type { Stage } from "../../application/stage.ts";
@@ -14,7 +14,7 @@ const bounds = {
 /** Far more than a request may wait for a majority, and then for writes. */
 const silentMs = 15_000;
 
-/** Starts the group before the run's time begins, so that no fault prevents it. */
+/** Starts the group of voters before the run's time begins, so that no fault prevents it. */
 export async function startVoters({ operator, now }: Stage): Promise<void> {
   if (operator.voters.length === 0) await operator.startVoters(now.nodes[0] as HostedNode);
 }

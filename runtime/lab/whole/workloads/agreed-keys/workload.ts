@@ -1,4 +1,4 @@
-/** Agreed keys through Consul's API: they are linearizable, writes last, and a write that fails has no effect. */
+/** A simulated workload that checks agreed keys: they are linearizable, writes are durable, and a failed write has no effect. */
 import { checkLinearizable } from "../../../../../sim/history/linearizable.ts";
 import type { Operation } from "../../../../../sim/history/operation.ts";
 import { timeoutSignal } from "../../../os/builtins/timers.ts";
@@ -31,7 +31,7 @@ class KeysJudge implements Judge<KeysReport> {
   readonly #outages: Outages;
   readonly #progress: VotersProgress;
   readonly #calls = new Map<string, Call>();
-  /** The writes of receipts, by key, until something is wrong with them. */
+  /** The writes of receipts (keys that nothing overwrites), by key. One is removed once a violation is reported for it. */
   readonly #receipts = new Map<string, Call>();
 
   constructor(stage: Stage) {

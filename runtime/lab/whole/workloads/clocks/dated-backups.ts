@@ -1,4 +1,4 @@
-/** Backups that are made under a wrong clock must neither stop later ones nor be restored in their place. */
+/** Checks in a simulated run that backups made under a wrong clock neither stop later ones nor are restored in their place. */
 import Database from "better-sqlite3";
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import { filesBelow } from "../../application/host-files.ts";
@@ -34,7 +34,7 @@ export class DatedBackups {
     for (const { host } of this.#stage.now.nodes) host.machine.disk.makeFolder(this.#folder);
   }
 
-  /** Takes an order, so that the backup is fuller than all earlier ones. */
+  /** Inserts a row into `orders` and makes a backup, which thus has more rows than all earlier ones. */
   async make(node: HostedNode): Promise<void> {
     const order = ++this.#lastOrder;
     const { status } = await node.host.write([`INSERT INTO orders VALUES (${order})`]);

@@ -1,11 +1,11 @@
-/** Several nodes write the same cells, a second apart and often with the value that they show. The last write must win. */
+/** Checks that the last write wins. Simulated nodes write the same cells a second apart, often with the value already there. */
 import { pick } from "../../../../../sim/kernel/rng.ts";
 import { sleep } from "../../../os/builtins/timers.ts";
 import type { Stage } from "../../application/stage.ts";
 import type { WholeHost } from "../../hosts/host.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
 
-/** Far more than right clocks differ by. */
+/** Far more than the skew between correct clocks. */
 const pauseMs = 1000;
 const rounds = 3;
 const cellsOfEachWay = 8;

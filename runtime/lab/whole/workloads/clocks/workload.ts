@@ -1,4 +1,4 @@
-/** The later write wins, and a wrong clock does no lasting harm (guarantee 12). */
+/** A simulated workload that checks that the later write wins, and that a wrong clock does no lasting harm (guarantee 12). */
 import type { Workload } from "../../application/workload.ts";
 import { DatedBackups, ordersTable } from "./dated-backups.ts";
 import { LaterWrites, switchesTable } from "./later-writes.ts";

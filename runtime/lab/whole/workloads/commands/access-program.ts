@@ -1,4 +1,4 @@
-/** Asks for data through each interface, with each token that must not get it, and reports what was not refused. */
+/** A simulated client that asks for data through each interface with tokens that lack the right, and reports any success. */
 import pg from "pg";
 import {
   apiUrl,
@@ -66,7 +66,7 @@ const allowed = await fetch(`${apiUrl()}/v1/queries`, {
   headers: { "content-type": "application/json", authorization: `Bearer ${limited}` },
   body: JSON.stringify("SELECT id FROM items"),
 }).catch(() => null);
-// Its refusals would prove nothing.
+// If the node does not know the token at all, its refusals below prove nothing.
 if (allowed?.status === 401) report("a new token of the cluster is unknown");
 await allowed?.body?.cancel();
 const tokens = {

@@ -1,4 +1,4 @@
-/** An operator checks that API tokens protect the data (guarantee 16): at the API, at the gossip port, and in files. */
+/** A simulated operator checks that API tokens protect the data (guarantee 16): at the API, at the gossip port, and in files. */
 import { chmodSync, statSync } from "node:fs";
 import { pick } from "../../../../../sim/kernel/rng.ts";
 import { hashToken } from "../../../../engine/rights/token.ts";

@@ -1,4 +1,4 @@
-/** An operator gives commands that would drop rows or rules (guarantee 15). Each must keep them, or be refused before it acts. */
+/** Checks in a simulated run that a command which would drop rows or constraints keeps them or is refused (guarantee 15). */
 import { existsSync } from "node:fs";
 import { pick } from "../../../../../sim/kernel/rng.ts";
 import { sleep } from "../../../os/builtins/timers.ts";
@@ -52,7 +52,7 @@ export class Omissions {
     this.#stage = stage;
   }
 
-  /** Two nodes take the same address at once, so one row stands aside. */
+  /** Nodes insert the same unique address at once, so a row stands aside (is kept outside the table). An export must not omit it. */
   async export(node: HostedNode): Promise<void> {
     const { now, rng } = this.#stage;
     await Promise.all(

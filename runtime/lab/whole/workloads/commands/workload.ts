@@ -1,4 +1,4 @@
-/** Commands and settings that must be refused. They change the schema and the configuration, so no other workload runs beside them. */
+/** A simulated workload of commands and settings that must be refused. It changes schema and configuration, so it runs alone. */
 import type { Workload } from "../../application/workload.ts";
 import { Access } from "./access.ts";
 import { Omissions, omissionSetup, omissionTables } from "./omissions.ts";

@@ -1,4 +1,4 @@
-/** Stores marked values in all the ways that leave copies, deletes and overwrites them, and reports those that have gone. */
+/** The client of the workload `erasure`. It stores recognizable values, deletes or overwrites them, and reports which are gone. */
 import {
   authorization,
   below,

@@ -1,4 +1,4 @@
-/** Words that can be recognized in any file: `qq`, six digits, and `zz`. */
+/** Makes and finds the marker words with which the workload `erasure` detects deleted data in files: `qq`, six digits, `zz`. */
 import { zstdDecompressSync } from "node:zlib";
 
 const zstdMagic = Buffer.from("28b52ffd", "hex");

@@ -1,4 +1,4 @@
-/** Deleted and overwritten values disappear (guarantee 18). The judges search the hosts' files, as an auditor would. */
+/** Simulated workloads that search the hosts' files to check that deleted and overwritten values disappear (guarantee 18). */
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { pick } from "../../../../../sim/kernel/rng.ts";

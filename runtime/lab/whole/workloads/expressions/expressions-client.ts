@@ -1,4 +1,4 @@
-/** A program that compares expressions in PostgreSQL's DDL with the same in queries, and tries a unique index over HTTP. */
+/** A simulated client that compares what expressions give in PostgreSQL DDL and in queries, and tries a unique index over HTTP. */
 import pg from "pg";
 import { createRng } from "../../../../../sim/kernel/rng.ts";
 import { Draw } from "../../../../../sim/random-schema/draw.ts";

@@ -1,4 +1,4 @@
-/** Random expressions in PostgreSQL's dialect, from what a schema may use, and rows with awkward values for them. */
+/** Generates random PostgreSQL expressions that a schema may use, and rows of awkward values, for the workload `expressions`. */
 import type { Draw } from "../../../../../sim/random-schema/draw.ts";
 
 export const families = ["int", "numeric", "float", "text", "bool", "time"] as const;

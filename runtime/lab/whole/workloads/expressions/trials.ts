@@ -1,4 +1,4 @@
-/** Tries random expressions both in a query and in a schema, within a transaction that is rolled back. */
+/** Evaluates random expressions in a query and in DDL (such as a `CHECK`), so that they can be compared. All is rolled back. */
 import type { Draw } from "../../../../../sim/random-schema/draw.ts";
 import {
   columns,
@@ -45,7 +45,7 @@ const definitions = columns.map(({ name, type }) => `${name} ${type}`).join(", "
 const names = columns.map(({ name }) => name).join(", ");
 const ofRow = { columns: true, clock: false };
 
-/** The table `samples` has the rows. Each makes objects of the given name. */
+/** For each place where DDL allows an expression, draws a trial whose objects get the given name. `samples` has the input rows. */
 const places: Readonly<Record<string, (draw: Draw, name: string) => Trial>> = {
   "generated column"(draw, name) {
     const family = draw.one(families);

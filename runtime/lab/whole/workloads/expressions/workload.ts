@@ -1,4 +1,4 @@
-/** An expression in PostgreSQL's DDL means what it means in a query, or is refused. */
+/** A simulated workload that checks that an expression in PostgreSQL's DDL means what it means in a query, or is refused. */
 import { unicodeCaseMark } from "../../../../base/sqlite/text/case-folding.ts";
 import type { Workload } from "../../application/workload.ts";
 import type { Comparison } from "./trials.ts";

@@ -1,6 +1,7 @@
 /**
- * A member tries to write in another's name (guarantee 6). It alters the versions that it forwards, and then, when a purge
- * has dropped their signatures, the rows that it gives to a new host. No other node may show what it has made up.
+ * A simulated workload in which a member tries to write in another's name (guarantee 6). It alters the versions that it forwards,
+ * and then, when a purge has dropped their signatures, the rows that it gives to a new host. No other node may show what it has
+ * made up.
  */
 import Database from "better-sqlite3";
 import { sleep } from "../../../os/builtins/timers.ts";

@@ -1,4 +1,4 @@
-/** The ways in which a program keeps the rows of a query current. */
+/** The ways in which the client of the simulated workload `live` keeps a query's rows current, such as by a subscription. */
 import { readFileSync, writeFileSync } from "node:fs";
 import type { Any } from "../../../../../sim/protocol/api.ts";
 import type { PatinaClient } from "../../../../client/client.ts";

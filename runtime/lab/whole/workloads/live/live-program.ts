@@ -1,4 +1,4 @@
-/** Writes through each interface, follows queries of many forms, and compares their rows with fresh runs. */
+/** The client of the workload `live`. It writes, follows live queries of many forms, and compares them with fresh runs. */
 import { existsSync } from "node:fs";
 import {
   argument,
@@ -21,7 +21,7 @@ import {
 import { type Difference, holdFile, type LiveReport } from "./live-report.ts";
 import { anyQuery, anyWrite, ranking, selection, transfer } from "./live-statements.ts";
 
-/** Most differences are changes on their way. */
+/** A difference is checked again after this long, since most are only changes that have yet to arrive. */
 const lookAgainMs = 300;
 
 const furtherQueries = argument as number;

@@ -1,6 +1,6 @@
-/** What the programs and the judge of the workload `live` tell each other. */
+/** What the client programs and the checker of the simulated workload `live`, which tests live queries, tell each other. */
 
-/** A follower whose rows differ from those of a fresh run. */
+/** A client's live copy of a query's result that differs from a fresh run of the query. */
 export interface Difference {
   /** Its interface and its query. */
   readonly follower: string;

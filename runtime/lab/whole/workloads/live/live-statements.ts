@@ -68,7 +68,7 @@ export function anyWrite(): string {
   ]);
 }
 
-/** The tills hold nothing in all, before and after these statements. */
+/** A transfer between two tills. The sum of all tills is 0 before and after these statements. */
 export function transfer(): string[] {
   const cents = 1 + below(100);
   return ["+", "-"].map(

@@ -1,4 +1,4 @@
-/** Live queries, judged against fresh runs of the same queries at the same node. */
+/** A simulated workload that checks live queries against fresh runs of the same queries at the same node. */
 import type { Stage } from "../../application/stage.ts";
 import type { Judge, Workload } from "../../application/workload.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";

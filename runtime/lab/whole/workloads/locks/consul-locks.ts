@@ -1,4 +1,6 @@
-/** Ways to use Consul's API for locks, as Consul's clients do: a held key, a semaphore, and a session with a TTL. */
+/**
+ * How the simulated workload `locks` uses Consul's API, as Consul's clients do: a held key, a semaphore, and a session with a TTL.
+ */
 import type { PatinaClient } from "../../../../client/client.ts";
 import { authorization, below, consulUrl, pick, report, sleep } from "../../application/program.ts";
 import { askConsul, type ConsulRequest, type ShownKey } from "../agreed-keys/key-requests.ts";

@@ -1,9 +1,9 @@
-/** One use of a lock by a program, and the job that it does meanwhile: it reads the lock's ledger, and adds an entry. */
+/** One hold of a lock in the simulated workload `locks`. The holder reads the table `lock_ledger`, adds a row, and reports both. */
 import type { PatinaClient } from "../../../../client/client.ts";
 import { below, host, report, sleep } from "../../application/program.ts";
 import type { HoldEvent, LockName, LocksReport } from "./reports.ts";
 
-/** A node that cannot store must not keep the lock from the others. */
+/** The timeout of a statement in seconds, so that a node that cannot store does not keep the lock from the others. */
 const timeout = 1.5;
 
 let count = 0;

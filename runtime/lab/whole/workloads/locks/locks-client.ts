@@ -1,4 +1,4 @@
-/** A program that does jobs under the voters' locks, through each interface that has them. */
+/** The client of the simulated workload `locks`. It does jobs under the voters' locks, through each interface that has them. */
 import { connect, pick, repeat } from "../../application/program.ts";
 import { jobWithConsul, jobWithSemaphore, watchSession } from "./consul-locks.ts";
 import {

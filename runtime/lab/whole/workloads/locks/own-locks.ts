@@ -1,4 +1,4 @@
-/** Ways to use Patina's own locks: with `PatinaClient` and over HTTP, at one node or at two. */
+/** How the simulated workload `locks` uses Patina's own locks: with `PatinaClient` and over HTTP, at one node or at two. */
 import type { PatinaClient } from "../../../../client/client.ts";
 import type { LockAction, LockState } from "../../../../client/wire/locks.ts";
 import {

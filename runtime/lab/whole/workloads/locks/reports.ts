@@ -1,4 +1,4 @@
-/** What the clients of the voters' locks report. */
+/** What the client programs of the simulated workload `locks` report to its checker. */
 
 export type LockName = "job" | "lease" | "semaphore";
 
@@ -15,7 +15,7 @@ export type HoldEvent =
       readonly lastsMs: number;
     }
   | { readonly is: "renewed"; readonly askedAgoMs: number }
-  /** The entries that the ledger of the lock has. */
+  /** The lock's rows in the table `lock_ledger`, to which each holder adds one. */
   | { readonly is: "read"; readonly entries: readonly string[] }
   /** Its own entry is acknowledged, by one of these nodes. */
   | { readonly is: "wrote"; readonly at: readonly string[] }

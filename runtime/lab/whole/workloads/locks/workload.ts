@@ -1,6 +1,6 @@
 /**
- * The voters' locks: each has one holder, for as long as is promised, who sees what the earlier holders wrote.
- * The fencing tokens give the order of the holders.
+ * A simulated workload that checks the voters' locks: each has one holder, for as long as is promised, who sees what the earlier
+ * holders wrote. The fencing tokens give the order of the holders.
  */
 import type { Deadlines } from "../../application/deadlines.ts";
 import { Outages } from "../../application/outages.ts";

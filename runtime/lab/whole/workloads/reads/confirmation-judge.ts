@@ -1,4 +1,4 @@
-/** Judges what a node says in the name of other nodes (guarantee 13), by asking those nodes at once. */
+/** Checks a node's claims that peers have applied a write, as for `wait=all` (guarantee 13), by querying those peers at once. */
 import { Outages } from "../../application/outages.ts";
 import type { Stage } from "../../application/stage.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
@@ -13,7 +13,7 @@ interface Put {
   readonly number: number;
 }
 
-/** What was so when a program began a call. */
+/** The state of the run when a program began a call. */
 interface Beginning {
   readonly boots: ReadonlyMap<HostedNode, number>;
   readonly wasInMinority: boolean;
@@ -137,7 +137,7 @@ export class ConfirmationJudge {
     return this.#outages.areNone && !this.#stage.now.hasHad("join");
   }
 
-  /** Exactly half of the members may do. Those that join may not be known yet. */
+  /** The fewest peers that can complete a majority. Half of the members may suffice, and members that join may not be known yet. */
   get #leastPeers(): number {
     const counted = this.#stage.nowMs < countedMs ? this.#founders.length : 0;
     return Math.ceil(counted / 2) - 1;

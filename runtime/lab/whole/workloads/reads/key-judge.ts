@@ -1,11 +1,11 @@
-/** Judges idempotency keys: a transaction runs once, and each retry gets the first response. */
+/** Checks idempotency keys for the workload `reads`: a transaction runs once, and each retry gets the first response. */
 import type { Stage } from "../../application/stage.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
 import type { Keyed } from "./reads-report.ts";
 
 export class KeyJudge {
   readonly #stage: Stage;
-  /** By receipt. */
+  /** The first committed attempt, by its receipt (the value that the transaction inserts). */
   readonly #commits = new Map<string, Keyed>();
   readonly #notRun = new Set<string>();
 

@@ -1,4 +1,4 @@
-/** Judges each read of the notes: a node's writes appear in order (guarantee 8), and no row is partial (guarantee 9). */
+/** Checks each read of the workload `reads`: a node's writes appear in order (guarantee 8), and no row is partial (guarantee 9). */
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import { timeoutSignal } from "../../../os/builtins/timers.ts";
 import type { Stage } from "../../application/stage.ts";
@@ -50,7 +50,7 @@ export class OrderJudge {
     if (version !== null) void this.#readElsewhere(node, actor, version);
   }
 
-  /** As for a user whose next request reaches another host, whatever is between the two. */
+  /** Reads the write at another node with a minimum version, as a user's next request might, even across a partition. */
   async #readElsewhere(writer: HostedNode, actor: string, version: number): Promise<void> {
     const { now, rng } = this.#stage;
     const others = now.members.filter((node) => node !== writer && now.runs(node));

@@ -1,4 +1,4 @@
-/** Counts in one key of Consul's API, and reads all hosts' keys with `consistent`. */
+/** Part of the client of the workload `reads`: increments its own Consul key, and reads all hosts' keys with `consistent`. */
 import { authorization, consulUrl, host, repeat, report } from "../../application/program.ts";
 import type { ReadsReport } from "./reads-report.ts";
 

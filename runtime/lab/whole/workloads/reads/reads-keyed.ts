@@ -1,4 +1,4 @@
-/** Sends transactions again under their idempotency keys: at once, after a lost answer, and after a restart. */
+/** For the workload `reads`, resends transactions under their idempotency keys: at once, after a lost answer or a restart. */
 import type { PatinaClient, PatinaError, Transacted } from "../../../../client/client.ts";
 import { below, host, pick, repeat, report } from "../../application/program.ts";
 import { post } from "../../application/requests.ts";

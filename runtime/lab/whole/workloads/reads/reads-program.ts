@@ -1,4 +1,4 @@
-/** Writes numbered notes, one transaction after another and with every kind of wait, and reads everybody's. */
+/** The client of the workload `reads`. It writes numbered rows in sequence, with every kind of `wait`, and reads all hosts' rows. */
 import type { Any } from "../../../../../sim/protocol/api.ts";
 import type { Transacted } from "../../../../client/client.ts";
 import {

@@ -1,4 +1,4 @@
-/** What the programs of the workload `reads` tell its judges. */
+/** What the client programs of the simulated workload `reads` report to its checkers. */
 
 /** A row's id, the number of its last write, the text that its insert gave it, and who has replied to it. */
 export type Note = readonly [id: string, number: number, body: string, reply: string | null];

@@ -1,4 +1,4 @@
-/** What a client may conclude from an answer: the order of writes, waits for other nodes, and idempotency keys. */
+/** A simulated workload that checks what answers promise: the order of writes, waits for other nodes, and idempotency keys. */
 import type { Stage } from "../../application/stage.ts";
 import type { Judge, Workload } from "../../application/workload.ts";
 import { within } from "../../hosts/cluster.ts";
@@ -52,7 +52,7 @@ function judgeReads(stage: Stage): Judge<ReadsReport> {
     }
   }
 
-  /** An operator on a host that is cut off takes the others for lost. */
+  /** An operator on a host that is cut off tries to forget another member, which a node in a minority must refuse. */
   async function forget(node: HostedNode): Promise<void> {
     const { now } = stage;
     const other = now.members.find((one) => !now.reaches(node, one));

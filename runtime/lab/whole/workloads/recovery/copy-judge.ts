@@ -1,4 +1,4 @@
-/** Judges what a node answers after it has started, and what it leaves behind when it is stopped (guarantee 7). */
+/** Checks that a simulated node serves only from a complete copy, and hands over its writes when it stops (guarantee 7). */
 import type { Stage } from "../../application/stage.ts";
 import type { Origin } from "../../application/workload.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
@@ -11,7 +11,7 @@ const contactMs = 8000;
 
 interface Boot {
   readonly atMs: number;
-  /** The edition that all members had when the node started. */
+  /** The edition (a number in the test data that rises with each update) that all members had when the node started. */
   readonly edition: number;
   /** Whether it has started with a complete copy, and has answered no read yet. */
   owesRead: boolean;

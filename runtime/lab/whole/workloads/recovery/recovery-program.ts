@@ -1,4 +1,4 @@
-/** Reads the edition through every interface, and writes, from the moment at which its host starts. */
+/** The client of the workload `recovery`. From its host's start, it writes, and reads the data's edition number in every way. */
 import { Resolver } from "node:dns/promises";
 import type { Any } from "../../../../../sim/protocol/api.ts";
 import {

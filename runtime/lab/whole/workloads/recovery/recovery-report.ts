@@ -1,6 +1,6 @@
 /**
- * What passes between the judge of the workload `recovery` and its programs. The cluster's data has an *edition*, a
- * number that every interface can read: it is in a row, in a key, and in the address of a service.
+ * What passes between the checker of the simulated workload `recovery` and its client programs. The cluster's data has an
+ * *edition*, a number that every interface can read: it is in a row, in a key, and in the address of a service.
  */
 export const selectEdition = "SELECT number FROM editions";
 export const editionKey = "edition";

@@ -1,4 +1,4 @@
-/** Nodes are stopped, emptied, restored, added and reseeded while clients ask them. Services survive a careless DELETE. */
+/** A simulated workload that checks reads while nodes are stopped, emptied, restored, added and reseeded, or services deleted. */
 import { sleep } from "../../../os/builtins/timers.ts";
 import { Refusal } from "../../application/operator.ts";
 import type { Stage } from "../../application/stage.ts";
@@ -29,7 +29,7 @@ const returnWithinMs = 15_000;
 function judgeRecovery(stage: Stage): Judge<RecoveryReport> {
   const { now, operator } = stage;
   const copies = new CopyJudge(stage);
-  /** The edition in each host's backup. */
+  /** The edition (a number in the test data that rises with each update) in each host's backup. */
   const backups = new Map<HostedNode, number>();
   let lastEdition = 0;
   let reseedId: number | null = null;
@@ -50,7 +50,7 @@ function judgeRecovery(stage: Stage): Judge<RecoveryReport> {
     if (isEverywhere) copies.edition = edition;
   }
 
-  /** The backup is outdated at once. */
+  /** Makes a backup and then publishes a new edition, so that the backup is outdated at once. */
   async function keepBackup(node: HostedNode): Promise<void> {
     const { edition } = copies;
     await operator.run(node, `backup ${backupFile}`);

@@ -1,4 +1,4 @@
-/** A bad transaction is followed by good ones on every node, and two operators revert it at once. */
+/** A simulated workload for `patina revert`: good writes follow a bad transaction, which two operators then revert at once. */
 import { pick } from "../../../../../sim/kernel/rng.ts";
 import { sleep, timeoutSignal } from "../../../os/builtins/timers.ts";
 import { Refusal, type Task } from "../../application/operator.ts";

@@ -1,6 +1,7 @@
 /**
- * What a seat may show, given the writes that a reader has seen (CT22). Clients do not learn two choices of the nodes:
- * which of two concurrent writes is the later, and to which of several generations an update goes. So each is tried.
+ * Computes what a row of the workload `seats` may show, given the writes that a reader has seen (CT22). Clients do not learn two
+ * choices of the nodes: which of two concurrent writes is the later, and to which of several generations an update goes. So each
+ * is tried.
  */
 import type { TableSchema } from "../../../../../core/crdt/schema.ts";
 import {
@@ -23,18 +24,18 @@ interface SeatWrite extends ClientWrite {
   inserter?: string | undefined;
 }
 
-/** With more combinations of generations than this, a sight is not judged. */
+/** With more combinations of generations than this, a sight (one read of a seat and of the writes to it) is not checked. */
 const mostChoices = 512;
 const hlc = { ms: 0, counter: 0 };
 
 export class SeatHistory {
   readonly #table: TableSchema;
-  /** Each after those that it has seen. */
+  /** The writes in causal order: each comes after those that it has seen. */
   readonly #writes: SeatWrite[] = [];
   /** For each update, the inserters of the generations that it has seen. */
   readonly #choices = new Map<SeatWrite, string[]>();
 
-  /** @param commits those of one seat. One that has seen an unknown write counts as unknown itself */
+  /** @param commits the commits of one seat. One that has seen an unknown write counts as unknown itself */
   constructor(table: TableSchema, commits: readonly Commit[]) {
     this.#table = table;
     const waiting = new Set(commits);

@@ -1,6 +1,6 @@
 /**
- * Inserts, updates, replaces and deletes the same few rows as the other hosts, and reads them. Each transaction also
- * adds a row to a journal, with the journal's entries and the seat that it has read.
+ * The client of the workload `seats`. It inserts, updates, replaces, deletes and reads the same few rows as the other hosts. Each
+ * transaction also adds a row to a journal, with the journal's entries and the seat that it has read.
  */
 import pg from "pg";
 import { below, connect, host, pick, postgres, repeat, report } from "../../application/program.ts";

@@ -1,4 +1,4 @@
-/** Concurrent writes to the same rows. Whatever a client reads must be what the writes that it has seen mean. */
+/** A simulated workload of concurrent writes to the same rows. Each read must equal the merge of the writes that it has seen. */
 import { isDeepStrictEqual } from "node:util";
 import type { TableSchema } from "../../../../../core/crdt/schema.ts";
 import { tablesOf } from "../../../../../sim/scenario/parse-schemas.ts";

@@ -1,4 +1,4 @@
-/** The writes to the seats, and what each means. The program sends the statements, and the judge uses the meaning. */
+/** The writes of the simulated workload `seats`: the SQL that the client sends, and the effect that the checker expects. */
 import type { Value } from "../../../../../core/crdt/value.ts";
 import type { Cell, ClientWrite } from "../../../../../sim/check/meaning.ts";
 

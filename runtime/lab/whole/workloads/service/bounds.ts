@@ -1,6 +1,6 @@
 import type { Bounds } from "../../application/deadlines.ts";
 
-/** `docs/reference/whole-nodes.md` lists them. */
+/** Each symptom of the workload `service`, with its check and the seconds it may last. See `docs/reference/whole-nodes.md`. */
 export const bounds = {
   reads: ["progress", 10],
   writes: ["progress", 20],

@@ -1,4 +1,4 @@
-/** What the service's programs on one host have reported since its last boot. */
+/** Keeps what the programs of the simulated workload `service` on one host have reported since its last boot, for the checks. */
 import type { Problem } from "../../../../client/client.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
 import type { Release } from "./releases.ts";

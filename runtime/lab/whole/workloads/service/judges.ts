@@ -1,4 +1,4 @@
-/** Compares what one host's clients see with what is really so, while the faults last. */
+/** Checks progress, service discovery and reported problems for the workload `service`, given the faults in force. */
 import type { ProblemCode } from "../../../../engine/observe/problem.ts";
 import type { Circumstances } from "../../nodes/circumstances.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
@@ -17,7 +17,7 @@ function isNamed({ name, host }: HostedNode, error: string): boolean {
   );
 }
 
-/** These do not tell an operator why a node refuses writes. */
+/** The codes of problems that do not tell an operator why a node refuses writes. */
 const aboutOtherThings =
   /^(member_|schema_files_differ|checks_critical|conflicts|writes_left_out|no_issuer|clock_off)/;
 

@@ -1,4 +1,4 @@
-/** What the service's clients have been told, and the check of the final rows against it. */
+/** Records the acknowledged inserts, migrations and locks of the workload `service`, and checks the final rows against them. */
 import { listedOn } from "../../application/left-out.ts";
 import type { Stage } from "../../application/stage.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";

@@ -1,4 +1,4 @@
-/** The application's migrations, and the tool that each host runs at every boot and for every release. */
+/** The migrations ("releases") of the simulated workload `service`, and an imitation of the migration tools that run them. */
 import type { Variant } from "../../../../../sim/scenario/host-faults.ts";
 import type { Scenario } from "../../../../../sim/scenario/scenario.ts";
 

@@ -1,4 +1,4 @@
-/** What the service's programs tell its judge. */
+/** What the client programs of the simulated workload `service` report to its checker. */
 import type { Problem } from "../../../../client/client.ts";
 
 export const lookupWays = ["SQL", "DNS", "Consul's API", "a live query"] as const;

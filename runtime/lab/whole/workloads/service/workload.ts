@@ -1,4 +1,4 @@
-/** A service with its proxies, its writers and its migration tool. */
+/** A simulated workload that imitates a web service with proxies, writers and a migration tool, and checks it under faults. */
 import { pick } from "../../../../../sim/kernel/rng.ts";
 import type { HostFault, Variant } from "../../../../../sim/scenario/host-faults.ts";
 import { sleep } from "../../../os/builtins/timers.ts";

@@ -1,4 +1,4 @@
-/** What the client of PostgreSQL's locks reports of each job. */
+/** What the client of the workload `session-locks` reports of each job: a read and an insert under a PostgreSQL lock. */
 
 export type Guard = "advisory" | "row" | "table" | "serializable";
 
@@ -7,7 +7,7 @@ export type JobEvent =
   | { readonly is: "asked"; readonly guard: Guard; readonly way: string }
   /** @param counted the number of entries, if the locking statement itself has shown that */
   | { readonly is: "granted"; readonly counted?: number }
-  /** The entries of the guard's ledger. */
+  /** The entries that it has read, which earlier jobs have inserted under the same guard (kind of lock). */
   | { readonly is: "read"; readonly entries: readonly string[] }
   /** It is about to send the statement that commits its own entry. */
   | { readonly is: "committing" }

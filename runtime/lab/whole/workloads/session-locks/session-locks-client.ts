@@ -1,6 +1,6 @@
 /**
- * A program that relies on PostgreSQL's locks or on SERIALIZABLE, as on one server. Each of its jobs reads a ledger,
- * thinks for a moment, and adds an entry.
+ * The client of the simulated workload `session-locks`. It relies on PostgreSQL's locks or on SERIALIZABLE, as on one server. Each
+ * of its jobs reads a table of entries, thinks for a moment, and adds an entry.
  */
 import pg from "pg";
 import { below, host, pick, postgres, repeat, report, sleep } from "../../application/program.ts";

@@ -1,4 +1,4 @@
-/** PostgreSQL's explicit locks and SERIALIZABLE hold as on one server, among members that reach each other. */
+/** A simulated workload that checks that PostgreSQL's locks and SERIALIZABLE hold among members that reach each other. */
 import type { Deadlines } from "../../application/deadlines.ts";
 import { Outages } from "../../application/outages.ts";
 import type { Stage } from "../../application/stage.ts";
@@ -18,7 +18,7 @@ export const sessionLocks: Workload<JobReport> = {
   judge: (stage) => new SessionLocksJudge(stage),
 };
 
-/** While all is well, each guard admits a job much more often. */
+/** While all is well, each guard (kind of lock) admits a job much more often. */
 const idleMs = 6000;
 
 /** A time is Infinity until the job has got that far. */

@@ -1,4 +1,4 @@
-/** Inserts, counts in, rewrites and deletes tallies. No key is used twice. */
+/** The client of the workload `tallies`. It inserts, increments, rewrites and deletes rows of counters, and never reuses a key. */
 import { below, connect, host, pick, repeat, report } from "../../application/program.ts";
 
 export type Action = "insert" | "count" | "rewrite" | "delete";
@@ -10,7 +10,7 @@ export interface Report {
   readonly hasChanged?: boolean;
 }
 
-/** Each tally has a label, of whose insert a rewrite leaves no cell. */
+/** Each tally also has a row in `labels`. A rewrite overwrites all the cells that the insert of that row has set. */
 const statements: Record<Action, readonly string[]> = {
   insert: ["INSERT INTO tallies (id) VALUES (?)", "INSERT INTO labels (id) VALUES (?)"],
   count: ["UPDATE tallies SET n = n + 1 WHERE id = ?"],

@@ -1,6 +1,6 @@
 /**
- * A node is away while the others purge, or change a table's key. Since no key is used twice, the rows of a cluster that
- * never purges are easily told: a row that anybody has deleted is gone, and any other has counted every increment.
+ * A simulated workload in which a node is away while the others purge, or change a table's key. Since no key is used twice, the
+ * right result is easy to predict: a row that anybody has deleted is gone, and any other has counted every increment.
  */
 import { sleep } from "../../../os/builtins/timers.ts";
 import { Refusal, type Task } from "../../application/operator.ts";

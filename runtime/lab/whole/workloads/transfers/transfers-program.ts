@@ -1,4 +1,4 @@
-/** Makes transfers, each a transaction that inserts into two tables, and counts the rows of everybody's. */
+/** The client of the workload `transfers`. Each transfer inserts into two tables at once, and reads count each one's rows. */
 import pg from "pg";
 import type { Any } from "../../../../../sim/protocol/api.ts";
 import { below, connect, host, pick, postgres, repeat, report } from "../../application/program.ts";

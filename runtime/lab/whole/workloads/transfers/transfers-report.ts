@@ -1,4 +1,4 @@
-/** What the programs of the workload `transfers` tell its judge. */
+/** What the client programs of the simulated workload `transfers` report to its checker. */
 
 /** A transfer, how many rows it has inserted, and how many of them a read has found. */
 export type Count = readonly [transfer: string, rows: number, found: number];

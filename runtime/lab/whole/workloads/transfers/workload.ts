@@ -1,6 +1,6 @@
 /**
- * A transaction lasts (guarantee 1) and appears whole (guarantee 2), and a node has what it claims (guarantee 5). The
- * hosts lose their power while they are apart, so that no peer can make up for what a disk has lost.
+ * A simulated workload that checks that transactions are durable (guarantee 1) and atomic (guarantee 2), and that a node has what
+ * it claims (guarantee 5). Hosts lose power while partitioned, so that no peer can make up for what a disk has lost.
  */
 import { getOrAdd } from "../../../../../core/base/get-or-add.ts";
 import type { CheckName } from "../../../../../sim/host/check.ts";
@@ -38,7 +38,7 @@ interface Debt {
 class TransfersJudge implements Judge<TransfersReport> {
   readonly #stage: Stage;
   readonly #outages: Outages;
-  /** For each node, by transfer. */
+  /** The transfers that each node must show from now on, and why. */
   readonly #debts = new Map<HostedNode, Map<string, Debt>>();
   readonly #byVersion = new Map<string, string>();
   readonly #askedMs = new Map<HostedNode, number>();

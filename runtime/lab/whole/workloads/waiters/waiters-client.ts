@@ -1,4 +1,4 @@
-/** Sends crowds of requests that must wait, and between them requests that need not. */
+/** The client of the workload `waiters`. It sends crowds of requests that must wait, and between them requests that need not. */
 import pg from "pg";
 import {
   below,

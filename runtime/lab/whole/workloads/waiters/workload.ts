@@ -1,4 +1,4 @@
-/** Requests that wait keep no other request out, and each ends at its own timeout. */
+/** A simulated workload that checks that waiting requests keep no other request out, and each ends at its own timeout. */
 import type { Stage } from "../../application/stage.ts";
 import type { Judge, Origin, Workload } from "../../application/workload.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";

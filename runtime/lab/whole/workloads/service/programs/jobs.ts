@@ -1,4 +1,4 @@
-/** What several of the service's programs do. */
+/** Helpers with which the client programs of the simulated workload `service` repeat their requests and report the outcomes. */
 import type { PatinaClient } from "../../../../../client/client.ts";
 import { below, host, repeat, report } from "../../../application/program.ts";
 import { insertItem } from "../../../application/schema.ts";

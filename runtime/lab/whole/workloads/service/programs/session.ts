@@ -1,8 +1,7 @@
-/** A session of `pg` with the host's node. */
+/** Opens a PostgreSQL session with the host's node, for the client programs of the simulated workload `service`. */
 import pg from "pg";
 import { postgres } from "../../../application/program.ts";
 
-/** Closes the session when the work has ended. */
 export async function withSession<T>(
   work: (session: pg.Client) => Promise<T>,
   user: string = postgres.user,

@@ -1,4 +1,4 @@
-/** One host's instance of the service `web`. Half of the hosts have it probed over HTTP, and the others send heartbeats. */
+/** A simulated instance of the service `web`, to test discovery. Half are probed over HTTP, and the others send heartbeats. */
 import { existsSync } from "node:fs";
 import { createServer } from "node:http";
 import { authorization, consulUrl, host, sleep } from "../../../application/program.ts";

@@ -1,4 +1,4 @@
-/** Takes a lock again and again. */
+/** A client of the simulated workload `service` that takes a lock again and again, and reports each fencing token. */
 import type { PatinaError } from "../../../../../client/patina-error.ts";
 import { connect } from "../../../application/program.ts";
 import { keepTrying, tell } from "./jobs.ts";

@@ -1,4 +1,4 @@
-/** Further clients on one host, for as long as the event `load` lasts. Its argument is the variant. */
+/** Adds client load on one simulated host for as long as the event `load` lasts. The program's argument is the kind of load. */
 import type { Variant } from "../../../../../../sim/scenario/host-faults.ts";
 import type { TransactOptions } from "../../../../../client/client.ts";
 import { argument, below, connect, pick, repeat, sleep } from "../../../application/program.ts";
@@ -71,7 +71,7 @@ function exact(cell: unknown): unknown {
   return typeof cell === "bigint" ? String(cell) : cell;
 }
 
-/** Writes in the API's many ways, and holds live queries against fresh runs. */
+/** Writes in the API's many ways, and compares live queries with fresh runs. */
 async function followQueries(): Promise<void> {
   const shown = new Map<string, string>();
   for (const sql of liveQueries) {

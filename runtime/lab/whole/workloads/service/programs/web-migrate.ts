@@ -1,4 +1,4 @@
-/** The migration tool. It tries until it has run all the releases in its argument. */
+/** The migration tool of the simulated workload `service`. It retries until it has run all the migrations in its argument. */
 import { argument, below, sleep } from "../../../application/program.ts";
 import { migrate, type ToolArgument, userOf } from "../releases.ts";
 import { describe, tell } from "./jobs.ts";

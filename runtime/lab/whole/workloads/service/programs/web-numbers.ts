@@ -1,4 +1,4 @@
-/** Inserts into a table with a SERIAL key, which its argument names. */
+/** A client of the simulated workload `service` that inserts into a table with a SERIAL key. Its argument names the table. */
 import pg from "pg";
 import { argument, postgres } from "../../../application/program.ts";
 import { insert, keepTrying } from "./jobs.ts";

@@ -1,4 +1,4 @@
-/** Asks the host's node where the service runs, in all the ways that a proxy might. */
+/** A client of the simulated workload `service` that asks its node where the service runs, in all the ways that a proxy might. */
 import { Resolver } from "node:dns/promises";
 import type { LiveConnection } from "../../../../../client/client.ts";
 import { authorization, connect, consulUrl, repeat } from "../../../application/program.ts";

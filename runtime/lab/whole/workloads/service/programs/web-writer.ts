@@ -1,4 +1,4 @@
-/** Inserts rows, and watches the node's problems. */
+/** A client of the simulated workload `service` that inserts rows, and reports the problems that the node's status lists. */
 import { connect, host } from "../../../application/program.ts";
 import { insert, insertOptions, keepTrying, tell, writeItem } from "./jobs.ts";
 
