@@ -1,6 +1,6 @@
 /** Built-in scenarios in which processes and disks fail. */
 import type { BuiltIn } from "./built-in.ts";
-import { ordinaryNetwork, range, writes } from "./parts.ts";
+import { ordinaryNetwork, range, steadyWrites, writes } from "./parts.ts";
 
 export const crashScenarios: readonly BuiltIn[] = [
   {
@@ -9,9 +9,7 @@ export const crashScenarios: readonly BuiltIn[] = [
     nodes: 5,
     minNodes: 2,
     build: (nodes) => ({
-      durationMs: 10_000 + 6000 * nodes,
-      network: ordinaryNetwork,
-      workload: [writes(10_000 + 6000 * nodes, 40)],
+      ...steadyWrites(10_000 + 6000 * nodes, 40),
       faults: range(0, nodes).flatMap((node) => [
         { kind: "crash", atMs: 5000 + 6000 * node, node, disk: "kept" },
         { kind: "restart", atMs: 8000 + 6000 * node, node },
@@ -55,9 +53,7 @@ export const crashScenarios: readonly BuiltIn[] = [
     nodes: 5,
     minNodes: 5,
     build: (nodes) => ({
-      durationMs: 60_000,
-      network: ordinaryNetwork,
-      workload: [writes(60_000, 60)],
+      ...steadyWrites(60_000, 60),
       faults: [
         { kind: "join", atMs: 8000, copyOf: 0 },
         // One copy is partitioned from its original, the other from every node.
@@ -82,9 +78,7 @@ export const crashScenarios: readonly BuiltIn[] = [
     nodes: 8,
     minNodes: 3,
     build: (nodes) => ({
-      durationMs: 70_000,
-      network: ordinaryNetwork,
-      workload: [writes(70_000, 20)],
+      ...steadyWrites(70_000, 20),
       faults: range(1, nodes - 1).flatMap((node) => [
         { kind: "crash", atMs: 10_000, node, disk: "kept" },
         { kind: "restart", atMs: 50_000, node },
@@ -100,9 +94,7 @@ function crashScenario(name: string, disk: string, summary: string): BuiltIn {
     nodes: 5,
     minNodes: 3,
     build: () => ({
-      durationMs: 40_000,
-      network: ordinaryNetwork,
-      workload: [writes(40_000, 60)],
+      ...steadyWrites(40_000, 60),
       faults: [
         { kind: "crash", atMs: 8000, node: 1, disk },
         { kind: "restart", atMs: 9000, node: 1 },

@@ -1,6 +1,6 @@
 /** Scenarios with many nodes that join and leave. */
 import type { BuiltIn } from "./built-in.ts";
-import { ordinaryNetwork, range, writes } from "./parts.ts";
+import { range, steadyWrites, writes } from "./parts.ts";
 
 /** The last `count` nodes crash, miss some writes, and start again together. */
 function restartOf(nodes: number, count: number): Record<string, unknown> {
@@ -81,9 +81,7 @@ export const fleetScenarios: readonly BuiltIn[] = [
     nodes: 6,
     minNodes: 5,
     build: () => ({
-      durationMs: 40_000,
-      network: ordinaryNetwork,
-      workload: [writes(40_000, 30)],
+      ...steadyWrites(40_000, 30),
       faults: [
         { kind: "leave", atMs: 8000, node: 1 },
         { kind: "leave", atMs: 8500, node: 2 },
@@ -99,9 +97,7 @@ export const fleetScenarios: readonly BuiltIn[] = [
     nodes: 12,
     minNodes: 4,
     build: (nodes) => ({
-      durationMs: 25_000,
-      network: ordinaryNetwork,
-      workload: [writes(25_000, 20)],
+      ...steadyWrites(25_000, 20),
       faults: range(0, Math.floor(nodes / 2)).map((node) => ({ kind: "leave", atMs: 8000, node })),
     }),
   },

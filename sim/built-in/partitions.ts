@@ -1,6 +1,6 @@
 /** Scenarios with network partitions. */
 import type { BuiltIn } from "./built-in.ts";
-import { halves, ordinaryNetwork, range, writes } from "./parts.ts";
+import { halves, ordinaryNetwork, range, steadyWrites, writes } from "./parts.ts";
 
 export const partitionScenarios: readonly BuiltIn[] = [
   {
@@ -30,9 +30,7 @@ export const partitionScenarios: readonly BuiltIn[] = [
     build: (nodes) => {
       const others = range(1, nodes - 1);
       return {
-        durationMs: 45_000,
-        network: ordinaryNetwork,
-        workload: [writes(45_000, 30)],
+        ...steadyWrites(45_000, 30),
         faults: [
           { kind: "partition", atMs: 5000, untilMs: 20_000, groups: [[0], others], oneway: true },
           { kind: "partition", atMs: 25_000, untilMs: 40_000, groups: [others, [0]], oneway: true },
@@ -48,9 +46,7 @@ export const partitionScenarios: readonly BuiltIn[] = [
     build: (nodes) => {
       const groups = halves(nodes);
       return {
-        durationMs: 40_000,
-        network: ordinaryNetwork,
-        workload: [writes(40_000, 50)],
+        ...steadyWrites(40_000, 50),
         faults: range(0, 15).map((i) => ({
           kind: "partition",
           atMs: 5000 + 2000 * i,
@@ -66,9 +62,7 @@ export const partitionScenarios: readonly BuiltIn[] = [
     nodes: 5,
     minNodes: 2,
     build: (nodes) => ({
-      durationMs: 35_000,
-      network: ordinaryNetwork,
-      workload: [writes(35_000, 50)],
+      ...steadyWrites(35_000, 50),
       faults: [
         {
           kind: "partition",
@@ -105,9 +99,7 @@ export const partitionScenarios: readonly BuiltIn[] = [
     nodes: 6,
     minNodes: 4,
     build: (nodes) => ({
-      durationMs: 30_000,
-      network: ordinaryNetwork,
-      workload: [writes(30_000, 20)],
+      ...steadyWrites(30_000, 20),
       faults: [
         {
           kind: "partition",

@@ -18,3 +18,8 @@ export function writes(toMs: number, ratePerSec: number, more: object = {}): obj
 
 /** A network of one region with a little loss and duplication. */
 export const ordinaryNetwork = { latencyMs: { min: 1, max: 20 }, loss: 0.01, duplicate: 0.001 };
+
+/** A run on the ordinary network, with random writes from its start to its end. */
+export function steadyWrites(durationMs: number, ratePerSec: number): object {
+  return { durationMs, network: ordinaryNetwork, workload: [writes(durationMs, ratePerSec)] };
+}

@@ -26,6 +26,10 @@ function spread(nodes: number): readonly object[] {
   return range(0, nodes).map((n) => ({ name: `n${n}`, region: places[n % places.length] }));
 }
 
+function inRegions(nodes: number, durationMs: number): object {
+  return { nodes: spread(nodes), durationMs, schema: tables, network: ordinaryNetwork };
+}
+
 export const regionScenarios: readonly BuiltIn[] = [
   {
     name: "region-moves",
@@ -34,10 +38,7 @@ export const regionScenarios: readonly BuiltIn[] = [
     nodes: 9,
     minNodes: 6,
     build: (nodes) => ({
-      nodes: spread(nodes),
-      durationMs: 40_000,
-      schema: tables,
-      network: ordinaryNetwork,
+      ...inRegions(nodes, 40_000),
       workload: [writes(38_000, 20), writes(38_000, 60, { table: "near", keys: 60 })],
       faults: [
         {
@@ -66,10 +67,7 @@ export const regionScenarios: readonly BuiltIn[] = [
     nodes: 8,
     minNodes: 4,
     build: (nodes) => ({
-      nodes: spread(nodes),
-      durationMs: 40_000,
-      schema: tables,
-      network: ordinaryNetwork,
+      ...inRegions(nodes, 40_000),
       clocks: { skewMsMax: 250, driftPpmMax: 100 },
       workload: [writes(35_000, 20), writes(35_000, 60, { table: "near", keys: 40 })],
       faults: [
@@ -114,10 +112,7 @@ export const regionScenarios: readonly BuiltIn[] = [
     nodes: 8,
     minNodes: 4,
     build: (nodes) => ({
-      nodes: spread(nodes),
-      durationMs: 24_000,
-      schema: tables,
-      network: ordinaryNetwork,
+      ...inRegions(nodes, 24_000),
       clocks: { skewMsMax: 250, driftPpmMax: 100 },
       workload: [
         writes(23_000, 5, { keys: 12, mix: manyDeletes }),

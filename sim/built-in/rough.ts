@@ -1,6 +1,6 @@
 /** Built-in scenarios with bad networks, and with nodes that are slow, frozen, hostile or unable to receive. */
 import type { BuiltIn } from "./built-in.ts";
-import { ordinaryNetwork, range, writes } from "./parts.ts";
+import { range, steadyWrites, writes } from "./parts.ts";
 
 export const roughScenarios: readonly BuiltIn[] = [
   {
@@ -9,9 +9,7 @@ export const roughScenarios: readonly BuiltIn[] = [
     nodes: 5,
     minNodes: 2,
     build: () => ({
-      durationMs: 45_000,
-      network: ordinaryNetwork,
-      workload: [writes(45_000, 30)],
+      ...steadyWrites(45_000, 30),
       faults: [
         { kind: "slow", atMs: 5000, node: 1, factor: 100 },
         { kind: "slow", atMs: 15_000, node: 1, factor: 1000 },
@@ -25,9 +23,7 @@ export const roughScenarios: readonly BuiltIn[] = [
     nodes: 5,
     minNodes: 3,
     build: () => ({
-      durationMs: 60_000,
-      network: ordinaryNetwork,
-      workload: [writes(60_000, 30)],
+      ...steadyWrites(60_000, 30),
       faults: [
         { kind: "pause", atMs: 5000, node: 1 },
         { kind: "resume", atMs: 8000, node: 1 },
@@ -44,9 +40,7 @@ export const roughScenarios: readonly BuiltIn[] = [
     nodes: 6,
     minNodes: 3,
     build: () => ({
-      durationMs: 60_000,
-      network: ordinaryNetwork,
-      workload: [writes(60_000, 30)],
+      ...steadyWrites(60_000, 30),
       faults: [
         { kind: "block", atMs: 5000, node: 1 },
         { kind: "unblock", atMs: 9000, node: 1 },
@@ -105,9 +99,7 @@ export const roughScenarios: readonly BuiltIn[] = [
     nodes: 6,
     minNodes: 3,
     build: (nodes) => ({
-      durationMs: 60_000,
-      network: ordinaryNetwork,
-      workload: [writes(60_000, 20)],
+      ...steadyWrites(60_000, 20),
       faults: [
         { kind: "join", atMs: 10_000, bootstrap: 0, address: 1 },
         { kind: "leave", atMs: 40_000, node: nodes },
@@ -122,9 +114,7 @@ export const roughScenarios: readonly BuiltIn[] = [
     nodes: 5,
     minNodes: 3,
     build: () => ({
-      durationMs: 40_000,
-      network: ordinaryNetwork,
-      workload: [writes(40_000, 30)],
+      ...steadyWrites(40_000, 30),
       faults: [
         { kind: "hostile", atMs: 5000, toMs: 35_000, node: 1, ratePerSec: 100 },
         { kind: "hostile", atMs: 10_000, toMs: 25_000, node: 2, ratePerSec: 50 },

@@ -1,4 +1,5 @@
 /** Decides what an export contains: its tables, and the statements that come before and after their rows. */
+import { closing } from "../../base/closing.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { takeApart } from "../../../core/schema/schema-text.ts";
 import { type Sequence, sequencesOf } from "../../../core/schema/sequences.ts";
@@ -77,42 +78,38 @@ export async function planOfSchema(
   names: readonly string[],
 ): Promise<ExportPlan> {
   const all = objectsOf(statements);
-  const model = schemaCopy(statements);
-  try {
-    const isWhole = names.length === 0;
-    const objects = isWhole ? withoutCatalog(all) : pick(all, names);
-    const [before, after]: [string[], string[]] = [[], []];
-    const tables: ExportedTable[] = [];
-    for (const object of objects) {
-      const { kind, name, sql, local } = object;
-      const isResult = !isWhole && (kind === "view" || kind === "virtual");
-      const hasRows = kind === "table" || (kind === "virtual" && local && storesRows(object));
-      if (isResult || hasRows) {
-        // A view may read tables that only the node has.
-        const columns = isResult
-          ? await resultColumns(client, quoteName(name))
-          : columnNames(model, name);
-        if (!isResult && kind === "virtual" && readVirtual(object).module.startsWith("fts")) {
-          columns.unshift("rowid");
-        }
-        const isRegional = kind === "table" && takeApart(sql).regional;
-        const table = { name, columns, from: quoteName(name), isRegional };
-        tables.push(table);
-        before.push(isResult ? untypedTable(table) : sql);
-      } else (kind === "virtual" || kind === "view" ? before : after).push(sql);
-    }
-    const sequences = [...sequencesOf(objects).values()];
-    if (!isWhole) return { before, tables, after, sequences };
-    const fill = fillVirtualTables(objects);
-    return {
-      before: [...before, ...fill.before],
-      tables,
-      after: [...fill.after, ...after],
-      sequences,
-    };
-  } finally {
-    model.close();
+  using model = closing(schemaCopy(statements));
+  const isWhole = names.length === 0;
+  const objects = isWhole ? withoutCatalog(all) : pick(all, names);
+  const [before, after]: [string[], string[]] = [[], []];
+  const tables: ExportedTable[] = [];
+  for (const object of objects) {
+    const { kind, name, sql, local } = object;
+    const isResult = !isWhole && (kind === "view" || kind === "virtual");
+    const hasRows = kind === "table" || (kind === "virtual" && local && storesRows(object));
+    if (isResult || hasRows) {
+      // A view may read tables that only the node has.
+      const columns = isResult
+        ? await resultColumns(client, quoteName(name))
+        : columnNames(model, name);
+      if (!isResult && kind === "virtual" && readVirtual(object).module.startsWith("fts")) {
+        columns.unshift("rowid");
+      }
+      const isRegional = kind === "table" && takeApart(sql).regional;
+      const table = { name, columns, from: quoteName(name), isRegional };
+      tables.push(table);
+      before.push(isResult ? untypedTable(table) : sql);
+    } else (kind === "virtual" || kind === "view" ? before : after).push(sql);
   }
+  const sequences = [...sequencesOf(objects).values()];
+  if (!isWhole) return { before, tables, after, sequences };
+  const fill = fillVirtualTables(objects);
+  return {
+    before: [...before, ...fill.before],
+    tables,
+    after: [...fill.after, ...after],
+    sequences,
+  };
 }
 
 function storesRows(object: SchemaObject): boolean {

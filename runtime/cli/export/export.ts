@@ -13,6 +13,7 @@ import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import Database from "better-sqlite3";
+import { closing } from "../../base/closing.ts";
 import { ownValue } from "../../../core/base/own-value.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import { PatinaError } from "../../client/patina-error.ts";
@@ -250,23 +251,19 @@ async function writeDatabase(
   { before, tables, after }: ExportPlan,
   rows: AsyncIterable<readonly TableRow[]>,
 ): Promise<void> {
-  const db = new Database(path);
-  try {
-    // Merged rows may break constraints (docs/develop/merging.md), and are exported as they are.
-    db.exec("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON");
-    db.exec("PRAGMA synchronous = OFF; BEGIN");
-    for (const sql of before) db.exec(sql);
-    const inserts = new Map(
-      tables.map((table) => {
-        const { name, columns } = table;
-        const into = `${quoteName(name)} (${columns.map(quoteName).join()})`;
-        return [table, db.prepare(`INSERT INTO ${into} VALUES (${columns.map(() => "?").join()})`)];
-      }),
-    );
-    for await (const some of rows)
-      for (const [table, values] of some) inserts.get(table)?.run(values.map(toSqlExact));
-    for (const sql of [...after, "COMMIT"]) db.exec(sql);
-  } finally {
-    db.close();
-  }
+  using db = closing(new Database(path));
+  // Merged rows may break constraints (docs/develop/merging.md), and are exported as they are.
+  db.exec("PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON");
+  db.exec("PRAGMA synchronous = OFF; BEGIN");
+  for (const sql of before) db.exec(sql);
+  const inserts = new Map(
+    tables.map((table) => {
+      const { name, columns } = table;
+      const into = `${quoteName(name)} (${columns.map(quoteName).join()})`;
+      return [table, db.prepare(`INSERT INTO ${into} VALUES (${columns.map(() => "?").join()})`)];
+    }),
+  );
+  for await (const some of rows)
+    for (const [table, values] of some) inserts.get(table)?.run(values.map(toSqlExact));
+  for (const sql of [...after, "COMMIT"]) db.exec(sql);
 }

@@ -1,34 +1,27 @@
 /** `patina sim` and `patina sim merge`. */
 import { InvalidArgumentError, Option } from "commander";
-import type { AddCommand } from "../common/patina-command.ts";
+import type { AddCommand, PatinaCommand } from "../common/patina-command.ts";
 import { listItems, repeated, shardOf, wholeNumber } from "../common/options.ts";
 
-const measureOption = [
-  "--measure <NAME,…>",
-  "the CSV columns to show in the table and the plot",
-  listItems,
-] as const;
-const csvOption = ["--csv <FILE>", "write one CSV row per run"] as const;
-const plotOption = [
-  "--plot <FILE>",
-  "write a plot as SVG: against the first --vary, or else over time",
-] as const;
-const labelOption = [
-  "--label <NAME=TEXT>",
-  "the plot's title for a key, measure or series; may be repeated",
-  repeated,
-] as const;
-const theoryOption = [
-  "--theory <NAME=FORMULA>",
-  "draw a curve beside a measure or series; may be repeated",
-  repeated,
-] as const;
-const cdfOption = ["--cdf", "plot cumulative distributions"] as const;
-const timeOption = [
-  "--over-time <NAME,…>",
-  "plot these series over time, or all",
-  listItems,
-] as const;
+/** Adds the options for the table, the CSV file and the plot. */
+function withStudyOptions(command: PatinaCommand): PatinaCommand {
+  return command
+    .option("--measure <NAME,…>", "the CSV columns to show in the table and the plot", listItems)
+    .option("--csv <FILE>", "write one CSV row per run")
+    .option("--plot <FILE>", "write a plot as SVG: against the first --vary, or else over time")
+    .option(
+      "--label <NAME=TEXT>",
+      "the plot's title for a key, measure or series; may be repeated",
+      repeated,
+    )
+    .option(
+      "--theory <NAME=FORMULA>",
+      "draw a curve beside a measure or series; may be repeated",
+      repeated,
+    )
+    .option("--cdf", "plot cumulative distributions")
+    .option("--over-time <NAME,…>", "plot these series over time, or all", listItems);
+}
 
 export const add: AddCommand = (program) => {
   const sim = program
@@ -92,14 +85,8 @@ export const add: AddCommand = (program) => {
       "--variant <NAME=JSON>",
       'a named set of values to compare, such as far={"network.latencyMs":80}; it may also have "use" and "baseline"; may be repeated',
       repeated,
-    )
-    .option(...measureOption)
-    .option(...csvOption)
-    .option(...plotOption)
-    .option(...labelOption)
-    .option(...theoryOption)
-    .option(...cdfOption)
-    .option(...timeOption)
+    );
+  withStudyOptions(sim)
     .option(
       "--store <KIND>",
       "the nodes' storage: memory or sqlite (the default for scenarios with SQL)",
@@ -139,19 +126,13 @@ export const add: AddCommand = (program) => {
       "patina sim split-heal --vary network.loss=0,0.1,0.3 --vary nodes=5,10 --runs 30 --csv out.csv --plot out.svg",
     )
     .loads(async () => (await import("./sim.ts")).simCommand);
-  sim
+  const merge = sim
     .command("merge")
     .description(
       "Merges the --json output of the shards of one sweep or study, or the folders of a search.",
     )
-    .argument("<file...>", "one file per shard, or folders of --corpus")
-    .option(...measureOption)
-    .option(...csvOption)
-    .option(...plotOption)
-    .option(...labelOption)
-    .option(...theoryOption)
-    .option(...cdfOption)
-    .option(...timeOption)
+    .argument("<file...>", "one file per shard, or folders of --corpus");
+  withStudyOptions(merge)
     .outputOptions("print one JSON object, as an unsharded sweep would")
     .examples("patina sim merge shard-1.json shard-2.json shard-3.json")
     .loads(async () => (await import("./sim-merge.ts")).mergeCommand);

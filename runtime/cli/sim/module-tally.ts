@@ -79,8 +79,7 @@ export class ModuleTally {
       "traceHash" in part
         ? part.warnings?.map((text) => [text, 1] as const)
         : Object.entries(part.warned ?? {});
-    for (const [text, runs] of warned ?? [])
-      this.#warned.set(text, (this.#warned.get(text) ?? 0) + runs);
+    addCounts(this.#warned, warned ?? []);
     this.#addReach(part);
     this.#outcomes = mergeOutcomes(this.#outcomes, part.outcomes);
     if ("lasting" in part) this.#lasting = addLasting(this.#lasting, part.lasting);
@@ -104,12 +103,8 @@ export class ModuleTally {
         unanswered: sum("unanswered"),
       };
     }
-    for (const [name, count] of Object.entries(filteredBy ?? {})) {
-      this.#filteredBy.set(name, (this.#filteredBy.get(name) ?? 0) + count);
-    }
-    for (const [name, runs] of Object.entries<number | boolean>(sometimes ?? {})) {
-      this.#sometimes.set(name, (this.#sometimes.get(name) ?? 0) + Number(runs));
-    }
+    addCounts(this.#filteredBy, Object.entries(filteredBy ?? {}));
+    addCounts(this.#sometimes, Object.entries<number | boolean>(sometimes ?? {}));
     for (const [name, value] of Object.entries<number | MetricSummary | null>(metrics ?? {})) {
       gather(this.#metrics, name, value);
     }
@@ -152,23 +147,27 @@ export class ModuleTally {
       ...(this.#unreached.size > 0 && { unreachedLines: Object.fromEntries(this.#unreached) }),
       ...(errors.length === 0 ? {} : { errors }),
       ...(this.#calls === undefined ? {} : { calls: this.#calls }),
-      ...(this.#filteredBy.size === 0
-        ? {}
-        : {
-            filteredBy: Object.fromEntries(
-              [...this.#filteredBy].toSorted(([a], [b]) => (a < b ? -1 : 1)),
-            ),
-          }),
+      ...(this.#filteredBy.size > 0 && { filteredBy: byName(this.#filteredBy) }),
       ...(this.#sometimes.size === 0 ? {} : { sometimes: Object.fromEntries(this.#sometimes) }),
       ...(Object.keys(this.#outcomes).length > 0 && { outcomes: this.#outcomes }),
       ...(this.#metrics.size > 0 && { metrics: summaries(this.#metrics, isShard, runs) }),
       ...(this.#workload.size > 0 && { workload: summaries(this.#workload, isShard, runs) }),
       ...(Object.keys(this.#untested).length > 0 && { untested: this.#untested }),
-      ...(this.#warned.size > 0 && {
-        warned: Object.fromEntries([...this.#warned].toSorted(([a], [b]) => (a < b ? -1 : 1))),
-      }),
+      ...(this.#warned.size > 0 && { warned: byName(this.#warned) }),
     };
   }
+}
+
+/** `true` counts as 1. */
+export function addCounts(
+  totals: Map<string, number>,
+  counts: Iterable<readonly [string, number | boolean]>,
+): void {
+  for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + Number(count));
+}
+
+export function byName(counts: ReadonlyMap<string, number>): Record<string, number> {
+  return Object.fromEntries([...counts].toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 function gather(

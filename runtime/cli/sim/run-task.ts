@@ -304,7 +304,7 @@ async function runScenario(
       follow?.(run);
       const watch = plan.learns === true ? new SituationWatch(run.world, run.faults) : null;
       run.step(Number.POSITIVE_INFINITY);
-      if (files.dump !== null) writeDump(run, files.dump);
+      if (files.dump !== null) writeFileSync(files.dump, `${JSON.stringify(run.dump())}\n`);
       const result = run.result();
       return {
         ...result,
@@ -330,10 +330,6 @@ async function runScenario(
 function storyOf(run: Run, lines: readonly string[]): string[] {
   const [violation] = run.world.violations;
   return shortStory(run, lines, violation).slice(0, violation === undefined ? undefined : -1);
-}
-
-function writeDump(run: Run, path: string): void {
-  writeFileSync(path, `${JSON.stringify(run.dump())}\n`);
 }
 
 async function withDoublecheck(plan: RunPlan, seed: string, first: RunResult): Promise<TaskResult> {

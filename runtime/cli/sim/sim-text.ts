@@ -142,15 +142,13 @@ function replayLines({ story, trace }: TaskResult): string[] {
     : [`  to watch it: patina replay ${shellWord(trace)}`];
 }
 
-function trafficText(
-  result: Pick<RunResult, "messages" | "bytes" | "planes" | "ownProtocol">,
-): string {
-  if (result.ownProtocol === true)
-    return `${formatCount(result.messages)} (${formatBytes(result.bytes)})`;
+function trafficText(result: RunResult): string {
+  const total = `${formatCount(result.messages)} (${formatBytes(result.bytes)})`;
+  if (result.ownProtocol === true) return total;
   const planes = Object.entries(result.planes).map(
     ([plane, { messages, bytes }]) => `${plane} ${formatCount(messages)} (${formatBytes(bytes)})`,
   );
-  return `${formatCount(result.messages)} (${formatBytes(result.bytes)}): ${planes.join(", ")}`;
+  return `${total}: ${planes.join(", ")}`;
 }
 
 function faultsText(faults: Readonly<Record<string, number>>): string {

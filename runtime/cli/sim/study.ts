@@ -95,12 +95,13 @@ export function runPlotter(
     if (look.overTime === undefined && course.calls === 0)
       throw usageError("--cdf needs --runs, or clients that make calls");
     const study = { ...summed(design, [{ run: 1, ok }]), courses: { 1: course } };
-    write(
-      "--plot",
-      path,
-      asUsage(() => studyPlot(study, name, look)),
-    );
+    writePlot(path, study, name, look);
   };
+}
+
+function writePlot(path: string, study: Plotted, name: string, look: PlotOptions): void {
+  const svg = asUsage(() => studyPlot(study, name, look));
+  write("--plot", path, svg);
 }
 
 function write(option: string, path: string, text: string): void {
@@ -118,12 +119,7 @@ export function printStudy(
   const lines = json ? [resultJson(report)] : studyText(report, files, terminal.paint);
   try {
     if (csv !== null) write("--csv", csv, studyCsv(report.study));
-    if (plot !== null)
-      write(
-        "--plot",
-        plot,
-        asUsage(() => studyPlot(report.study, report.scenario, look)),
-      );
+    if (plot !== null) writePlot(plot, report.study, report.scenario, look);
   } finally {
     for (const line of lines) terminal.print(line);
   }

@@ -8,7 +8,13 @@ import type { SearchReport } from "../../../sim/search/search.ts";
 import { usageError } from "../common/exit-codes.ts";
 import { median, percentile } from "../common/format.ts";
 import { inputNames, type Inputs } from "./inputs.ts";
-import { ModuleTally, type ModuleTotals, neverHappened } from "./module-tally.ts";
+import {
+  addCounts,
+  byName,
+  ModuleTally,
+  type ModuleTotals,
+  neverHappened,
+} from "./module-tally.ts";
 import type { TaskResult } from "./run-task.ts";
 import { kindOf } from "./search/failure-kinds.ts";
 
@@ -109,8 +115,7 @@ export class SweepTally {
     this.#runs += report.runs;
     this.#count(report);
     this.#module.add(report);
-    for (const [kind, runs] of Object.entries(report.failedByKind ?? {}))
-      this.#countFailed(kind, runs);
+    addCounts(this.#failedByKind, Object.entries(report.failedByKind ?? {}));
     for (const result of report.failed) {
       this.#failed.push(result);
       // The shards of Patina 0.5 and older have no counts.
@@ -155,11 +160,7 @@ export class SweepTally {
     };
   }
 
-  #count(
-    part: Pick<SweepReport, "virtualMs" | "events" | "messages" | "bytes" | "writes"> & {
-      faults: Readonly<Record<string, number>>;
-    },
-  ): void {
+  #count(part: RunResult | SweepReport): void {
     // Virtual time is whole microseconds; sums of those are exact in any order.
     this.#virtualUs += Math.round(part.virtualMs * 1000);
     this.#events += part.events;
@@ -168,14 +169,8 @@ export class SweepTally {
     this.#unchanged += part.writes.unchanged ?? 0;
     for (const key of ["acked", "failed", "lost", "lostWithDisk"] as const)
       this.#writes[key] += part.writes[key];
-    for (const [kind, count] of Object.entries(part.faults)) {
-      this.#faults.set(kind, (this.#faults.get(kind) ?? 0) + count);
-    }
+    addCounts(this.#faults, Object.entries(part.faults));
   }
-}
-
-function byName(counts: ReadonlyMap<string, number>): Record<string, number> {
-  return Object.fromEntries([...counts].toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 function summary(samples: readonly (readonly [number, number])[]): SweepReport["convergedAfterMs"] {

@@ -1,4 +1,5 @@
 /** Warns if a database holds versions that are unsigned, or signed under a certificate authority that this node does not trust. */
+import { closing } from "../../base/closing.ts";
 import { ConfigError } from "../../engine/config/config-error.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
 import { readTls } from "../../engine/config/tls-files.ts";
@@ -43,20 +44,16 @@ export function signaturesIn(path: string): {
   readonly credentials: readonly Uint8Array[];
   readonly written: boolean;
 } {
-  const db = openReader(path);
-  try {
-    // The first storage layout has no such table.
-    const signs = db.pragma("table_info(patina_credential)") as unknown[];
-    if (signs.length === 0) return { credentials: [], written: true };
-    const credentials = db.prepare("SELECT credential FROM patina_credential").pluck();
-    const written = db.prepare(
-      "SELECT EXISTS (SELECT 1 FROM patina_log) OR EXISTS (SELECT 1 FROM patina_actor WHERE held <> x'')",
-    );
-    return {
-      credentials: credentials.all() as Uint8Array[],
-      written: written.pluck().get() === 1,
-    };
-  } finally {
-    db.close();
-  }
+  using db = closing(openReader(path));
+  // The first storage layout has no such table.
+  const signs = db.pragma("table_info(patina_credential)") as unknown[];
+  if (signs.length === 0) return { credentials: [], written: true };
+  const credentials = db.prepare("SELECT credential FROM patina_credential").pluck();
+  const written = db.prepare(
+    "SELECT EXISTS (SELECT 1 FROM patina_log) OR EXISTS (SELECT 1 FROM patina_actor WHERE held <> x'')",
+  );
+  return {
+    credentials: credentials.all() as Uint8Array[],
+    written: written.pluck().get() === 1,
+  };
 }

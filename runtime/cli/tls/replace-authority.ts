@@ -7,6 +7,7 @@ import { createPublicKey } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { closing } from "../../base/closing.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import type { NodeConfig, TlsFiles } from "../../engine/config/node-config.ts";
 import { readAuthority, readTls } from "../../engine/config/tls-files.ts";
@@ -200,15 +201,11 @@ function writeKey(path: string, text: string, { tls }: OwnFiles): void {
 
 function certifiedUnder(root: string, { tls, dbPath }: OwnFiles): string[] {
   const authorities = parseCertificates(readTls(tls).ca);
-  const records = new IssuerRecords(dbPath);
-  try {
-    return records
-      .holders()
-      .filter(({ cert }) => rootOf(parseCertificates(cert), authorities) === root)
-      .map(({ name }) => name);
-  } finally {
-    records.close();
-  }
+  using records = closing(new IssuerRecords(dbPath));
+  return records
+    .holders()
+    .filter(({ cert }) => rootOf(parseCertificates(cert), authorities) === root)
+    .map(({ name }) => name);
 }
 
 /** Pauses once more at the end, so that a node that has just changed its files has time to use them. */

@@ -13,7 +13,6 @@ import {
   readCertificate,
   refusalOf,
 } from "../../engine/security/certificate-info.ts";
-import type { CertificateInfo } from "../../engine/security/certificate-info.ts";
 import { makeAuthority, makeNodeCertificate } from "../../engine/security/certificates.ts";
 import type { KeyAndCertificate } from "../../engine/security/certificates.ts";
 import { runningConfigOf } from "../common/config-source.ts";
@@ -30,49 +29,50 @@ const copiesHint =
   "the node reads copies made by systemd (LoadCredential=); run systemctl reload patina " +
   "(systemd 260 or later) or systemctl restart patina to update them";
 
-interface OutputFlags {
+/** The files of a certificate and its key. */
+interface Paths {
+  readonly cert: string;
+  readonly key: string;
+}
+
+interface TlsFlags {
+  readonly dir: string;
+  readonly days?: number;
   readonly json?: true;
 }
 
-export interface InitFlags extends OutputFlags {
-  readonly dir: string;
+export interface InitFlags extends TlsFlags {
   readonly cluster: string;
-  readonly days?: number;
   readonly force?: true;
 }
 
-export interface NodeFlags extends OutputFlags {
-  readonly dir: string;
+export interface NodeFlags extends TlsFlags {
   readonly name: string;
   readonly address: string;
-  readonly days?: number;
   readonly force?: true;
 }
 
-export interface RotateFlags extends OutputFlags {
-  readonly dir: string;
+export interface RotateFlags extends TlsFlags {
   readonly name: string;
   readonly address?: string;
-  readonly days?: number;
   readonly config?: string;
 }
 
 export async function tlsInit(flags: InitFlags, terminal: Terminal): Promise<ExitCode> {
   const made = await withUsageErrors(() =>
-    makeAuthority({ cluster: flags.cluster, nowMs: Date.now(), ...daysOf(flags) }),
+    makeAuthority({ cluster: flags.cluster, nowMs: Date.now(), days: flags.days }),
   );
   const cert = join(flags.dir, "ca.pem");
   const key = join(flags.dir, "ca.key");
   // Write the key first: a certificate must never exist without its key.
   write(
     terminal,
-    key,
-    cert,
+    { cert, key },
     made,
     flags.force === true,
     "--force replaces it, but nodes with old and new certificates cannot connect to each other",
   );
-  report(flags, terminal, { cert, key, info: readCertificate(made.cert) });
+  report(flags, terminal, { cert, key }, made);
   terminal.talk(
     "Copy ca.pem to every node. Keep ca.key off the nodes: anyone who has it can issue node " +
       "certificates.",
@@ -86,13 +86,12 @@ export async function tlsNode(flags: NodeFlags, terminal: Terminal): Promise<Exi
   const { cert, key } = pathsOf(flags);
   write(
     terminal,
-    key,
-    cert,
+    { cert, key },
     made,
     flags.force === true,
     'use "patina tls rotate" for a new one, or --force',
   );
-  report(flags, terminal, { cert, key, info: readCertificate(made.cert) });
+  report(flags, terminal, { cert, key }, made);
   terminal.talk(
     [
       "In the node's configuration:",
@@ -108,31 +107,27 @@ export async function tlsNode(flags: NodeFlags, terminal: Terminal): Promise<Exi
 }
 
 export async function tlsRotate(flags: RotateFlags, terminal: Terminal): Promise<ExitCode> {
-  const { cert, key } = pathsOf(flags);
+  const paths = pathsOf(flags);
   const old = await withUsageErrors(async () =>
-    readCertificate(readTextFile(cert, 'create it with "patina tls node"')),
+    readCertificate(readTextFile(paths.cert, 'create it with "patina tls node"')),
   );
   const node = flags.config === undefined ? null : configuredNode(flags, flags.config);
   const hosts = flags.address === undefined ? old.hosts : hostsOf(flags.address);
   const made = await makeNode(flags, hosts);
-  const places = [{ cert, key }];
+  const places = [paths];
   if (node !== null) {
     const refusal = addressRefusal(parseCertificate(made.cert), node.advertised);
     if (refusal !== null) throw usageError(`peers would reject the node: ${refusal}`);
     await withUsageErrors(async () => checkAuthority(made.cert, node.ca));
     const own = node.copied ? originalsOf(node, flags.config ?? "") : node;
-    if (own !== null && (resolve(cert) !== own.cert || resolve(key) !== own.key)) places.push(own);
+    if (own !== null && (resolve(paths.cert) !== own.cert || resolve(paths.key) !== own.key))
+      places.push(own);
   }
-  for (const place of places) write(terminal, place.key, place.cert, made, true, "");
+  for (const place of places) write(terminal, place, made, true, "");
   const pid = node === null ? null : runningPid(node.db);
   const taken =
     node === null || pid === null || node.copied ? null : await askToReload(node.db, pid);
-  report(
-    flags,
-    terminal,
-    { cert, key, info: readCertificate(made.cert) },
-    node === null ? {} : { pid, changes: taken?.changes ?? [] },
-  );
+  report(flags, terminal, paths, made, node === null ? {} : { pid, changes: taken?.changes ?? [] });
   if (node?.copied === true && pid !== null) throw oldFilesInUse(pid, copiesHint);
   if (pid !== null) terminal.talk(`The running node (process ${pid}) has loaded the new files.`);
   else if (node !== null)
@@ -188,10 +183,7 @@ function configuredNode(
 }
 
 /** The originals next to the configuration, from which systemd makes its copies; null if missing. */
-function originalsOf(
-  copies: { readonly cert: string; readonly key: string },
-  config: string,
-): { readonly cert: string; readonly key: string } | null {
+function originalsOf(copies: Paths, config: string): Paths | null {
   const beside = (path: string): string => join(dirname(resolve(config)), basename(path));
   const originals = { cert: beside(copies.cert), key: beside(copies.key) };
   return existsSync(originals.cert) && existsSync(originals.key) ? originals : null;
@@ -209,10 +201,7 @@ function checkAuthority(cert: string, caFile: string): void {
   if (why !== null) throw new CertificateError(`peers would reject the node: ${why}`);
 }
 
-function pathsOf(flags: { readonly dir: string; readonly name: string }): {
-  readonly cert: string;
-  readonly key: string;
-} {
+function pathsOf(flags: NodeFlags | RotateFlags): Paths {
   if (flags.name === "ca") {
     throw usageError('a node cannot be called "ca": ca.pem and ca.key are the authority\'s');
   }
@@ -220,7 +209,7 @@ function pathsOf(flags: { readonly dir: string; readonly name: string }): {
 }
 
 function makeNode(
-  flags: { readonly dir: string; readonly name: string; readonly days?: number },
+  flags: NodeFlags | RotateFlags,
   hosts: readonly string[],
 ): Promise<KeyAndCertificate> {
   const hint = 'create the authority with "patina tls init"';
@@ -234,13 +223,9 @@ function makeNode(
       name: flags.name,
       hosts,
       nowMs: Date.now(),
-      ...daysOf(flags),
+      days: flags.days,
     }),
   );
-}
-
-function daysOf(flags: { readonly days?: number }): { readonly days?: number } {
-  return flags.days === undefined ? {} : { days: flags.days };
 }
 
 /** "10.0.0.1,[2001:db8::1],seed.example.org" */
@@ -260,8 +245,7 @@ function hostsOf(text: string): string[] {
 
 function write(
   terminal: Terminal,
-  key: string,
-  cert: string,
+  { cert, key }: Paths,
   made: KeyAndCertificate,
   replace: boolean,
   hint: string,
@@ -279,16 +263,13 @@ function write(
 }
 
 function report(
-  flags: OutputFlags,
+  flags: TlsFlags,
   terminal: Terminal,
-  made: {
-    readonly cert: string;
-    readonly key: string;
-    readonly info: CertificateInfo;
-  },
+  { cert, key }: Paths,
+  made: KeyAndCertificate,
   more: { readonly pid?: number | null; readonly changes?: readonly string[] } = {},
 ): void {
-  const { cert, key, info } = made;
+  const info = readCertificate(made.cert);
   const expires = new Date(info.expiresMs).toISOString();
   if (flags.json) {
     const { name, cluster, hosts: addresses, fingerprint } = info;

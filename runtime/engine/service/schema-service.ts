@@ -1,4 +1,5 @@
 /** Reports to an operator how a change of the cluster's schema would affect rows, nodes and live queries. */
+import { closing } from "../../base/closing.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
 import { SchemaError, tokenize } from "../../../core/sql/sql-tokens.ts";
 import { Inspections } from "../rights/inspections.ts";
@@ -62,20 +63,15 @@ async function withErrors(
   queries: readonly AffectedQuery[],
 ): Promise<AffectedQuery[]> {
   if (queries.length === 0) return [];
-  const before = new Inspections(() => current);
-  const after = new Inspections(() => planned);
+  using before = closing(new Inspections(() => current));
+  using after = closing(new Inspections(() => planned));
   const slice = new TimeSlice();
   const [failing, others]: [AffectedQuery[], AffectedQuery[]] = [[], []];
-  try {
-    for (const query of queries) {
-      const error = await errorOf(query.sql, before, after);
-      if (error === null) others.push(query);
-      else failing.push({ ...query, error });
-      if (slice.isOver) await slice.next();
-    }
-  } finally {
-    before.close();
-    after.close();
+  for (const query of queries) {
+    const error = await errorOf(query.sql, before, after);
+    if (error === null) others.push(query);
+    else failing.push({ ...query, error });
+    if (slice.isOver) await slice.next();
   }
   return [...failing, ...others];
 }

@@ -1,6 +1,5 @@
 /** Plans the `clocks` workload: a partitioned node writes and backs up with a wrong clock. Once it is corrected, all nodes write. */
 import { pick } from "../../kernel/rng.ts";
-import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 const hourMs = 3_600_000;
@@ -11,7 +10,7 @@ export const clocksPlan: WorkloadPlan = {
   draw(plan) {
     const { rng, faults } = plan;
     const node = rng.below(plan.nodes);
-    const others = range(0, plan.nodes).filter((other) => other !== node);
+    const others = plan.allBut(node);
     // The judge then waits for the next scheduled backup.
     plan.durationMs = 30_000;
     plan.settings["backup.target"] = "/var/backups/";

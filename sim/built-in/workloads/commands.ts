@@ -1,5 +1,4 @@
 /** Draws the events of the whole-node workload `commands`, which tries commands, requests and settings that must be refused. */
-import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 export const commandsPlan: WorkloadPlan = {
@@ -15,7 +14,7 @@ export const commandsPlan: WorkloadPlan = {
     plan.task("wrong-tokens", 2000);
     plan.task("list-files", 3000);
     const node = rng.below(nodes);
-    const groups = [[node], range(0, nodes).filter((other) => other !== node)];
+    const groups = [[node], plan.allBut(node)];
     faults.push({ kind: "partition", atMs: 5000, groups, untilMs: plan.durationMs - 1 });
     plan.task("left-out", 5100, node);
   },

@@ -1,5 +1,4 @@
 /** Draws the events of the whole-node workload `forgery`, which has a member alter the versions and rows that it passes on. */
-import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 /** When a new host joins in the `forgery` workload, in which one member alters other nodes' writes. The purge has ended by then. */
@@ -18,7 +17,7 @@ export const forgeryPlan: WorkloadPlan = {
     plan.task("alter-rows", 6500, forger);
     faults.push({ kind: "join", atMs: joinMs });
     // The new host asks its nearest member first.
-    for (const honest of range(0, nodes).filter((node) => node !== forger))
+    for (const honest of plan.allBut(forger))
       faults.push({ kind: "link", atMs: joinMs + 1, from: honest, to: nodes, latencyMs: 150 });
   },
 };

@@ -88,6 +88,11 @@ export class Plan {
     if (!this.faults.some(isSame)) this.faults.push({ kind: "operator", atMs, node, variant });
   }
 
+  /** The other nodes that the run begins with. */
+  allBut(node: number): number[] {
+    return range(0, this.nodes).filter((other) => other !== node);
+  }
+
   /** A node that the caller may stop, and that nobody else will; undefined if it would be the last. */
   takeNode(): number | undefined {
     return this.#unstopped.length > 1 ? this.#unstopped.pop() : undefined;

@@ -1,5 +1,4 @@
 /** Draws the events of the whole-node workload `reads`, which writes with every kind of wait, and reads at other nodes. */
-import { range } from "../parts.ts";
 import type { Plan, WorkloadPlan } from "./plan.ts";
 
 /** After this long in a partition, a node has declared down the members that it cannot reach. */
@@ -10,7 +9,7 @@ export const readsPlan: WorkloadPlan = {
   draw(plan) {
     const { rng, nodes, faults } = plan;
     const node = rng.below(nodes);
-    const others = range(0, nodes).filter((other) => other !== node);
+    const others = plan.allBut(node);
     const groups = [[node], others];
     const atMs = 500 + rng.below(2500);
     const lag = rng.below(5);
@@ -41,7 +40,7 @@ export const readsPlan: WorkloadPlan = {
 };
 
 function forgetInMinority(plan: Plan, atMs: number, node: number): void {
-  const groups = [[node], range(0, plan.nodes).filter((other) => other !== node)];
+  const groups = [[node], plan.allBut(node)];
   plan.faults.push({ kind: "partition", atMs, groups, untilMs: null });
   plan.task("forget-in-minority", atMs + downAfterMs, node);
 }

@@ -11,7 +11,7 @@ export const recoveryPlan: WorkloadPlan = {
   alone: true,
   draw(plan) {
     const node = plan.rng.below(plan.nodes);
-    const others = range(0, plan.nodes).filter((other) => other !== node);
+    const others = plan.allBut(node);
     plan.durationMs = 48_000;
     plan.task("keep-backup", 0, node);
     plan.task("delete-service", 1000, pick(plan.rng, others));

@@ -1,5 +1,4 @@
 /** Draws the events of the whole-node workload `reverts`, which makes a bad transaction, and reverts it at two nodes at once. */
-import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 export const revertsPlan: WorkloadPlan = {
@@ -10,7 +9,7 @@ export const revertsPlan: WorkloadPlan = {
     plan.task("spoil-and-revert", atMs);
     if (rng.below(3) === 0) return;
     // The good writes of the other side are then unknown to the node that reverts.
-    const groups = [[away], range(0, nodes).filter((n) => n !== away)];
+    const groups = [[away], plan.allBut(away)];
     plan.faults.push({ kind: "partition", atMs: atMs + 500, groups, untilMs: null });
   },
 };

@@ -1,7 +1,6 @@
 /** Draws the events of the whole-node workload `service`, which runs a service, looks for it, migrates and takes a lock. */
 import { pick } from "../../kernel/rng.ts";
 import { sicknesses } from "../../scenario/host-faults.ts";
-import { range } from "../parts.ts";
 import type { Kind, Plan, WorkloadPlan } from "./plan.ts";
 
 /** The events of the `service` workload. Some are listed twice or more, because they have many variants. */
@@ -43,7 +42,7 @@ function drawReleases(plan: Plan): void {
   const release = (variant: "backfill" | "type-change" | "seed-row", atMs: number): void =>
     void faults.push({ kind: "release", atMs, node: rng.below(nodes), variant });
   const away = rng.below(nodes);
-  const groups = [[away], range(0, nodes).filter((n) => n !== away)];
+  const groups = [[away], plan.allBut(away)];
   plan.durationMs = 25_000;
   release("backfill", 1000);
   release("type-change", 5000);

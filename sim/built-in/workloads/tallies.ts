@@ -3,7 +3,6 @@
  * cases that guarantee 11 does not cover.
  */
 import { pick } from "../../kernel/rng.ts";
-import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 const cutMs = 3000;
@@ -14,7 +13,7 @@ export const talliesPlan: WorkloadPlan = {
   draw(plan) {
     const { rng, nodes } = plan;
     const away = rng.below(nodes);
-    const others = range(0, nodes).filter((n) => n !== away);
+    const others = plan.allBut(away);
     const [changer, purger] = [pick(rng, others), pick(rng, others)];
     const change = pick(rng, ["none", "before", "meanwhile", "on both sides"] as const);
     plan.durationMs = 25_000;

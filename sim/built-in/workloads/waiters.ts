@@ -2,7 +2,6 @@
  * Plans the `waiters` workload: a low limit on concurrent requests, and requests that must wait for a member, a migration or the
  * voters. No writer is slow, so nothing else fills a queue.
  */
-import { range } from "../parts.ts";
 import type { WorkloadPlan } from "./plan.ts";
 
 export const waitersPlan: WorkloadPlan = {
@@ -11,7 +10,7 @@ export const waitersPlan: WorkloadPlan = {
   draw(plan) {
     const { rng, nodes } = plan;
     const away = rng.below(nodes);
-    const others = range(0, nodes).filter((n) => n !== away);
+    const others = plan.allBut(away);
     plan.settings["api.max_concurrent"] = 6;
     plan.task("voters", 0, 0);
     plan.faults.push(

@@ -5,6 +5,7 @@
  * It uses the store's SQLite, so the text means what it means to a node, on any version of Node.js.
  */
 import Database from "better-sqlite3";
+import { closing } from "../../../base/closing.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { columnsOf } from "../../../base/sqlite/table-info.ts";
@@ -48,7 +49,7 @@ const otherFiles = "an imported file cannot use other files; remove this stateme
 /** @param node the cluster's tables. The text may insert into them without creating them. @throws CliError */
 export async function runSqlText(input: Input, path: string, node: Db): Promise<void> {
   // `writable_schema` has no effect in the safe mode.
-  const db = new Database(path).unsafeMode();
+  using db = closing(new Database(path).unsafeMode());
   const script = new Script(db, node);
   let beganAt = 0;
   const run = ({ sql, line }: SqlStatement): void => {
@@ -60,16 +61,12 @@ export async function runSqlText(input: Input, path: string, node: Db): Promise<
       throw wrongAt(input.name, line, (error as Error).message + hint);
     }
   };
-  try {
-    db.exec("PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; PRAGMA locking_mode = EXCLUSIVE");
-    const splitter = new StatementSplitter();
-    for await (const piece of input.text()) for (const one of splitter.split(piece)) run(one);
-    for (const one of splitter.split(null)) run(one);
-    if (db.inTransaction) {
-      throw wrongAt(input.name, beganAt, "this transaction has no COMMIT; is the file cut short?");
-    }
-  } finally {
-    db.close();
+  db.exec("PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; PRAGMA locking_mode = EXCLUSIVE");
+  const splitter = new StatementSplitter();
+  for await (const piece of input.text()) for (const one of splitter.split(piece)) run(one);
+  for (const one of splitter.split(null)) run(one);
+  if (db.inTransaction) {
+    throw wrongAt(input.name, beganAt, "this transaction has no COMMIT; is the file cut short?");
   }
 }
 

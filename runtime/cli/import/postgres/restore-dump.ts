@@ -4,6 +4,7 @@
  */
 import Database from "better-sqlite3";
 import { loadModule } from "libpg-query";
+import { closing } from "../../../base/closing.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { schemaCopy } from "../../../base/sqlite/schema-copy.ts";
 import { CliError, exitCodes } from "../../common/exit-codes.ts";
@@ -19,44 +20,40 @@ import { statementsOf } from "./schema-text.ts";
 export async function restoreDump(input: Input, path: string, model: Db): Promise<Dump> {
   await Promise.all([input.keep(), loadModule()]);
   const dump = await DumpDefinitions.read(input);
-  const [db, empty] = [new Database(path), schemaCopy([])];
-  try {
-    // Rows that break checks and foreign keys are listed later, all at once.
-    db.exec(
-      "PRAGMA synchronous = OFF; PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON; BEGIN",
-    );
-    for (const sql of statementsOf(dump)) {
-      try {
-        db.exec(sql);
-      } catch (error) {
-        const what = sql.split(/ \(|\n/, 1).join();
-        throw new CliError(
-          exitCodes.schemaRefused,
-          `${input.name}: ${what}: ${(error as Error).message}`,
-        );
-      }
+  using db = closing(new Database(path));
+  using empty = closing(schemaCopy([]));
+  // Rows that break checks and foreign keys are listed later, all at once.
+  db.exec(
+    "PRAGMA synchronous = OFF; PRAGMA foreign_keys = OFF; PRAGMA ignore_check_constraints = ON; BEGIN",
+  );
+  for (const sql of statementsOf(dump)) {
+    try {
+      db.exec(sql);
+    } catch (error) {
+      const what = sql.split(/ \(|\n/, 1).join();
+      throw new CliError(
+        exitCodes.schemaRefused,
+        `${input.name}: ${what}: ${(error as Error).message}`,
+      );
     }
-    empty.pragma("foreign_keys = OFF");
-    const {
-      schema,
-      omissions,
-      leftOutRules: unmade,
-    } = new SchemaRewrite(db, empty, userObjectsOf(db).objects);
-    if (dump.hasData) await copyRows(input, dump, db, model);
-    db.exec("COMMIT");
-    const { hasData, positions } = dump;
-    const leftOutData = [...dump.leftOutData];
-    const leftOutRules = [...dump.leftOutRules, ...unmade];
-    return {
-      schema,
-      leftOutData,
-      leftOutRules,
-      notes: [...dump.notes, ...omissions],
-      hasData,
-      positions,
-    };
-  } finally {
-    db.close();
-    empty.close();
   }
+  empty.pragma("foreign_keys = OFF");
+  const {
+    schema,
+    omissions,
+    leftOutRules: unmade,
+  } = new SchemaRewrite(db, empty, userObjectsOf(db).objects);
+  if (dump.hasData) await copyRows(input, dump, db, model);
+  db.exec("COMMIT");
+  const { hasData, positions } = dump;
+  const leftOutData = [...dump.leftOutData];
+  const leftOutRules = [...dump.leftOutRules, ...unmade];
+  return {
+    schema,
+    leftOutData,
+    leftOutRules,
+    notes: [...dump.notes, ...omissions],
+    hasData,
+    positions,
+  };
 }

@@ -5,11 +5,10 @@ import { success } from "../../../../sim/module/call-log.ts";
 import { objectsOf } from "../../../../sim/module/statements.ts";
 import { shortened } from "../../../../sim/scenario/json-values.ts";
 import { readLine } from "../../../client/answer-lines.ts";
-import type { Transacted } from "../../../client/client.ts";
 import { errorOf } from "../../../client/patina-error.ts";
-import { readTransaction } from "../../../client/transaction-answer.ts";
 import { JsonText } from "../../../client/wire/json-text.ts";
 import { parseStatement } from "../../../front/http/body/statement-text.ts";
+import { committedAnswer } from "../nodes/api-calls.ts";
 import type { Asked } from "./conversation.ts";
 import type { Head } from "./http-messages.ts";
 
@@ -102,13 +101,7 @@ export function answerOf({ op, mayCommit }: Asked, status: number, text: string)
   }
   const ok = { status: status === 202 ? 202 : 200 } as const;
   if (op !== "execute") return { ...success(nothing, "", null), ...ok, value: valueOf(text) };
-  const committed = readTransaction(text, (value) => value) as Transacted;
-  const { actor_id: actor, version, peers } = committed;
-  const results = committed.results.map(({ columns = [], rows = [], rows_affected }) => ({
-    rows: objectsOf({ columns, rows: rows as Value[][] }),
-    rowsAffected: rows_affected,
-  }));
-  return { ...success(results, actor, version), ...ok, ...(peers && { peers }) };
+  return committedAnswer(ok.status, text);
 }
 
 /** @param lines the lines of a query's response, or the first ones of a live query */

@@ -4,11 +4,11 @@ import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Op } from "../../../../core/node/store.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
-import type { Answer, Call, Failure, SqlParams, Success } from "../../../../sim/module/api.ts";
+import type { Answer, Call, Failure, SqlParams } from "../../../../sim/module/api.ts";
 import { success } from "../../../../sim/module/call-log.ts";
 import { objectsOf } from "../../../../sim/module/statements.ts";
-import type { SqlRows } from "../../../../sim/store/store-factory.ts";
 import { readLine } from "../../../client/answer-lines.ts";
+import type { Transacted } from "../../../client/client.ts";
 import { readTransaction } from "../../../client/transaction-answer.ts";
 import { exactText } from "../../../client/wire/value-text.ts";
 import { Reply } from "../clients/fetch.ts";
@@ -16,11 +16,6 @@ import type { WholeHost } from "../hosts/host.ts";
 
 export type ApiCall = Pick<Call, "op" | "statements" | "options">;
 type Statement = Call["statements"][number];
-
-interface Committed extends Pick<Success, "version" | "peers"> {
-  readonly results: readonly (Partial<SqlRows> & { readonly rows_affected: number })[];
-  readonly actor_id: string;
-}
 
 export async function execute(host: WholeHost, { statements, options }: ApiCall): Promise<Answer> {
   const { mustChange, wait, waitTimeoutMs } = options;
@@ -34,10 +29,15 @@ export async function execute(host: WholeHost, { statements, options }: ApiCall)
   const answer = await Reply.of(host.fetch(`/v1/transactions?${query.toString()}`, { body }));
   const { status } = answer;
   if (status !== 200 && status !== 202) return failureOf(answer);
-  const committed = readTransaction(answer.text, (value) => value) as Committed;
+  return committedAnswer(status, answer.text);
+}
+
+/** @param text the response to a transaction that has committed */
+export function committedAnswer(status: 200 | 202, text: string): Answer {
+  const committed = readTransaction(text, (value) => value) as Transacted;
   const { actor_id: actor, version, peers } = committed;
   const results = committed.results.map(({ columns = [], rows = [], rows_affected }) => ({
-    rows: objectsOf({ columns, rows }),
+    rows: objectsOf({ columns, rows: rows as Value[][] }),
     rowsAffected: rows_affected,
   }));
   return { ...success(results, actor, version), status, ...(peers && { peers }) };

@@ -4,6 +4,7 @@
  * made up.
  */
 import Database from "better-sqlite3";
+import { closing } from "../../../../base/closing.ts";
 import { sleep } from "../../../os/builtins/timers.ts";
 import type { Stage } from "../../application/stage.ts";
 import type { Judge, Workload } from "../../application/workload.ts";
@@ -76,11 +77,7 @@ function judgeForgery(stage: Stage): Judge {
 
 /** Edits the file behind the node's back. */
 function setDeeds({ host }: HostedNode, text: string): void {
-  const db = new Database(host.machine.disk.realPath(databaseFile), { timeout: 0 });
-  try {
-    db.function("patina_writes_only_through_a_node", () => 1);
-    db.prepare("UPDATE deeds SET text = ?").run(text);
-  } finally {
-    db.close();
-  }
+  using db = closing(new Database(host.machine.disk.realPath(databaseFile), { timeout: 0 }));
+  db.function("patina_writes_only_through_a_node", () => 1);
+  db.prepare("UPDATE deeds SET text = ?").run(text);
 }

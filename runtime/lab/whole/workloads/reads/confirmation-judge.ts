@@ -58,7 +58,7 @@ export class ConfirmationJudge {
     const applied = peers?.applied ?? 1;
     const call = `wait=${wait} through ${way} was ${isConfirmed ? "confirmed" : "answered"} with ${applied} of ${peers?.wanted ?? 1} peers`;
     const report = (kind: string, text: string): void =>
-      this.#stage.report("waits", kind, node, `${call}, ${text}`);
+      this.#report(kind, node, `${call}, ${text}`);
     const least = typeof wait === "number" ? wait : this.#leastPeers;
     if (isConfirmed && applied < Math.max(least, peers?.wanted ?? 0))
       return report(typeof wait === "number" ? "confirmation" : "majority", "which are too few");
@@ -111,17 +111,12 @@ export class ConfirmationJudge {
   readConsistently(node: HostedNode, numbers: Readonly<Record<string, number>>): void {
     const { wasInMinority, puts } = this.#reads.get(node) as Beginning;
     if (wasInMinority && this.isInMinority(node))
-      return this.#stage.report(
-        "waits",
-        "majority",
-        node,
-        "a consistent read has succeeded in a minority",
-      );
+      return this.#report("majority", node, "a consistent read has succeeded in a minority");
     if (!this.#isCalm) return;
     for (const [key, { node: writer, number }] of puts) {
       if (writer.isRemoved || (numbers[key] ?? 0) >= number) continue;
       const text = `a consistent read has given ${numbers[key]} for ${key}, after ${writer.name} had acknowledged ${number}`;
-      return this.#stage.report("waits", "consistent", node, text);
+      return this.#report("consistent", node, text);
     }
   }
 
@@ -155,5 +150,9 @@ export class ConfirmationJudge {
       puts: new Map(this.#puts),
       seen: new Map(this.#seen),
     };
+  }
+
+  #report(kind: string, node: HostedNode, text: string): void {
+    this.#stage.report("waits", kind, node, text);
   }
 }

@@ -15,8 +15,6 @@ export class KeyJudge {
 
   heard(node: HostedNode, keyed: Keyed): void {
     const { receipt, outcome, rows, version } = keyed;
-    const report = (kind: string, text: string): void =>
-      this.#stage.report("idempotency", kind, node, text);
     if (outcome === "not run") this.#notRun.add(receipt);
     // The keys are lost with the disk.
     if (outcome === "not run" || node.lostDiskAfter !== null) return;
@@ -25,12 +23,14 @@ export class KeyJudge {
     if (first === undefined) {
       if (outcome === "committed") this.#commits.set(key, keyed);
     } else if (outcome === "refused") {
-      if (first.receipt === receipt) report("retry", `a retry under the key ${key} was refused`);
+      if (first.receipt === receipt)
+        this.#report("retry", node, `a retry under the key ${key} was refused`);
     } else if (first.receipt !== receipt)
-      report("reused", `the key ${key} was accepted for other statements`);
+      this.#report("reused", node, `the key ${key} was accepted for other statements`);
     else if (first.rows !== rows || (first.version !== version && !node.wasRebuilt))
-      report(
+      this.#report(
         "retry",
+        node,
         `the key ${key} was answered with ${first.rows} of ${first.version}, and then with ${rows} of ${version}`,
       );
   }
@@ -44,20 +44,18 @@ export class KeyJudge {
         .catch(() => []);
       for (const [receipt, count] of counts as [string, number][]) {
         if (count > 1 && !keyless.some(({ name }) => receipt.startsWith(`${name}-`)))
-          this.#stage.report(
-            "idempotency",
-            "repeated",
-            node,
-            `transaction ${receipt} has run ${count} times`,
-          );
+          this.#report("repeated", node, `transaction ${receipt} has run ${count} times`);
         if (this.#notRun.has(receipt))
-          this.#stage.report(
-            "idempotency",
+          this.#report(
             "outcome",
             node,
             `transaction ${receipt} has run, although its error said that it had not`,
           );
       }
     }
+  }
+
+  #report(kind: string, node: HostedNode, text: string): void {
+    this.#stage.report("idempotency", kind, node, text);
   }
 }
