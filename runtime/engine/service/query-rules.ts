@@ -1,7 +1,7 @@
 /** Rules for every query, wherever it runs: which statements are allowed, and how values go in and out. */
 import type { Value } from "../../../core/crdt/value.ts";
 import type { Parameters, Statement } from "./node-service.ts";
-import { checkRead } from "../store/local/reader.ts";
+import { checkRead } from "../store/local/local-statement.ts";
 import { isWriteVerb } from "../../base/sqlite/text/refused-statements.ts";
 import { firstWord } from "../../../core/sql/sql-text.ts";
 import { type SqlValue, toSqlExact } from "../../base/sqlite/sql-value.ts";

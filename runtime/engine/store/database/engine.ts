@@ -551,6 +551,19 @@ export class Engine {
     }
   }
 
+  /** Like `inTransaction`, for changes that are in no redo record: they are flushed before the commit. */
+  inFlushedTransaction<T>(work: () => T): T {
+    this.begin();
+    try {
+      const result = work();
+      this.commit(true);
+      return result;
+    } catch (error) {
+      this.rollback();
+      throw error;
+    }
+  }
+
   /** Makes everything so far safe against power loss, and drops version content that is no longer needed. */
   checkpoint(upTo = Infinity): void {
     const usual = this.db.pragma("synchronous", { simple: true }) as number;

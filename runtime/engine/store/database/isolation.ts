@@ -4,6 +4,7 @@
  * are merged one by one. The culprit goes into quarantine. Errors of the disk are nobody's fault, and are passed on.
  */
 import packageJson from "../../../../package.json" with { type: "json" };
+import type { VersionName } from "../../../../core/wire/changes.ts";
 import { StoreError } from "../../../base/sqlite/store-error.ts";
 
 export interface Merging {
@@ -31,13 +32,7 @@ export const exitReason = `${failedHere}the writer process exited ${maxExits} ti
 /** The quarantine reason of versions that wait for an earlier one whose merge failed. They have not failed themselves. */
 export const behindFailure = "an earlier version that failed to merge";
 
-export function versionKey({
-  actor,
-  version,
-}: {
-  readonly actor: string;
-  readonly version: number;
-}): string {
+export function versionKey({ actor, version }: VersionName): string {
   return `${actor}/${version}`;
 }
 

@@ -5,6 +5,7 @@ import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { TableSchema } from "../../../../core/crdt/schema.ts";
 import { allStable, type PurgeState, nothingPurged } from "../../../../core/node/purge-state.ts";
 import type { Db, StatementCache } from "../../../base/sqlite/db.ts";
+import { isTable } from "../tables/rowid-clocks.ts";
 import { erasingLayout } from "./layout.ts";
 
 export class PurgeRecord {
@@ -72,8 +73,6 @@ export class PurgeRecord {
  * it still has the tombstones that the others have purged. Without the agreement, the node is rebuilt if the round has succeeded.
  */
 export function dropAgreement(db: Db): void {
-  if (
-    db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'patina_collection'").get() !== undefined
-  )
+  if (isTable(db, "patina_collection"))
     db.exec("UPDATE patina_collection SET state = json_set(state, '$.agreed', NULL)");
 }

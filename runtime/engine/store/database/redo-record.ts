@@ -23,7 +23,6 @@ export interface TableRedo {
   readonly b: number;
   readonly rows: number;
   readonly dead: number;
-  readonly keyColumns: number;
   readonly clocks: readonly ClockEntry[];
   /** Clocks of consecutive new rows. */
   readonly spans: readonly ClockRange[];
@@ -155,7 +154,7 @@ function readTable(r: Reader): TableRedo {
     clocks.push({ key, cell, rowid, discards: hasRowids ? r.varint() : 0 });
   }
   const spans = (told & withRanges) === 0 ? [] : readRanges(r);
-  return { n, a, b, rows, dead, keyColumns, clocks, spans };
+  return { n, a, b, rows, dead, clocks, spans };
 }
 
 function readRanges(r: Reader): ClockRange[] {

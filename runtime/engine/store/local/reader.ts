@@ -6,7 +6,6 @@ import Database from "better-sqlite3";
 import { addPgFunctions } from "../../../base/sqlite/pg-values/functions.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { addCorrosionViews } from "../schema/corrosion-views.ts";
-import { checkRead } from "./local-statement.ts";
 import {
   busyTimeoutMs,
   checkLayout,
@@ -55,5 +54,3 @@ export function openReader(path: string, { cacheKiB = 8192 }: ReaderOptions = {}
     throw toOpenError(path, error);
   }
 }
-
-export { checkRead };

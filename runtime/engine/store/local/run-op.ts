@@ -45,7 +45,7 @@ export function runOp(engine: Engine, op: Op): void {
       if (place === null) return;
       engine.statements
         .get(`DELETE FROM ${place} WHERE ${whereKey(plan)}`)
-        .run(keyParameters(plan, at.key));
+        .run(plan.keyToSql(at.key));
       return;
     }
     default:
@@ -61,7 +61,7 @@ function insert(engine: Engine, plan: TablePlan, columns: Columns): void {
   if (placeOf(engine, plan, key) !== null) throw keyTaken(rules);
   const values = insertedValues(rules, columns);
   const names = [...plan.keyNames];
-  const parameters = keyParameters(plan, key);
+  const parameters = plan.keyToSql(key);
   rules.dataColumns.forEach(({ name, affinity, defaultExpression }, i) => {
     // SQLite evaluates the default.
     if (defaultExpression !== undefined && columns[name] === undefined) return;
@@ -94,7 +94,7 @@ function update(engine: Engine, plan: TablePlan, keyColumns: Columns, columns: C
   const assignments = plan.keyNames.map((name) => `${name} = ?`).join(", ");
   engine.statements
     .get(`UPDATE ${place} SET ${assignments} WHERE ${whereKey(plan)}`)
-    .run([...keyParameters(plan, target.key), ...keyParameters(plan, key)]);
+    .run([...plan.keyToSql(target.key), ...plan.keyToSql(key)]);
 }
 
 /** Sets the given data columns of a row that is in `table`. */
@@ -118,7 +118,7 @@ function set(
   const assignments = names.map((name) => `${name} = ?`).join(", ");
   engine.statements
     .get(`UPDATE ${table} SET ${assignments} WHERE ${whereKey(plan)}`)
-    .run([...parameters, ...keyParameters(plan, key)]);
+    .run([...parameters, ...plan.keyToSql(key)]);
 }
 
 /** The table that holds the row: its own or the aside table; null if neither does. */
@@ -137,12 +137,8 @@ function rowExists(
 ): boolean {
   const found = engine.statements
     .get(`SELECT 1 FROM ${table} WHERE ${whereKey(plan)}`)
-    .get(keyParameters(plan, key));
+    .get(plan.keyToSql(key));
   return found !== undefined;
-}
-
-function keyParameters(plan: TablePlan, key: readonly Value[]): SqlValue[] {
-  return key.map((value, i) => toSql(value, plan.keyAffinities[i] ?? "blob"));
 }
 
 function keyTaken(rules: TableRules): OpError {

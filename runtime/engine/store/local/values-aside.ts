@@ -3,6 +3,7 @@
  * SQLite's UNIQUE checks miss them. An aside row returns as soon as the row that it lost to is gone, and a row that had taken one
  * of its values meanwhile would then stand aside instead.
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Capture, CapturedStream } from "../capture/capture.ts";
@@ -152,9 +153,7 @@ export class ValuesAside {
   }
 
   #waitingIn(plan: TablePlan): Map<string, Waiting> {
-    let rows = this.#waiting.get(plan);
-    if (rows === undefined) this.#waiting.set(plan, (rows = new Map()));
-    return rows;
+    return getOrAdd(this.#waiting, plan, () => new Map());
   }
 
   /** Updates the aside rows that lost to a row whose key changed. */

@@ -65,7 +65,8 @@ export class PackedLog {
   /** Reloads the queue from the file. @param packed the value stored in `patina_state`. */
   load(packed: number): void {
     this.#packed = packed;
-    this.#discardHeads();
+    this.#heads.clear();
+    this.#unpacked = null;
     this.#waiting.length = 0;
     this.#content.reset();
     const rows = this.#statements
@@ -186,11 +187,6 @@ export class PackedLog {
   /** The head of the pack that spans log row `id`, or else of the pack before it. @throws CorruptionError */
   #headAt(id: number): PackEntry | null {
     return this.#heads.findOrRead(id, () => this.#rowAt(id), nameOfPack);
-  }
-
-  #discardHeads(): void {
-    this.#heads.clear();
-    this.#unpacked = null;
   }
 
   #rowAt(id: number): PackRow | null {

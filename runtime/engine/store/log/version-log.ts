@@ -46,6 +46,9 @@ interface StrippedRow extends StrippedVersion {
 /** Deleting a chunk takes about as long as dropping this many clocks. */
 const chunkWork = 16;
 
+const runBelowSql =
+  "SELECT version, id, count FROM patina_run WHERE actor = ? AND version <= ? ORDER BY version DESC LIMIT 1";
+
 export class VersionLog {
   readonly #statements: StatementCache;
   readonly #packs: PackedLog;
@@ -230,11 +233,7 @@ export class VersionLog {
     }
     if (best?.version === to) return best;
     const low = Math.max(from, (best?.version ?? 0) + 1);
-    const runBelow = this.#statements
-      .get(
-        "SELECT version, id, count FROM patina_run WHERE actor = ? AND version <= ? ORDER BY version DESC LIMIT 1",
-      )
-      .raw();
+    const runBelow = this.#statements.get(runBelowSql).raw();
     for (let top = to; top >= low; ) {
       const row = runBelow.get(actor, top) as [number, number, number] | undefined;
       if (row === undefined) break;
@@ -404,11 +403,7 @@ export class VersionLog {
 
   /** Deletes the runs that are empty now that these versions are gone. */
   #discardRuns(gone: readonly { readonly actor: number; readonly version: number }[]): void {
-    const runOf = this.#statements
-      .get(
-        "SELECT version, id, count FROM patina_run WHERE actor = ? AND version <= ? ORDER BY version DESC LIMIT 1",
-      )
-      .raw();
+    const runOf = this.#statements.get(runBelowSql).raw();
     let seen = { actor: -1, from: 0, to: 0 };
     for (const { actor, version } of gone) {
       // A timestamp that came by repair belongs to no version.

@@ -10,8 +10,7 @@ import { RowBatch } from "./row-batch.ts";
 export function applyCensuses(engine: Engine): boolean {
   const fresh = engine.censuses.all.filter(({ isApplied }) => !isApplied);
   if (fresh.length === 0) return false;
-  engine.begin();
-  try {
+  engine.inFlushedTransaction(() => {
     engine.beginBulk();
     for (const kept of fresh) {
       for (const plan of engine.plans.values()) endGenerations(engine, plan, kept);
@@ -20,12 +19,8 @@ export function applyCensuses(engine: Engine): boolean {
     engine.settle();
     // Listeners tell commits apart by the last log id.
     engine.nextId();
-    engine.commit(true);
-    return true;
-  } catch (error) {
-    engine.rollback();
-    throw error;
-  }
+  });
+  return true;
 }
 
 function endGenerations(engine: Engine, plan: TablePlan, { id, census }: KeptCensus): void {

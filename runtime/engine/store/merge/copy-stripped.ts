@@ -4,6 +4,7 @@
  * through the checks of any merge, so the other file need not be trusted for anything else.
  */
 import { assert } from "../../../../core/base/assert.ts";
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { encodeKeyText, keyBytes } from "../../../../core/crdt/key.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
@@ -48,11 +49,8 @@ export function copyStripped(
   takes: (origin: Origin) => boolean,
 ): string[] {
   const verdicts = new WeakMap<Origin, boolean>();
-  const isCopied = (origin: Origin): boolean => {
-    const verdict = verdicts.get(origin) ?? (isStripped(from, origin) && takes(origin));
-    verdicts.set(origin, verdict);
-    return verdict;
-  };
+  const isCopied = (origin: Origin): boolean =>
+    getOrAdd(verdicts, origin, () => isStripped(from, origin) && takes(origin));
   const lacking = new Set<string>();
   const timestamps = new CopiedTimestamps(into, wallMs);
   for (const source of from.plans.values()) {

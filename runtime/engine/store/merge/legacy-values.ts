@@ -17,8 +17,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 
 export function normaliseStored(engine: Engine): void {
   if (engine.normalised) return;
-  engine.begin();
-  try {
+  engine.inFlushedTransaction(() => {
     engine.flush();
     for (const plan of engine.plans.values()) {
       // Normalise the keys first, while no clocks are buffered.
@@ -27,11 +26,7 @@ export function normaliseStored(engine: Engine): void {
     }
     engine.settle();
     engine.normalised = true;
-    engine.commit(true);
-  } catch (error) {
-    engine.rollback();
-    throw error;
-  }
+  });
 }
 
 function normaliseCounters(engine: Engine, plan: TablePlan): void {

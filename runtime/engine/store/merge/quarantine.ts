@@ -2,6 +2,7 @@
  * Lists and releases quarantined versions, which are stored but not merged. They wait for a schema with their tables and columns,
  * for the release of a canary table, or, if their merge failed, for a retry.
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { ActorId } from "../../../../core/base/ids.ts";
 import { heldFor, heldPattern, isHeld, whyHeld } from "../../../../core/schema/canary.ts";
 import { isCopyTimestamp } from "../../../../core/crdt/copy-timestamp.ts";
@@ -148,17 +149,12 @@ export function releaseQuarantined(
     const some = keys
       .map((key) => waiting.get(key) as number)
       .filter((id) => isWaiting.get(id) === 1);
-    engine.begin();
-    try {
+    const versions = engine.inFlushedTransaction(() => {
       engine.heldBack = null;
       if (failure !== null) for (const id of some) setReason(engine, id, failure);
-      const versions = failure === null ? releaseSome(engine, wallMs, some) : [];
-      engine.commit(true);
-      outcomes.push(versions);
-    } catch (error) {
-      engine.rollback();
-      throw error;
-    }
+      return failure === null ? releaseSome(engine, wallMs, some) : [];
+    });
+    outcomes.push(versions);
   };
   if (engine.isolation === null) merge([...waiting.keys()], null);
   else engine.isolation.run([...waiting.keys()], merge);
@@ -207,11 +203,9 @@ export function holdBack(
 }
 
 function footprintIn(engine: Engine, origin: LogOrigin, chunks?: ChunkList): Footprint {
-  const key = versionKey(origin);
-  const footprint =
-    engine.quarantinedFootprints.get(key) ?? footprintOf(chunks ?? contentOf(engine, origin));
-  engine.quarantinedFootprints.set(key, footprint);
-  return footprint;
+  return getOrAdd(engine.quarantinedFootprints, versionKey(origin), () =>
+    footprintOf(chunks ?? contentOf(engine, origin)),
+  );
 }
 
 /** Like `prepareVersion`, but a version may also have to stay behind a quarantined one (OR05). */

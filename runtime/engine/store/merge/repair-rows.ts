@@ -1,4 +1,5 @@
 /** Repairs divergence by merging whole rows, with their timestamps, that a peer has sent for a range of keys. */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { formatHlc } from "../../../../core/clock/hlc.ts";
 import { decodeKey, encodeKeyText } from "../../../../core/crdt/key.ts";
 import type { Origin } from "../../../../core/crdt/origin.ts";
@@ -21,8 +22,7 @@ export function mergeRowStates(
   wallMs: number,
   states: readonly RowState[],
 ): number {
-  engine.begin();
-  try {
+  return engine.inFlushedTransaction(() => {
     const timestamps = new Timestamps(engine, wallMs, states);
     const sets = loadRows(engine, states);
     let changed = 0;
@@ -49,12 +49,8 @@ export function mergeRowStates(
     }
     const { live } = engine.settle();
     timestamps.keep(livePieces(live));
-    engine.commit(true);
     return changed;
-  } catch (error) {
-    engine.rollback();
-    throw error;
-  }
+  });
 }
 
 /** Runs `merge`. Returns false if the row state is invalid, which is detected before anything changes. */
@@ -74,9 +70,7 @@ function loadRows(engine: Engine, states: readonly RowState[]): Map<string, RowB
     const key = plan === undefined ? null : decodeKey(bytes, plan.keyAffinities);
     // An invalid key is refused later, when its state is merged.
     if (plan === undefined || key === null) continue;
-    const list = keys.get(plan);
-    if (list === undefined) keys.set(plan, [key]);
-    else list.push(key);
+    getOrAdd(keys, plan, () => []).push(key);
   }
   const sets = new Map<string, RowBatch>();
   for (const [plan, list] of keys) {

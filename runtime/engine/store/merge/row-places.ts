@@ -21,7 +21,7 @@ import { equalRows } from "../tables/equal-rows.ts";
 import { inheritRivals, waitingFor } from "../tables/rivals.ts";
 import { MissingAsideTableError, type RowStore } from "../tables/row-store.ts";
 import type { RowTable } from "../tables/row-table.ts";
-import { fromSqlExact, type SqlValue, toSql } from "../../../base/sqlite/sql-value.ts";
+import { fromSqlExact, type SqlValue } from "../../../base/sqlite/sql-value.ts";
 import { isAboutRow } from "../../../base/sqlite/store-error.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { UniqueIndex } from "../tables/unique-index.ts";
@@ -125,7 +125,7 @@ export class RowPlaces {
 
   /** Calls `take` with every key of `table`, in batches, and places the queued rows after each batch. */
   #forEachKey(table: RowTable, take: (key: Value[]) => void): void {
-    const { keyNames, keyAffinities } = this.#plan;
+    const { keyNames } = this.#plan;
     const keys = keyNames.join(", ");
     const from = `SELECT ${keys} FROM ${table.name}`;
     const where = `WHERE (${keys}) > (${keyNames.map(() => "?").join(", ")})`;
@@ -140,7 +140,7 @@ export class RowPlaces {
       for (const key of rows) take(key);
       this.settle();
       const last = rows.at(-1) as Value[];
-      const after = last.map((value, i) => toSql(value, keyAffinities[i] ?? "blob"));
+      const after = this.#plan.keyToSql(last);
       rows =
         rows.length < this.#engine.thresholds.scanRows
           ? []

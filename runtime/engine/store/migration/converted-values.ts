@@ -18,6 +18,7 @@ import type { Engine } from "../database/engine.ts";
 import { haveSameKey } from "../schema/rebuilt.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
+import { columnById } from "./conversion/redefinitions.ts";
 import { type CopyWriter, readRows, copiedCell } from "./copy-writer.ts";
 import { savedRows } from "./undo-row-identity.ts";
 
@@ -36,9 +37,7 @@ export function keepConverted(
   rows: readonly Row[],
 ): void {
   const retyped = plan.rules.dataColumns.flatMap((one, at) => {
-    const [from, to] = [was, next].map(({ columns }) =>
-      columns.find((it) => idOf(it) === idOf(one)),
-    );
+    const [from, to] = [was, next].map((table) => columnById(table, idOf(one)));
     return from && to && from.affinity !== to.affinity ? [{ at, from, to }] : [];
   });
   if (retyped.length === 0 || !haveSameKey(was, next)) return;

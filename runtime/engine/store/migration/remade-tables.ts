@@ -7,12 +7,7 @@ import { parseTable } from "../../../../core/schema/parse-schema.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
 import { releaseRow, type SentValue, transferRow } from "../../../../core/crdt/row-transfer.ts";
 import { schemaChange } from "../../../../core/schema/schema-change.ts";
-import {
-  type ColumnSchema,
-  idOf,
-  type TableSchema,
-  mergeAlike,
-} from "../../../../core/crdt/schema.ts";
+import { type ColumnSchema, idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import { putTogether, takeApart } from "../../../../core/schema/schema-text.ts";
 import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import type { Engine } from "../database/engine.ts";
@@ -38,7 +33,7 @@ import {
 import { rowidClockNameOf } from "../tables/rowid-clocks.ts";
 import { asideNameOf, birthsAfter, clockNameOf, type TablePlan } from "../tables/table-plan.ts";
 import { idOfTable } from "./local-tables.ts";
-import { mayTransfer, transferTable } from "./table-transfer.ts";
+import { columnsWithNewPolicy, mayTransfer, transferTable } from "./table-transfer.ts";
 
 interface SetAside {
   /** The old table's temporary name. */
@@ -225,15 +220,6 @@ function isRemade(stored: SchemaObject, next: SchemaObject, isForced: boolean): 
     tableDiff(stored, next, true).type === "refused" ||
     schemaChange([from], [to], true) !== null
   );
-}
-
-/** Columns whose merge policy changed, by their ids in versions. */
-function columnsWithNewPolicy(from: TableRules, to: TableRules): ReadonlySet<string> {
-  const columns = to.dataColumns.filter((column) => {
-    const before = from.dataColumns[from.position(idOf(column)) ?? -1];
-    return before !== undefined && !mergeAlike(before, column);
-  });
-  return new Set(columns.map(idOf));
 }
 
 function setAside(db: Db, table: string, next: string | null, i: number): SetAside {

@@ -587,12 +587,9 @@ function lostBy(before: readonly Declared[], next: readonly Declared[]): Lost[] 
   const left = new Map(replicatedIn(next).map((table) => [idOf(table), table]));
   return replicatedIn(before).flatMap((table): Lost[] => {
     const to = left.get(idOf(table));
-    const columns: string[] = [];
-    for (const i of table.dataColumns) {
-      const column = table.columns[i] as TableSchema["columns"][number];
-      const after = to?.columns.find((one) => idOf(one) === idOf(column));
-      if (after === undefined) columns.push(column.name);
-    }
+    const kept = new Set(to?.columns.map(idOf));
+    const data = table.dataColumns.map((i) => table.columns[i] as TableSchema["columns"][number]);
+    const columns = data.filter((column) => !kept.has(idOf(column))).map(({ name }) => name);
     const keys = table.keyColumns.map((i) => (table.columns[i] as { name: string }).name);
     const whole = to === undefined;
     if (!whole && columns.length === 0) return [];

@@ -4,7 +4,8 @@
  * read, by `changed-cells.ts`.
  */
 import { haveSameKey } from "../schema/rebuilt.ts";
-import { type ColumnSchema, idOf, mergeAlike } from "../../../../core/crdt/schema.ts";
+import { idOf, mergeAlike } from "../../../../core/crdt/schema.ts";
+import type { TableRules } from "../../../../core/crdt/table-rules.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
@@ -19,11 +20,18 @@ import { ChangedCells } from "./changed-cells.ts";
 
 /** Whether each row keeps its key, and each remaining column its way of merging. */
 export function mayTransfer(from: TablePlan, to: TablePlan): boolean {
-  const keepsPolicy = (column: ColumnSchema): boolean => {
-    const before = from.rules.dataColumns[from.rules.position(idOf(column)) ?? -1];
-    return before === undefined || mergeAlike(before, column);
-  };
-  return haveSameKey(from.schema, to.schema) && to.rules.dataColumns.every(keepsPolicy);
+  return (
+    haveSameKey(from.schema, to.schema) && columnsWithNewPolicy(from.rules, to.rules).size === 0
+  );
+}
+
+/** Columns whose merge policy changed, by their ids in versions. */
+export function columnsWithNewPolicy(from: TableRules, to: TableRules): ReadonlySet<string> {
+  const columns = to.dataColumns.filter((column) => {
+    const before = from.dataColumns[from.position(idOf(column)) ?? -1];
+    return before !== undefined && !mergeAlike(before, column);
+  });
+  return new Set(columns.map(idOf));
 }
 
 /**

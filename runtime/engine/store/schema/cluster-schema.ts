@@ -246,20 +246,18 @@ function successorsIn(
   return new Map(former.map(({ name, sql }) => [sql, today.get(name) ?? sql]));
 }
 
+/**
+ * The objects that the files declare. `own` is null if there are none.
+ * @throws SchemaRefusedError
+ */
 function ownAndBuiltIn(
   files: readonly SchemaSource[],
 ): [own: readonly SchemaObject[] | null, builtIn: readonly SchemaObject[]] {
-  const own = objectsOf(files.filter(({ builtIn }) => builtIn !== true));
-  return [own, objectsOf(files.filter(({ builtIn }) => builtIn === true)) ?? []];
-}
-
-/**
- * The objects that the files declare; null if there are none.
- * @throws SchemaRefusedError
- */
-function objectsOf(files: readonly SchemaSource[]): readonly SchemaObject[] | null {
-  const objects = declaredIn(files);
-  return objects.length === 0 ? null : objects;
+  const own = declaredIn(files.filter(({ builtIn }) => builtIn !== true));
+  return [
+    own.length === 0 ? null : own,
+    declaredIn(files.filter(({ builtIn }) => builtIn === true)),
+  ];
 }
 
 /**

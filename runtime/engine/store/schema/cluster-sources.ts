@@ -174,7 +174,7 @@ function idsOf({ objects }: ClusterSchema): ReadonlyMap<string, string> {
 }
 
 /** Whether the object holds data. Such an object is not dropped merely because a schema omits it. */
-function holdsRows({ kind, local }: Declared): boolean {
+export function holdsRows({ kind, local }: Declared): boolean {
   return kind === "table" || (kind === "virtual" && local);
 }
 

@@ -4,6 +4,7 @@
  * files ask for no new table or column, startup keeps all existing ones.
  */
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
+import { holdsRows } from "./cluster-sources.ts";
 import { type TableDiff, tableDiff } from "./schema-diff.ts";
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 
@@ -22,16 +23,14 @@ export function keptTables(
   objects: readonly SchemaObject[],
   stored: readonly SchemaObject[],
 ): KeptTables | null {
-  const isTable = ({ kind, local }: SchemaObject): boolean =>
-    kind === "table" || (kind === "virtual" && local);
   const before = new Map(
-    stored.filter(isTable).map((object) => [foldCase(object.name), object] as const),
+    stored.filter(holdsRows).map((object) => [foldCase(object.name), object] as const),
   );
   const lacking: string[] = [];
   const kept: SchemaObject[] = [];
   for (const object of objects) {
     const table = before.get(foldCase(object.name));
-    if (!isTable(object)) {
+    if (!holdsRows(object)) {
       kept.push(object);
       continue;
     }

@@ -21,7 +21,7 @@ import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { asideNameOf } from "../tables/table-plan.ts";
-import { SchemaRefusedError } from "./schema-refusal.ts";
+import { refuseObject } from "./schema-refusal.ts";
 import { afterWrite } from "../../../../core/crdt/joined-cell.ts";
 import { PolicyError } from "../../../../core/crdt/custom-policy.ts";
 import { normalise } from "../../../../core/crdt/affinity.ts";
@@ -111,10 +111,7 @@ export function refuseRebuild(
   object: SchemaObject,
 ): void {
   const { db } = engine;
-  const refuse = (why: string): never => {
-    const { source, line, name } = object;
-    throw new SchemaRefusedError({ source, line, name, why: `table ${name}: ${why}` });
-  };
+  const refuse = (why: string): never => refuseObject(object, `table ${object.name}: ${why}`);
   if (from.regional === true) {
     refuse(
       "the primary key and merge policies of a regional table cannot be changed; create a table with another name, and copy the rows in each region",

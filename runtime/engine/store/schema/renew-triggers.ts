@@ -15,27 +15,17 @@ import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { guardedTrigger } from "../../../base/sqlite/text/user-trigger.ts";
 import { VirtualTriggers } from "../../../base/sqlite/text/virtual-triggers.ts";
+import { type StoredTrigger, storedTriggers } from "../tables/search-tables.ts";
 import { replicatedIn } from "./rebuilt.ts";
-
-interface FoundTrigger {
-  readonly name: string;
-  readonly table: string;
-  readonly sql: string;
-}
 
 /** @returns whether any trigger was recreated. */
 export function renewTriggers(db: Db): boolean {
   const objects = storedSchema(db);
   if (!objects.some(({ kind }) => kind === "trigger")) return false;
   const wanted = wantedTriggers(db, objects);
-  const found = db
-    .prepare(
-      "SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid",
-    )
-    .all() as FoundTrigger[];
-  const sqlOf = ({ name, sql }: FoundTrigger) => wanted.get(foldCase(name)) ?? sql;
+  const sqlOf = ({ name, sql }: StoredTrigger) => wanted.get(foldCase(name)) ?? sql;
   let renewed = false;
-  for (const triggers of Map.groupBy(found, ({ table }) => table).values()) {
+  for (const triggers of Map.groupBy(storedTriggers(db), ({ table }) => table).values()) {
     if (triggers.every((trigger) => sqlOf(trigger) === trigger.sql)) continue;
     // Recreates all of the table's triggers, because their creation order decides their firing order.
     for (const trigger of triggers) {

@@ -45,8 +45,7 @@ export class ExactRows {
   }
 
   add(table: string, key: readonly Value[]): void {
-    let rows = this.#rows.get(table);
-    if (rows === undefined) this.#rows.set(table, (rows = new Map()));
+    const rows = getOrAdd(this.#rows, table, () => new Map());
     // SQLite allows NULL in the key of a local table. Rows with such a key are reported as one.
     const text = encodeNullableKey(key);
     if (!rows.has(text)) rows.set(text, { key, wasThere: false });

@@ -8,7 +8,7 @@ import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { type NewRow, RowTable } from "./row-table.ts";
 import type { Value } from "../../../../core/crdt/value.ts";
-import { SearchTables } from "./search-tables.ts";
+import { SearchTables, storedTriggers } from "./search-tables.ts";
 import { isAboutRow } from "../../../base/sqlite/store-error.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { type IndexTrigger, VirtualTriggers } from "../../../base/sqlite/text/virtual-triggers.ts";
@@ -111,10 +111,7 @@ export function indexTriggersOf(db: Db): ReadonlyMap<string, readonly IndexTrigg
   const objects = storedSchema(db);
   if (!objects.some(({ kind }) => kind === "virtual")) return new Map();
   const triggers = new VirtualTriggers(objects);
-  const found = db
-    .prepare("SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger'")
-    .all() as { readonly name: string; readonly table: string; readonly sql: string }[];
-  const told = found.flatMap(({ name, table, sql }) => {
+  const told = storedTriggers(db).flatMap(({ name, table, sql }) => {
     const into = triggers.writtenBy(name);
     return into.length === 0 ? [] : [{ table: foldCase(table), name, sql, into }];
   });

@@ -3,6 +3,7 @@
  * actions and BEFORE triggers inside the change of a row, and reports that change only afterwards. So the last change
  * to a row may be reported first. For these tables the row itself is read after the transaction (`row-changes.ts`).
  */
+import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { nameOf, wordsOf } from "../../../../core/sql/token-lists.ts";
 import { outlineTrigger } from "../../../../core/sql/outline-create.ts";
@@ -15,11 +16,8 @@ type Effects = Map<string, Set<string>>;
 export function reentrantTables(db: Db): ReadonlySet<string> {
   const within: Effects = new Map();
   const all: Effects = new Map();
-  const add = (effects: Effects, from: string, to: string) => {
-    const known = effects.get(from);
-    if (known === undefined) effects.set(from, new Set([to]));
-    else known.add(to);
-  };
+  const add = (effects: Effects, from: string, to: string) =>
+    getOrAdd(effects, from, () => new Set()).add(to);
   for (const [parent, child] of actionsOf(db)) {
     add(within, parent, child);
     add(all, parent, child);

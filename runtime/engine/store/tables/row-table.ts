@@ -20,7 +20,7 @@ import {
   toSql,
 } from "../../../base/sqlite/sql-value.ts";
 import { rowidName, rowidOf } from "./rowid-clocks.ts";
-import type { TablePlan } from "./table-plan.ts";
+import { type TablePlan, whereKey } from "./table-plan.ts";
 import { mark } from "../../../base/process/marks.ts";
 
 /** SQLite takes 32,766 parameters; wide tables get fewer rows into one statement. */
@@ -104,14 +104,12 @@ export class RowTable {
 
   /** The first result column indicates whether the row exists. */
   #selectSql(count: number): string {
-    return this.#plan.sql(`${this.name} select rows ${count}`, () => this.#makeSelect(count));
-  }
-
-  #makeSelect(count: number): string {
-    const { keyNames, dataNames } = this.#plan;
-    const on = keyNames.map((name, i) => `t.${name} = column${i + 1}`).join(" AND ");
-    const columns = [`t.${keyNames[0]} IS NOT NULL`, ...dataNames.map((name) => `t.${name}`)];
-    return `SELECT ${columns.join(", ")} FROM (VALUES ${placeholders(keyNames.length, count)}) LEFT JOIN ${this.name} AS t ON ${on}`;
+    return this.#plan.sql(`${this.name} select rows ${count}`, () => {
+      const { keyNames, dataNames } = this.#plan;
+      const on = keyNames.map((name, i) => `t.${name} = column${i + 1}`).join(" AND ");
+      const columns = [`t.${keyNames[0]} IS NOT NULL`, ...dataNames.map((name) => `t.${name}`)];
+      return `SELECT ${columns.join(", ")} FROM (VALUES ${placeholders(keyNames.length, count)}) LEFT JOIN ${this.name} AS t ON ${on}`;
+    });
   }
 
   #decodeRow(key: readonly Value[], raw: unknown[]): Value[] | null {
@@ -128,9 +126,8 @@ export class RowTable {
   }
 
   #readExact(key: readonly Value[]): Value[] {
-    const { keyNames, dataNames } = this.#plan;
-    const where = keyNames.map((name) => `${name} = ?`).join(" AND ");
-    const sql = `SELECT ${dataNames.join(", ")} FROM ${this.name} WHERE ${where} -- exact`;
+    const { dataNames } = this.#plan;
+    const sql = `SELECT ${dataNames.join(", ")} FROM ${this.name} WHERE ${whereKey(this.#plan)} -- exact`;
     const found = this.#statements
       .get(sql)
       .raw()
@@ -233,8 +230,7 @@ export class RowTable {
     return this.#plan.sql(`${this.name} update ${count} ${columns.join(",")}`, () => {
       if (count === 1) {
         const set = columns.map((i) => `${dataNames[i]} = ?`).join(", ");
-        const where = keyNames.map((name) => `${name} = ?`).join(" AND ");
-        return `UPDATE ${this.name} SET ${set} WHERE ${where}`;
+        return `UPDATE ${this.name} SET ${set} WHERE ${whereKey(this.#plan)}`;
       }
       const set = columns.map((i, at) => `${dataNames[i]} = n.column${at + 1}`);
       const same = keyNames.map((name, at) => `t.${name} = n.column${columns.length + at + 1}`);
@@ -245,10 +241,9 @@ export class RowTable {
 
   /** The raw bytes of data column `i` of a row; null if there is no such row. */
   bytesOf(key: readonly Value[], i: number): Uint8Array | null {
-    const { keyNames, dataNames } = this.#plan;
+    const { dataNames } = this.#plan;
     const sql = this.#plan.sql(`${this.name} bytes ${i}`, () => {
-      const where = keyNames.map((name) => `${name} = ?`).join(" AND ");
-      return `SELECT CAST(${dataNames[i]} AS BLOB) FROM ${this.name} WHERE ${where}`;
+      return `SELECT CAST(${dataNames[i]} AS BLOB) FROM ${this.name} WHERE ${whereKey(this.#plan)}`;
     });
     const bytes = this.#statements.pluck(sql).get(this.#keyParameters([key], 0, 1));
     return (bytes as Uint8Array | undefined) ?? null;
@@ -256,11 +251,10 @@ export class RowTable {
 
   /** Evaluates the CHECKs of a stored row; a false result is fine. @throws SQLite's error if one cannot be evaluated */
   verify(key: readonly Value[]): void {
-    const { checks, keyNames } = this.#plan;
+    const { checks } = this.#plan;
     if (checks.length === 0) return;
     const sql = this.#plan.sql(`${this.name} verify`, () => {
-      const where = keyNames.map((name) => `${name} = ?`).join(" AND ");
-      return `SELECT ${checks.map((check) => `(${check})`).join(", ")} FROM ${this.name} WHERE ${where}`;
+      return `SELECT ${checks.map((check) => `(${check})`).join(", ")} FROM ${this.name} WHERE ${whereKey(this.#plan)}`;
     });
     this.#statements.get(sql).get(this.#keyParameters([key], 0, 1));
   }
@@ -285,7 +279,7 @@ export class RowTable {
     const { keyNames, schema } = this.#plan;
     const one = this.#statements.get(
       this.#plan.sql(`${this.name} delete row`, () => {
-        return `DELETE FROM ${this.name} WHERE ${keyNames.map((name) => `${name} = ?`).join(" AND ")}`;
+        return `DELETE FROM ${this.name} WHERE ${whereKey(this.#plan)}`;
       }),
     );
     for (let from = 0; from < keys.length; ) {

@@ -15,6 +15,7 @@ import type { Db } from "../../../base/sqlite/db.ts";
 import { type SchemaObject } from "../../../../core/schema/schema-source.ts";
 import type { TriggerText } from "../../../base/sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../../base/sqlite/text/virtual-table.ts";
+import { attempt } from "../schema/schema-refusal.ts";
 import { keeperPrefix, VirtualTriggers } from "../../../base/sqlite/text/virtual-triggers.ts";
 
 export class SearchTables {
@@ -47,11 +48,8 @@ export class SearchTables {
    * @param made whether an object was just created or recreated.
    * @param attempt runs work that may fail because of an object.
    */
-  finish(
-    made: (object: SchemaObject) => boolean,
-    attempt: (object: SchemaObject, work: () => void) => void,
-  ): void {
-    const fresh = this.#createSyncTriggers(attempt);
+  finish(made: (object: SchemaObject) => boolean): void {
+    const fresh = this.#createSyncTriggers();
     this.#orderTriggers();
     for (const object of this.#triggers.virtual.values()) {
       const name = foldCase(object.name);
@@ -95,9 +93,7 @@ export class SearchTables {
    * Generates triggers for tables with `content=` that no schema trigger writes to.
    * @returns the tables that got new triggers.
    */
-  #createSyncTriggers(
-    attempt: (object: SchemaObject, work: () => void) => void,
-  ): ReadonlySet<string> {
+  #createSyncTriggers(): ReadonlySet<string> {
     const found = this.#db
       .prepare("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND name LIKE ?")
       .all(`${keeperPrefix}%`) as { readonly name: string; readonly sql: string }[];
@@ -109,13 +105,11 @@ export class SearchTables {
       if (object.local || isWritten || readVirtual(object).content === null) continue;
       attempt(object, () => {
         for (const [trigger, sql] of this.#syncTriggersOf(object)) {
-          const isThere = old.get(trigger) === sql;
-          if (isThere) old.delete(trigger);
-          else {
+          if (old.get(trigger) !== sql) {
             this.#db.exec(`DROP TRIGGER IF EXISTS ${quoteName(trigger)}; ${sql}`);
-            old.delete(trigger);
             fresh.add(name);
           }
+          old.delete(trigger);
         }
       });
     }
@@ -150,12 +144,7 @@ export class SearchTables {
    */
   #orderTriggers(): void {
     if (this.#triggers.virtual.size === 0) return;
-    const found = this.#db
-      .prepare(
-        "SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid",
-      )
-      .all() as { readonly name: string; readonly table: string; readonly sql: string }[];
-    for (const triggers of Map.groupBy(found, ({ table }) => table).values()) {
+    for (const triggers of Map.groupBy(storedTriggers(this.#db), ({ table }) => table).values()) {
       const tells = triggers.map(({ name }) => this.#triggers.writtenBy(name).length > 0);
       const first = tells.indexOf(true);
       if (first < 0 || !tells.slice(first).includes(false)) continue;
@@ -206,4 +195,17 @@ export class SearchTables {
     );
     db.exec("DROP TABLE temp.patina_replay");
   }
+}
+
+export interface StoredTrigger {
+  readonly name: string;
+  readonly table: string;
+  readonly sql: string;
+}
+
+/** The file's triggers, in the order of their creation. */
+export function storedTriggers(db: Db): StoredTrigger[] {
+  const sql =
+    "SELECT name, tbl_name AS 'table', sql FROM sqlite_schema WHERE type = 'trigger' ORDER BY rowid";
+  return db.prepare<[], StoredTrigger>(sql).all();
 }

@@ -67,14 +67,8 @@ export function indexedBy(db: Db, index: UniqueIndex): { terms: string[]; where:
 /** The stored columns among `names`, plus those that the generated ones among them are computed from. */
 function columnsRead(db: Db, schema: TableSchema, names: readonly string[]): string[] {
   const generated = generatedColumns(db, schema.name);
-  const read = new Set<string>();
-  const add = (name: string): void => {
-    const folded = foldCase(name);
-    if (read.has(folded)) return;
-    read.add(folded);
-    for (const other of generated.get(folded) ?? []) add(other);
-  };
-  for (const name of names) add(name);
+  const read = new Set(names.map(foldCase));
+  for (const name of read) for (const other of generated.get(name) ?? []) read.add(foldCase(other));
   return schema.columns.map(({ name }) => name).filter((name) => read.has(foldCase(name)));
 }
 

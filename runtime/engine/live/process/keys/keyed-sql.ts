@@ -152,6 +152,6 @@ function combinesRows({ isAggregate, outline }: Select): boolean {
 
 /** Whether SQLite may store its rows and read them again (sqlite.org/optoverview.html#flattening). */
 function mayBeStored({ obstacle, selects }: Query, isOptional: boolean): boolean {
-  const [{ isAggregate, outline, items }] = selects as [Select];
-  return obstacle !== null || isAggregate || outline.isDistinct || (isOptional && items.length > 1);
+  const [select] = selects as [Select];
+  return obstacle !== null || combinesRows(select) || (isOptional && select.items.length > 1);
 }

@@ -6,7 +6,8 @@ import {
   backupDatabase,
   restoreBackup,
 } from "../../../../../../runtime/engine/store/copies/backup.ts";
-import { checkRead, openReader } from "../../../../../../runtime/engine/store/local/reader.ts";
+import { checkRead } from "../../../../../../runtime/engine/store/local/local-statement.ts";
+import { openReader } from "../../../../../../runtime/engine/store/local/reader.ts";
 import type { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { storeFiles } from "../files.ts";
 import { fullState, rows, sql, sync, t0 } from "../stores.ts";
