@@ -1,5 +1,6 @@
 /** The steps of `patina leave` before the node stops. If one fails, the node stays a member. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { closing } from "../base/closing.ts";
 import { ServiceError } from "../engine/service/node-service.ts";
 import type { Voiding } from "../engine/replication/thread/peers/decree-host.ts";
 import type { LocalNode } from "./local-node.ts";
@@ -105,12 +106,8 @@ async function checkUnapplied(node: LocalNode, dbPath: string, force: boolean): 
 
 /** Reads the file, since the status lags behind an entry that was just added or discarded. */
 function countLeftOut(dbPath: string): number {
-  const db = openReader(dbPath);
-  try {
-    return db.prepare(`SELECT count(*) FROM ${leftOutTable}`).pluck().get() as number;
-  } finally {
-    db.close();
-  }
+  using db = closing(openReader(dbPath));
+  return db.prepare(`SELECT count(*) FROM ${leftOutTable}`).pluck().get() as number;
 }
 
 function makeFinal(dbPath: string, force: boolean): string[] {

@@ -1,5 +1,6 @@
 /** Reloads the settings that may change while the node runs: schema, tokens, certificates and log level. */
 import { isDeepStrictEqual } from "node:util";
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import type { LoadedConfig } from "../engine/config/load-config.ts";
 import type { CatalogConfig, NodeConfig } from "../engine/config/node-config.ts";
 import type { Catalog } from "../engine/catalog/catalog.ts";
@@ -255,10 +256,6 @@ function certificatesOf(config: NodeConfig, fronts: FrontEnds): string {
 }
 
 function servedTexts(files: ListenerTls): string {
-  try {
-    return JSON.stringify(readPem(files));
-  } catch {
-    // This counts as a change, which the reload then refuses with its reason. Its other changes still apply.
-    return "unusable";
-  }
+  // Unusable files count as a change, which the reload then refuses with its reason. Its other changes still apply.
+  return unlessThrown(() => JSON.stringify(readPem(files)), "unusable");
 }

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import * as v from "valibot";
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import { pathOf } from "../engine/config/member-files.ts";
 import { latestUses, type TokenUses } from "../engine/rights/token-uses.ts";
 import type { ClientService } from "../engine/service/client-service.ts";
@@ -64,10 +65,9 @@ export class TokenUseFile {
 }
 
 function readUses(path: string): TokenUses {
-  try {
-    return { ...v.parse(storedUses, JSON.parse(readFileSync(path, "utf8"))) };
-  } catch {
-    // It is missing, or a power failure has cut it short.
-    return {};
-  }
+  // The file may be missing, or a power failure may have cut it short.
+  return unlessThrown(
+    () => ({ ...v.parse(storedUses, JSON.parse(readFileSync(path, "utf8"))) }),
+    {},
+  );
 }

@@ -3,16 +3,12 @@
  * or left only comes back with a higher incarnation; a running node never considers itself down or left.
  */
 import type { Address } from "../../core/base/ids.ts";
-import type { MemberState, Notice } from "../../core/node/event.ts";
+import type { Notice } from "../../core/node/event.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Check, CheckContext } from "../host/check.ts";
 
-interface Opinion {
-  epoch: number;
-  nodeId: string;
-  incarnation: number;
-  state: MemberState;
-}
+type MemberNotice = Extract<Notice, { type: "member" }>;
+type Opinion = Pick<MemberNotice, "epoch" | "nodeId" | "incarnation" | "state">;
 
 export class MemberHistory implements Check {
   readonly #context: CheckContext;
@@ -36,16 +32,9 @@ export class MemberHistory implements Check {
     }
     const opinions = this.#opinions[node.n] as Map<Address, Opinion>;
     const held = opinions.get(about);
-    if (held === undefined) {
-      opinions.set(about, { epoch, nodeId, incarnation, state });
-      return;
-    }
-    const problem = illegal(held, notice);
+    const problem = held === undefined ? null : illegal(held, notice);
     if (problem !== null) this.#report(node, `of ${about}: ${problem}`);
-    held.epoch = epoch;
-    held.nodeId = nodeId;
-    held.incarnation = incarnation;
-    held.state = state;
+    opinions.set(about, { epoch, nodeId, incarnation, state });
   }
 
   #report(node: SimNode, detail: string): void {
@@ -53,7 +42,7 @@ export class MemberHistory implements Check {
   }
 }
 
-function illegal(held: Opinion, now: Extract<Notice, { type: "member" }>): string | null {
+function illegal(held: Opinion, now: MemberNotice): string | null {
   if (now.epoch < held.epoch || (now.epoch === held.epoch && now.nodeId < held.nodeId)) {
     return `identity goes back from epoch ${held.epoch} to ${now.epoch}`;
   }

@@ -66,9 +66,7 @@ export class WholeVersions implements Check {
     const holdings = store.holdings();
     const holdingsText = JSON.stringify(holdings);
     const { hash } = store.summary();
-    if (this.#known?.holdings === holdingsText) {
-      if (this.#known.hash === hash) return;
-    }
+    if (this.#known?.holdings === holdingsText && this.#known.hash === hash) return;
     const held = VersionSet.heldIn(holdings);
     const isHeld = (v: VersionRecord): boolean => held.has(v.actor, v.version);
     const model = modelRows(store.tables, history.rows, isHeld);

@@ -3,6 +3,7 @@
  * detection, merging and sync.
  */
 import type { ActorId, Address } from "../../core/base/ids.ts";
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import { decodeUtf8, encodeUtf8 } from "../../core/base/utf8.ts";
 import { Flood } from "../../core/gossip/flood.ts";
 import type { Recent } from "../../core/gossip/recent.ts";
@@ -192,10 +193,9 @@ function refOf(id: unknown, path: string): ChunkRef {
 
 /** Parses a module's message. Null if it is malformed, as those of a hostile node are. */
 function parseMessage(bytes: Uint8Array): readonly [kind: string, data: unknown] | null {
-  try {
-    const json: unknown = JSON.parse(decodeUtf8(bytes, envelopeBytes) ?? "");
-    return Array.isArray(json) && typeof json[0] === "string" ? [json[0], json[1]] : null;
-  } catch {
-    return null;
-  }
+  const json: unknown = unlessThrown(
+    () => JSON.parse(decodeUtf8(bytes, envelopeBytes) ?? ""),
+    null,
+  );
+  return Array.isArray(json) && typeof json[0] === "string" ? [json[0], json[1]] : null;
 }

@@ -1,4 +1,5 @@
 /** Supports a module's merge policies in a simulated run: generates writes that exercise them, and traces their joins (merges). */
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import {
   type CustomPolicies,
   type CustomPolicy,
@@ -99,12 +100,8 @@ function equalArguments(
   given: Record<"a" | "b", PolicyValue>,
 ): ("a" | "b")[] {
   if (policy.equal === undefined) return [];
-  return (["a", "b"] as const).filter((side) => {
-    try {
-      return equalBy(policy, result, given[side]);
-    } catch {
-      // A client's change need not be a whole state, and a trace must not change the run.
-      return false;
-    }
-  });
+  // Comparing may fail: a client's change need not be a whole state, and a trace must not change the run.
+  return (["a", "b"] as const).filter((side) =>
+    unlessThrown(() => equalBy(policy, result, given[side]), false),
+  );
 }

@@ -1,6 +1,7 @@
 /** The replicated tables of the simulator's memory store: merges versions into their rows, reads them and keeps their digests. */
 import { assert } from "../../core/base/assert.ts";
 import type { ActorId } from "../../core/base/ids.ts";
+import { memoizeWeakly } from "../../core/base/memoize.ts";
 import { Census } from "../../core/crdt/census.ts";
 import { Purged } from "../../core/crdt/purged.ts";
 import { dropSlots, slotOf, slotsOf } from "../../core/crdt/slots.ts";
@@ -42,19 +43,15 @@ export type Applied =
 /** Approximate size of a row in a message, besides its key and cells. */
 const rowOverheadBytes = 32;
 
-/** Caches the rules per schema, since the stores of a simulated cluster share one schema. */
-const known = new WeakMap<readonly string[], readonly TableRules[]>();
-
-/** @throws RangeError when the schema cannot be replicated. */
-function rulesOf(schema: readonly string[]): readonly TableRules[] {
-  const before = known.get(schema);
-  if (before !== undefined) return before;
+/**
+ * Caches the rules per schema, since the stores of a simulated cluster share one schema.
+ * @throws RangeError when the schema cannot be replicated.
+ */
+const rulesOf = memoizeWeakly((schema: readonly string[]): readonly TableRules[] => {
   const parsed = parseSchema(schema);
   if (!parsed.ok) throw new RangeError(parsed.error);
-  const rules = parsed.tables.map((table) => new TableRules(table));
-  known.set(schema, rules);
-  return rules;
-}
+  return parsed.tables.map((table) => new TableRules(table));
+});
 
 export class MemoryState {
   /** The tables, sorted by name. */

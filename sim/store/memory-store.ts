@@ -4,6 +4,7 @@
  * references. A version with none is dropped at the next checkpoint.
  */
 import { assert } from "../../core/base/assert.ts";
+import { getOrAdd } from "../../core/base/get-or-add.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import { heldFor } from "../../core/schema/canary.ts";
 import { copyTimestamp } from "../../core/crdt/copy-timestamp.ts";
@@ -420,16 +421,11 @@ export class MemoryStore implements Store {
     rows: readonly RowState[],
   ): { readonly changed: number; readonly summary: StoreSummary } {
     const found = new Map<string, Origin>();
-    const originOf = (timestamp: Timestamp): Origin => {
-      const name = timestamp.actor + formatHlc(timestamp.hlc);
-      let origin = found.get(name);
-      if (origin === undefined) {
+    const originOf = (timestamp: Timestamp): Origin =>
+      getOrAdd(found, timestamp.actor + formatHlc(timestamp.hlc), () => {
         this.#clock.observe(wallMs, timestamp.hlc);
-        origin = this.#originOf(timestamp);
-        found.set(name, origin);
-      }
-      return origin;
-    };
+        return this.#originOf(timestamp);
+      });
     const changed = this.#state.mergeRows(rows, originOf);
     if (this.#isSchemaBehind) this.#followClusterSchema(wallMs);
     return { changed, summary: this.summary() };

@@ -3,6 +3,7 @@
  * store is not changed until all of them have succeeded.
  */
 import { assert } from "../../core/base/assert.ts";
+import { memoizeWeakly } from "../../core/base/memoize.ts";
 import { compareHlc, type Hlc } from "../../core/clock/hlc.ts";
 import type { ActorId } from "../../core/base/ids.ts";
 import type { PreparedChange } from "../../core/crdt/merge.ts";
@@ -117,7 +118,7 @@ export class Transaction {
   #insert(table: MemoryTable, columns: Columns): void {
     checkNames(table.rules, columns);
     const row = this.#find(table, keyInRow(table.rules, columns));
-    if (row.alive) throw keyTaken(table);
+    if (row.alive) throw keyTaken(table.rules);
     row.values = insertedValues(table.rules, columns);
     for (const i of table.rules.joined)
       row.values[i] = afterWrite(
@@ -146,7 +147,7 @@ export class Transaction {
     );
     const target = this.#find(table, keyInRow(rules, moved as Columns));
     if (target === row) return;
-    if (target.alive) throw keyTaken(table);
+    if (target.alive) throw keyTaken(rules);
     target.values = row.values.slice();
     target.initial = target.values;
     target.alive = true;
@@ -273,20 +274,14 @@ function indexKey(table: MemoryTable, keyText: string): string {
  * One cached duplicate-key error per table. Random workloads hit it constantly, and capturing a stack trace that nobody
  * reads would cost more than the transaction.
  */
-const keysTaken = new WeakMap<TableRules, OpError>();
-
-function keyTaken({ rules }: MemoryTable): OpError {
-  let error = keysTaken.get(rules);
-  if (error === undefined) {
-    const columns = rules.keyColumns.map((column) => `${rules.name}.${column.name}`);
-    const what = `UNIQUE constraint failed: ${columns.join(", ")}`;
-    error = new OpError("SQLITE_CONSTRAINT_PRIMARYKEY", what);
-    // The captured stack would keep the first run that hit this error from being garbage collected.
-    error.stack = `${error.name}: ${what}`;
-    keysTaken.set(rules, error);
-  }
+const keyTaken = memoizeWeakly((rules: TableRules): OpError => {
+  const columns = rules.keyColumns.map((column) => `${rules.name}.${column.name}`);
+  const what = `UNIQUE constraint failed: ${columns.join(", ")}`;
+  const error = new OpError("SQLITE_CONSTRAINT_PRIMARYKEY", what);
+  // The captured stack would keep the first run that hit this error from being garbage collected.
+  error.stack = `${error.name}: ${what}`;
   return error;
-}
+});
 
 /** A row that violates a check after a merge. */
 export interface BrokenCheck {

@@ -1,4 +1,5 @@
 /** The console's Services page: the service catalog's instances by health and region, kept current from `catalog_health`. */
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import { consoleMark } from "../../runtime/client/wire/plan-lines.ts";
 import { type Child, h } from "../ui/dom.ts";
 import { follow, type Rows, type Statement } from "./follow.ts";
@@ -200,10 +201,6 @@ function instances(found: readonly Instance[], chosen: string | null): Child[] {
 }
 
 function tagsOf(json: string): string[] {
-  try {
-    return (JSON.parse(json) as unknown[]).map(String);
-  } catch {
-    // SQLite accepts JSON5 too.
-    return [json];
-  }
+  // Parsing may fail, since SQLite accepts JSON5 too.
+  return unlessThrown(() => (JSON.parse(json) as unknown[]).map(String), [json]);
 }

@@ -150,3 +150,6 @@ function meantValue(text: string, declared: string, old: Value): Value {
   if (meant === null) return guessValue(text);
   return parseValue(text, old === null ? meant : storageClassOf(old));
 }
+
+/** Options of a request whose rows must arrive as they are stored, infinite numbers included. */
+export const asStored = { exact: true, infinity: true } as const;

@@ -8,6 +8,7 @@ import type { RowState } from "../model/row-reader.ts";
 import { nodeName } from "../model/trace.ts";
 import type { Scene } from "../views/view.ts";
 import { type Child, h } from "./dom.ts";
+import { linkButton, tableHead } from "./widgets.ts";
 
 type CellSelection = Extract<Selection, { type: "cell" }>;
 
@@ -108,18 +109,13 @@ function columnTable(
       h(
         "th",
         { scope: "row" },
-        h("button", { type: "button", class: "link mono", onclick: () => open(column) }, name),
+        linkButton(name, () => open(column), { class: "link mono" }),
       ),
       h("td", { class: "mono" }, value(mine.cells, column)),
       node < 0 ? null : h("td", { class: "mono" }, value(merged.cells, column)),
     ),
   );
-  return h(
-    "table",
-    { class: "columns" },
-    h("thead", {}, h("tr", {}, ...head.map((text) => h("th", { scope: "col" }, text)))),
-    h("tbody", {}, ...lines),
-  );
+  return h("table", { class: "columns" }, tableHead(head), h("tbody", {}, ...lines));
 }
 
 const maxCandidates = 200;
@@ -139,7 +135,7 @@ function candidateTable(
       candidates.length > maxCandidates
         ? h("caption", {}, `${maxCandidates} of ${candidates.length} writes shown`)
         : null,
-      h("thead", {}, h("tr", {}, ...head.map((text) => h("th", { scope: "col" }, text)))),
+      tableHead(head),
       h(
         "tbody",
         {},
@@ -152,16 +148,10 @@ function candidateTable(
             h(
               "td",
               {},
-              h(
-                "button",
-                {
-                  type: "button",
-                  class: "link",
-                  title: `written at ${formatTime(one.committedAt)}`,
-                  onclick: () =>
-                    app.selectHere({ type: "event", event: commits[one.version] as number }),
-                },
+              linkButton(
                 one.name,
+                () => app.selectHere({ type: "event", event: commits[one.version] as number }),
+                { title: `written at ${formatTime(one.committedAt)}` },
               ),
             ),
             h("td", {}, one.generation ?? String(one.causalLength)),

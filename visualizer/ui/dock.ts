@@ -25,9 +25,10 @@ export const jumps: readonly Jump[] = [
   { kinds: milestoneKinds, name: "milestone", icon: "milestone", key: "m" },
 ];
 
-function speedText(speed: number): string {
-  return speed >= 1 ? `${speed}×` : `1/${1 / speed}×`;
-}
+const speedOptions = speeds.map((speed) => ({
+  value: String(speed),
+  text: speed >= 1 ? `${speed}×` : `1/${1 / speed}×`,
+}));
 
 export class Dock {
   readonly root: HTMLElement;
@@ -81,10 +82,7 @@ export class Dock {
       ),
       this.minimap.root,
     );
-    this.#speed.update(
-      speeds.map((speed) => ({ value: String(speed), text: speedText(speed) })),
-      "1",
-    );
+    this.#speed.update(speedOptions, "1");
   }
 
   update(scene: Scene): void {
@@ -98,10 +96,7 @@ export class Dock {
     const label = state.playing ? "Pause (space)" : "Play (space)";
     this.#play.setAttribute("aria-label", label);
     this.#play.title = label;
-    this.#speed.update(
-      speeds.map((speed) => ({ value: String(speed), text: speedText(speed) })),
-      String(state.speed),
-    );
+    this.#speed.update(speedOptions, String(state.speed));
     toggle(this.#loop, state.loop !== null);
     for (const [{ kinds }, button] of this.#jumps) {
       const any =

@@ -7,23 +7,20 @@ export function attachDrop(app: AppApi, side: () => Side): void {
   const veil = h("div", { class: "drop-veil", hidden: true }, h("strong", {}, "Drop to open"));
   document.body.append(veil);
   let depth = 0;
-  const show = (over: boolean): void => {
-    veil.hidden = !over;
-  };
   document.addEventListener("dragenter", (event) => {
     if (event.dataTransfer?.types.includes("Files") !== true) return;
     depth++;
-    show(true);
+    veil.hidden = false;
   });
   document.addEventListener("dragleave", () => {
     depth = Math.max(0, depth - 1);
-    if (depth === 0) show(false);
+    if (depth === 0) veil.hidden = true;
   });
   document.addEventListener("dragover", (event) => event.preventDefault());
   document.addEventListener("drop", (event) => {
     event.preventDefault();
     depth = 0;
-    show(false);
+    veil.hidden = true;
     const files = [...(event.dataTransfer?.files ?? [])];
     const [first, second] = files;
     for (const dialog of document.querySelectorAll("dialog[open]"))

@@ -42,3 +42,12 @@ export function choice(
 export function row(...children: readonly Child[]): HTMLElement {
   return h("div", { class: "form-row" }, ...children);
 }
+
+/** A row of fields that calls `act` when it is submitted, and stays on the page. */
+export function rowForm(act: () => void, ...children: readonly Child[]): HTMLElement {
+  const onsubmit = (event: Event): void => {
+    event.preventDefault();
+    act();
+  };
+  return h("form", { onsubmit }, row(...children));
+}

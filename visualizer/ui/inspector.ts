@@ -26,7 +26,7 @@ import { cellPanel } from "./cell-panel.ts";
 import { type Child, h, replace } from "./dom.ts";
 import { milestoneLegend } from "./milestone-legend.ts";
 import { storyList } from "./story-list.ts";
-import { fieldList, iconButton, textButton } from "./widgets.ts";
+import { fieldList, iconButton, linkItem, textButton } from "./widgets.ts";
 
 const listedBefore = 6;
 const listedAfter = 9;
@@ -103,12 +103,7 @@ export class Inspector {
 
   #link(trace: Trace, event: number, text: string): HTMLElement {
     const onclick = (): void => this.#app.selectHere({ type: "event", event });
-    return h(
-      "li",
-      {},
-      h("button", { type: "button", class: "link", onclick }, text),
-      h("span", { class: "when" }, formatTime(trace.t[event] as number, 1)),
-    );
+    return linkItem(text, formatTime(trace.t[event] as number, 1), onclick);
   }
 
   #event(scene: Scene, event: number): Child[] {
@@ -185,10 +180,10 @@ export class Inspector {
     const actor = trace.actors.findLast((one) => one.node === n)?.id;
     const status = statusAt(index.timeline, n, state.t);
     const told = index.told[n] === 1;
+    const head = [this.#head("Node"), h("h2", {}, nodeName(trace, n))];
     if (trace.header.module === "protocol")
       return [
-        this.#head("Node"),
-        h("h2", {}, nodeName(trace, n)),
+        ...head,
         fieldList([
           { name: "now", value: conditionText(index.timeline, n, state.t) },
           {
@@ -200,8 +195,7 @@ export class Inspector {
         ]),
       ];
     return [
-      this.#head("Node"),
-      h("h2", {}, nodeName(trace, n)),
+      ...head,
       fieldList([
         { name: "now", value: conditionText(index.timeline, n, state.t) },
         { name: "region", value: regionNameAt(index.regions, n, state.event) || "–" },

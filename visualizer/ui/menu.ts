@@ -1,6 +1,7 @@
 /** A button that opens a list of actions, after the menu-button pattern of the ARIA practices. */
 import { h, icon } from "./dom.ts";
 import { type IconName, icons } from "./icons.ts";
+import { textButton } from "./widgets.ts";
 
 export interface MenuItem {
   readonly text: string;
@@ -14,18 +15,9 @@ export class Menu {
   readonly #list: HTMLElement;
 
   constructor(text: string, symbol: IconName, items: readonly MenuItem[]) {
-    this.button = h(
-      "button",
-      {
-        type: "button",
-        class: "button",
-        "aria-haspopup": "menu",
-        "aria-expanded": "false",
-        onclick: () => this.#toggle(),
-      },
-      icon(icons[symbol]),
-      h("span", {}, text),
-    );
+    const toggle = (): void => this.#show(this.#list.hasAttribute("hidden"));
+    const props = { "aria-haspopup": "menu", "aria-expanded": "false" };
+    this.button = textButton(text, toggle, props, symbol);
     this.#list = h(
       "div",
       { class: "menu-list", role: "menu", hidden: true },
@@ -49,10 +41,6 @@ export class Menu {
     this.#show(false);
     this.button.focus();
     item.act();
-  }
-
-  #toggle(): void {
-    this.#show(this.#list.hasAttribute("hidden"));
   }
 
   #show(open: boolean): void {

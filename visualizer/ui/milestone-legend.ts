@@ -6,6 +6,7 @@ import { milestoneKinds, milestoneText } from "../model/milestones.ts";
 import type { Scene } from "../views/view.ts";
 import { h } from "./dom.ts";
 import { sign } from "./sign.ts";
+import { linkButton } from "./widgets.ts";
 
 export function milestoneLegend(
   { loaded, state, palette }: Scene,
@@ -20,7 +21,7 @@ export function milestoneLegend(
       "li",
       {},
       sign((ctx) => milestoneGlyph(ctx, kind, 20, 10, 8, palette)),
-      h("button", { type: "button", class: "link", onclick }, milestoneText[kind]),
+      linkButton(milestoneText[kind], onclick),
       h("span", { class: "when" }, formatCount(all.length)),
     );
   });

@@ -8,6 +8,7 @@ import { milestoneGlyph } from "../draw/milestone-glyph.ts";
 import { font, type Palette } from "../draw/palette.ts";
 import { cross, diamond, strokeLine, triangle } from "../draw/shapes.ts";
 import { formatTime } from "../model/format.ts";
+import { planeNames } from "../model/kinds.ts";
 import type { Mark } from "../model/marks.ts";
 import { isMilestoneKind } from "../model/milestones.ts";
 import { isNetworkFault } from "../model/timeline.ts";
@@ -60,22 +61,22 @@ export class Minimap extends CanvasView {
     const bottom = size.height - axisHeight - agreementHeight - 3;
     for (const band of index.timeline.bands) {
       if (!isNetworkFault(band) && band.sickness === null) continue;
-      const x = this.#x(band.from, end);
-      const width = Math.max(1.5, this.#x(Math.min(band.to, end), end) - x);
+      const x = this.#x(band.from);
+      const width = Math.max(1.5, this.#x(Math.min(band.to, end)) - x);
       ctx.globalAlpha = band.sickness === null ? 0.28 : 0.14;
       ctx.fillStyle = band.sickness === null ? palette.fault : palette.sick;
       ctx.fillRect(x, top, width, bottom - top);
       ctx.globalAlpha = 1;
     }
-    this.#drawTraffic(ctx, this.#x(loaded.end, end) - pad, index.traffic, top, bottom, palette);
+    this.#drawTraffic(ctx, this.#x(loaded.end) - pad, index.traffic, top, bottom, palette);
     if (loaded.trace.header.module !== "protocol")
       this.#drawAgreement(ctx, loaded, bottom + 2, palette);
     this.#drawAxis(ctx, size, end, palette);
-    this.#drawMarks(ctx, index.marks, end, bottom, palette);
+    this.#drawMarks(ctx, index.marks, bottom, palette);
     // Draw purges first: there are many, and they must not hide rarer marks.
     const purges = index.marks.filter(({ kind }) => kind === "collect");
     for (const { kind, t } of new Set([...purges, ...index.marks]))
-      if (isMilestoneKind(kind)) milestoneGlyph(ctx, kind, this.#x(t, end), top + 7, 6.5, palette);
+      if (isMilestoneKind(kind)) milestoneGlyph(ctx, kind, this.#x(t), top + 7, 6.5, palette);
   }
 
   #drawTraffic(
@@ -88,12 +89,7 @@ export class Minimap extends CanvasView {
   ): void {
     const { bins, messages } = traffic;
     const columns = Math.max(1, Math.min(bins, Math.floor(length / 2)));
-    const planes = [
-      palette.planes.swim,
-      palette.planes.gossip,
-      palette.planes.sync,
-      palette.planes.other,
-    ];
+    const planes = ([...planeNames, "other"] as const).map((name) => palette.planes[name]);
     const counts = planes.map(() => new Float64Array(columns));
     for (const [plane, column] of counts.entries())
       for (let bin = 0; bin < bins; bin++) {
@@ -132,8 +128,8 @@ export class Minimap extends CanvasView {
   #drawAgreement(ctx: Ctx, loaded: Scene["loaded"], y: number, palette: Palette): void {
     const { t, distinct, live } = loaded.index.agreement;
     for (let i = 0; i < t.length; i++) {
-      const x = this.#x(t[i] as number, this.#app.end);
-      const next = this.#x(i + 1 < t.length ? (t[i + 1] as number) : loaded.end, this.#app.end);
+      const x = this.#x(t[i] as number);
+      const next = this.#x(i + 1 < t.length ? (t[i + 1] as number) : loaded.end);
       if (next - x < 0.1) continue;
       const states = distinct[i] as number;
       const apart =
@@ -151,27 +147,22 @@ export class Minimap extends CanvasView {
     ctx.font = font(10.5);
     ctx.textBaseline = "bottom";
     for (const tick of timeTicks(0, end, step)) {
-      const x = this.#x(tick, end);
+      const x = this.#x(tick);
       ctx.textAlign = tick === 0 ? "left" : x > size.width - 40 ? "right" : "center";
       ctx.fillText(tickText(tick, step), tick === 0 ? pad : x, size.height - 1);
     }
   }
 
-  #drawMarks(
-    ctx: Ctx,
-    marks: readonly Mark[],
-    end: number,
-    bottom: number,
-    palette: Palette,
-  ): void {
+  #drawMarks(ctx: Ctx, marks: readonly Mark[], bottom: number, palette: Palette): void {
     let lastX = -100;
     for (const [i, mark] of marks.entries()) {
       if (isMilestoneKind(mark.kind)) continue;
-      const x = this.#x(mark.t, end);
+      const x = this.#x(mark.t);
       if (mark.kind !== "violation" && (mark.kind === "divergence" || x - lastX < 4)) continue;
       // Ignore brief agreement between two writes; mark only agreement that lasts.
       const apart = marks.slice(i, i + 40).find(({ kind }) => kind === "divergence");
-      if (mark.kind === "convergence" && (apart?.t ?? Infinity) - mark.t < end / 50) continue;
+      if (mark.kind === "convergence" && (apart?.t ?? Infinity) - mark.t < this.#app.end / 50)
+        continue;
       lastX = x;
       const y = bottom - 6;
       ctx.beginPath();
@@ -203,9 +194,8 @@ export class Minimap extends CanvasView {
   }
 
   protected drawOverlay(ctx: Ctx, size: Size, { state, palette }: Scene): void {
-    const { end } = this.#app;
-    const from = Math.max(pad - 6, this.#x(state.from, end));
-    const to = Math.min(size.width - pad + 6, Math.max(this.#x(state.to, end), from + 3));
+    const from = Math.max(pad - 6, this.#x(state.from));
+    const to = Math.min(size.width - pad + 6, Math.max(this.#x(state.to), from + 3));
     const bottom = size.height - axisHeight;
     ctx.fillStyle = palette.panel;
     ctx.globalAlpha = 0.55;
@@ -215,8 +205,8 @@ export class Minimap extends CanvasView {
     if (state.loop !== null) {
       ctx.fillStyle = palette.accent;
       ctx.globalAlpha = 0.16;
-      const start = this.#x(state.loop[0], end);
-      ctx.fillRect(start, barHeight, this.#x(state.loop[1], end) - start, bottom - barHeight);
+      const start = this.#x(state.loop[0]);
+      ctx.fillRect(start, barHeight, this.#x(state.loop[1]) - start, bottom - barHeight);
       ctx.globalAlpha = 1;
     }
     ctx.fillStyle = palette.accent;
@@ -229,7 +219,7 @@ export class Minimap extends CanvasView {
     for (const edge of [from, to]) {
       ctx.fillRect(edge - 1.5, 2, 3, barHeight - 5);
     }
-    const x = this.#x(state.t, end);
+    const x = this.#x(state.t);
     ctx.strokeStyle = palette.accent;
     ctx.lineWidth = 2;
     strokeLine(ctx, [x, barHeight - 2], [x, bottom]);
@@ -242,8 +232,8 @@ export class Minimap extends CanvasView {
     ctx.fill();
   }
 
-  #x(t: number, end: number): number {
-    return pad + (t / end) * (this.size.width - 2 * pad);
+  #x(t: number): number {
+    return pad + (t / this.#app.end) * (this.size.width - 2 * pad);
   }
 
   #t(x: number): number {
@@ -254,8 +244,8 @@ export class Minimap extends CanvasView {
   #gripAt(x: number, y: number): Grip {
     const { scene } = this;
     if (scene === null || y > barHeight + 2) return "scrub";
-    const from = this.#x(scene.state.from, this.#app.end);
-    const to = this.#x(scene.state.to, this.#app.end);
+    const from = this.#x(scene.state.from);
+    const to = this.#x(scene.state.to);
     if (Math.abs(x - from) < edgePx && to - from > edgePx) return "from";
     if (Math.abs(x - to) < edgePx && to - from > edgePx) return "to";
     return x > from - 4 && x < to + 4 ? "move" : "scrub";

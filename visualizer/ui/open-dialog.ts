@@ -3,7 +3,7 @@ import type { AppApi } from "../app/app-api.ts";
 import type { Side } from "../app/state.ts";
 import { Dialog } from "./dialog.ts";
 import { h } from "./dom.ts";
-import { field, row, textInput } from "./form.ts";
+import { field, rowForm, textInput } from "./form.ts";
 import { textButton } from "./widgets.ts";
 
 export class OpenDialog extends Dialog {
@@ -41,19 +41,12 @@ export class OpenDialog extends Dialog {
     };
     this.body.append(
       field("From this machine", file, "Plain or gzipped NDJSON. It stays in this browser."),
-      h(
-        "form",
-        { onsubmit: (event: Event) => submit(event, openUrl) },
-        row(field("From an address", url), textButton("Open", openUrl)),
-      ),
-      h(
-        "form",
-        { onsubmit: (event: Event) => submit(event, connect) },
-        row(
-          field("Live, from a node", live),
-          field("Token", token, "Kept in this tab only."),
-          textButton("Connect", connect),
-        ),
+      rowForm(openUrl, field("From an address", url), textButton("Open", openUrl)),
+      rowForm(
+        connect,
+        field("Live, from a node", live),
+        field("Token", token, "Kept in this tab only."),
+        textButton("Connect", connect),
       ),
       h(
         "label",
@@ -65,9 +58,4 @@ export class OpenDialog extends Dialog {
       ),
     );
   }
-}
-
-function submit(event: Event, act: () => void): void {
-  event.preventDefault();
-  act();
 }

@@ -9,6 +9,7 @@ import { type Episode, longestFirst, meetingText, peakText } from "../model/stor
 import { statusText } from "../model/timeline.ts";
 import { nodeName } from "../model/trace.ts";
 import { type Child, h } from "./dom.ts";
+import { linkItem } from "./widgets.ts";
 
 const episodesListed = 3;
 const faultsListed = 2;
@@ -81,14 +82,7 @@ export function storyList(loaded: Loaded, app: AppApi): Child[] {
       { class: "links story-list", "aria-label": "What happened" },
       ...lines
         .sort((a, b) => a.t - b.t)
-        .map(({ t, text, show }) =>
-          h(
-            "li",
-            {},
-            h("button", { type: "button", class: "link", onclick: show }, text),
-            h("span", { class: "when" }, formatTime(t)),
-          ),
-        ),
+        .map(({ t, text, show }) => linkItem(text, formatTime(t), show)),
     ),
     more(story.length - episodesListed, "shorter disturbance"),
     more(notes.length - notesListed, "later note"),

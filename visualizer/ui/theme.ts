@@ -1,3 +1,4 @@
+import { unlessThrown } from "../../core/base/unless-thrown.ts";
 import type { Theme } from "../app/state.ts";
 import { darkPalette, lightPalette, type Palette } from "../draw/palette.ts";
 
@@ -49,10 +50,6 @@ export class ThemeSwitch {
 }
 
 function remembered(): Theme {
-  try {
-    const theme = localStorage.getItem(storageKey);
-    return theme === "light" || theme === "dark" ? theme : "auto";
-  } catch {
-    return "auto";
-  }
+  const theme = unlessThrown(() => localStorage.getItem(storageKey), null);
+  return theme === "light" || theme === "dark" ? theme : "auto";
 }

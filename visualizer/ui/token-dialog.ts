@@ -6,7 +6,7 @@ import type { Source } from "../app/source.ts";
 import type { Side } from "../app/state.ts";
 import { Dialog } from "./dialog.ts";
 import { h } from "./dom.ts";
-import { field, row, textInput } from "./form.ts";
+import { field, rowForm, textInput } from "./form.ts";
 import { textButton } from "./widgets.ts";
 
 export class TokenDialog extends Dialog {
@@ -21,18 +21,10 @@ export class TokenDialog extends Dialog {
     };
     this.body.append(
       h("p", {}, why),
-      h(
-        "form",
-        {
-          onsubmit: (event: Event) => {
-            event.preventDefault();
-            connect();
-          },
-        },
-        row(
-          field("Token", token, "Kept in this tab only. patina token create creates one."),
-          textButton("Connect", connect),
-        ),
+      rowForm(
+        connect,
+        field("Token", token, "Kept in this tab only. patina token create creates one."),
+        textButton("Connect", connect),
       ),
     );
   }

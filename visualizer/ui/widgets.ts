@@ -97,3 +97,16 @@ export function fieldList(
     list.append(h("dt", {}, name), h("dd", { class: mono === true ? "mono" : "" }, value));
   return list;
 }
+
+/** An entry in a list of links, with its time or its count at the side. */
+export function linkItem(text: string, aside: string, onclick: () => void): HTMLElement {
+  return h("li", {}, linkButton(text, onclick), h("span", { class: "when" }, aside));
+}
+
+export function linkButton(text: string, onclick: () => void, props: Props = {}): HTMLElement {
+  return h("button", { type: "button", class: "link", onclick, ...props }, text);
+}
+
+export function tableHead(names: readonly string[]): HTMLElement {
+  return h("thead", {}, h("tr", {}, ...names.map((name) => h("th", { scope: "col" }, name))));
+}

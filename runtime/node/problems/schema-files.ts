@@ -1,5 +1,6 @@
 /** Compares the schema files, as they are on the disk now, with the cluster's schema. */
 import { type SchemaSource, splitSchema } from "../../../core/schema/schema-source.ts";
+import { closing } from "../../base/closing.ts";
 import { configuredSchema } from "../../engine/catalog/schema.ts";
 import { ConfigError } from "../../engine/config/config-error.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
@@ -33,10 +34,6 @@ async function differences(files: readonly SchemaSource[], path: string): Promis
   const own = splitSchema(files.filter((file) => file.builtIn !== true));
   const builtIn = splitSchema(files.filter((file) => file.builtIn === true));
   if (!own.ok || !builtIn.ok) return null;
-  const db = openReader(path);
-  try {
-    return unlikeCluster(db, own.objects, builtIn.objects).map(({ what }) => what);
-  } finally {
-    db.close();
-  }
+  using db = closing(openReader(path));
+  return unlikeCluster(db, own.objects, builtIn.objects).map(({ what }) => what);
 }

@@ -10,6 +10,7 @@ import { recall, remember } from "../memory.ts";
 import type { Page } from "../route.ts";
 import type { Session } from "../session.ts";
 import { ValueField } from "../tables/value-field.ts";
+import { asStored } from "../values.ts";
 import { button, empty, messageOf, notice, openDialog, toast, toastMs } from "../widgets.ts";
 import { Editor } from "./editor.ts";
 import { Repeats } from "./repeats.ts";
@@ -172,10 +173,7 @@ export class SqlPage implements Page {
     const all = async (): Promise<RowSource> => {
       // Only the result of a read is ever truncated, so this never repeats a write.
       if (isCut)
-        return await this.#session.client.query(this.#last.carry(statement.sql), [], {
-          exact: true,
-          infinity: true,
-        });
+        return await this.#session.client.query(this.#last.carry(statement.sql), [], asStored);
       return {
         columns,
         async *[Symbol.asyncIterator]() {

@@ -2,6 +2,7 @@
 import { type PatinaClient, PatinaError, type Value } from "../../../runtime/client/client.ts";
 import { type LastWrite, namesAsWritten } from "../../../runtime/client/last-write.ts";
 import type { Rows } from "../follow.ts";
+import { asStored } from "../values.ts";
 import { changeSchema } from "./schema-change.ts";
 import { placeOf, type ScriptStatement, type Span } from "./script.ts";
 
@@ -76,7 +77,7 @@ async function transact(
   const results = await last.transaction(
     client,
     statements.map(({ sql }) => sql),
-    { exact: true, infinity: true },
+    asStored,
   );
   return results.map(({ columns = [], rows = [], rows_affected, time }, i) => {
     const statement = statements[i] as ScriptStatement;
@@ -99,11 +100,7 @@ async function read(
   signal: AbortSignal,
 ): Promise<Result> {
   const began = performance.now();
-  const answer = await client.query(last.carry(statement.sql), [], {
-    exact: true,
-    infinity: true,
-    signal,
-  });
+  const answer = await client.query(last.carry(statement.sql), [], { ...asStored, signal });
   const rows: (readonly Value[])[] = [];
   let length = 0;
   let isCut = false;

@@ -9,7 +9,7 @@ import { Grid } from "../grid.ts";
 import { historyPanel } from "../history/panel.ts";
 import { linkTo } from "../route.ts";
 import type { Column, Session, Table } from "../session.ts";
-import { textOf, typedValue } from "../values.ts";
+import { asStored, textOf, typedValue } from "../values.ts";
 import {
   badge,
   button,
@@ -146,10 +146,7 @@ export class TableView {
       openDialog("drawer", `History of ${name}`, panel);
     };
     const all = async () =>
-      await this.#session.client.query(exportQuery(this.#table, this.#selection), {
-        exact: true,
-        infinity: true,
-      });
+      await this.#session.client.query(exportQuery(this.#table, this.#selection), asStored);
     return [
       h(
         "header",

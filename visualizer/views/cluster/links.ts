@@ -14,9 +14,12 @@ export interface TreeLink {
 /** A link that has been unused for this long is not drawn. */
 const memoryUs = 10_000_000;
 const maxLooked = 60_000;
+const treeMessages = ["push", "ihave", "graft", "prune"] as const;
 
 export function treeLinks({ trace }: Loaded, event: number, t: number): TreeLink[] {
-  const roles = trace.labels.map(({ msg }) => roleOf(msg));
+  const roles = trace.labels.map(({ msg }) =>
+    treeMessages.find((one) => one === msg.toLowerCase()),
+  );
   const eager = new Map<number, boolean>();
   const nodes = trace.nodes.length;
   const first = Math.max(firstAt(trace, t - memoryUs), event - maxLooked, 0);
@@ -36,11 +39,4 @@ export function treeLinks({ trace }: Loaded, event: number, t: number): TreeLink
     to: key % nodes,
     eager: isEager,
   }));
-}
-
-function roleOf(msg: string): "push" | "ihave" | "graft" | "prune" | undefined {
-  const name = msg.toLowerCase();
-  return name === "push" || name === "ihave" || name === "graft" || name === "prune"
-    ? name
-    : undefined;
 }

@@ -357,8 +357,7 @@ export class ClusterView extends CanvasView {
 
   #setHovered(n: number, x: number, y: number): void {
     const { scene } = this;
-    if (n >= 0 && scene !== null) this.tip(x, y, tipLines(scene, n));
-    else this.tip(0, 0, null);
+    this.tip(x, y, n >= 0 && scene !== null ? tipLines(scene, n) : null);
     this.root.style.setProperty("cursor", n >= 0 ? "pointer" : "");
     if (n === this.#hovered) return;
     this.#hovered = n;
@@ -400,30 +399,22 @@ const realState: Readonly<Record<NodeStatus | "up", StateName>> = {
 };
 
 /** How each node looks: as it is, or as the observer believes. */
-function looksOf(scene: Scene): Look[] {
-  const { timeline } = scene.loaded.index;
-  return statesOf(scene).map((look, n) => ({
-    ...look,
-    sickness: sicknessAt(timeline, n, scene.state.t),
-  }));
-}
-
-function statesOf({ loaded, state }: Scene): Omit<Look, "sickness">[] {
+function looksOf({ loaded, state }: Scene): Look[] {
   const { trace, index } = loaded;
   const statuses = statusesAt(index.timeline, trace.nodes.length, state.t);
   const { observer } = state;
-  if (observer < 0 || observer >= trace.nodes.length)
-    return statuses.map((status) => ({ status, state: realState[status], incarnation: -1 }));
+  const actual = statuses.map((status, n): Look => {
+    const sickness = sicknessAt(index.timeline, n, state.t);
+    return { status, state: realState[status], incarnation: -1, sickness };
+  });
+  if (observer < 0 || observer >= trace.nodes.length) return actual;
   const own = eventsOf(index, observer);
   const beliefs = viewOf(trace, { known: index.known, own, observer }, state.event);
-  return statuses.map((status, n) => {
-    if (n === observer) return { status, state: realState[status], incarnation: -1 };
+  return actual.map((look, n) => {
+    if (n === observer) return look;
     const event = beliefs[n] as number;
-    return {
-      status,
-      state: stateOf(trace, event),
-      incarnation: event < 0 ? -1 : (trace.value[event] as number),
-    };
+    const incarnation = event < 0 ? -1 : (trace.value[event] as number);
+    return { ...look, state: stateOf(trace, event), incarnation };
   });
 }
 

@@ -147,23 +147,13 @@ export const shareChart: Chart = {
     const points = columns(plot, scene).map(({ x, t }) => {
       const i = stepAt(steps, t);
       const live = i < 0 ? 0 : (steps.live[i] as number);
-      return { x, share: live === 0 ? 0 : (steps.final[i] as number) / live };
+      const share = live === 0 ? 0 : (steps.final[i] as number) / live;
+      return { x, low: y(0), high: y(share) };
     });
-    ctx.fillStyle = palette.states.alive;
-    ctx.globalAlpha = 0.22;
-    ctx.beginPath();
-    areaShape<(typeof points)[number]>(
-      (p) => p.x,
-      y(0),
-      (p) => y(p.share),
-    )
-      .curve(curveStepAfter)
-      .context(ctx as CanvasRenderingContext2D)(points);
-    ctx.fill();
-    ctx.globalAlpha = 1;
+    fillSteps(ctx, points, palette.states.alive, 0.22);
     strokeSteps(
       ctx,
-      points.map(({ x, share }) => [x, y(share)]),
+      points.map(({ x, high }) => [x, high]),
       palette.states.alive,
       [],
     );
@@ -314,18 +304,7 @@ function rateChart(
         });
         for (let bin = 0; bin < bins; bin++)
           base[bin] = (base[bin] as number) + (values[plane * bins + bin] as number) * perSecond;
-        ctx.fillStyle = palette.planes[name];
-        ctx.globalAlpha = 0.85;
-        ctx.beginPath();
-        areaShape<(typeof points)[number]>(
-          (p) => p.x,
-          (p) => p.low,
-          (p) => p.high,
-        )
-          .curve(curveStepAfter)
-          .context(ctx as CanvasRenderingContext2D)(points);
-        ctx.fill();
-        ctx.globalAlpha = 1;
+        fillSteps(ctx, points, palette.planes[name], 0.85);
       }
       if (!scene.inPrint) legend(ctx, { box, title }, planeKeys(scene), palette);
     },
@@ -350,4 +329,24 @@ function strokeSteps(
     .context(ctx as CanvasRenderingContext2D)([...points]);
   ctx.stroke();
   ctx.setLineDash([]);
+}
+
+function fillSteps(
+  ctx: Ctx,
+  points: Record<"x" | "low" | "high", number>[],
+  colour: string,
+  alpha: number,
+): void {
+  ctx.fillStyle = colour;
+  ctx.globalAlpha = alpha;
+  ctx.beginPath();
+  areaShape<(typeof points)[number]>(
+    (p) => p.x,
+    (p) => p.low,
+    (p) => p.high,
+  )
+    .curve(curveStepAfter)
+    .context(ctx as CanvasRenderingContext2D)(points);
+  ctx.fill();
+  ctx.globalAlpha = 1;
 }

@@ -138,8 +138,7 @@ export class ConvergenceView extends CanvasView {
     const inside =
       area !== null && plan !== null && x >= area.left && x <= area.right && y < plan.axisY;
     this.#hoverX = inside ? x : -1;
-    if (inside && scene !== null) this.tip(x, y, tipLines(scene, area.t(x)));
-    else this.tip(0, 0, null);
+    this.tip(x, y, inside && scene !== null ? tipLines(scene, area.t(x)) : null);
     this.drawSoon();
   }
 }

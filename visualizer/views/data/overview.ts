@@ -4,6 +4,7 @@ import type { TableDiff } from "../../model/diff.ts";
 import { formatCount } from "../../model/format.ts";
 import { nodeName } from "../../model/trace.ts";
 import { h, setText } from "../../ui/dom.ts";
+import { linkButton, tableHead } from "../../ui/widgets.ts";
 import type { Actions, Scene } from "../view.ts";
 
 export function tableTitle(name: string): string {
@@ -96,11 +97,7 @@ export class Overview {
         h(
           "th",
           { scope: "row" },
-          h(
-            "button",
-            { type: "button", class: "link mono", onclick: () => open(name) },
-            tableTitle(name),
-          ),
+          linkButton(tableTitle(name), () => open(name), { class: "link mono" }),
         ),
         this.#totals[i] ?? null,
         ...(this.#cells[i] ?? []),
@@ -111,18 +108,12 @@ export class Overview {
       h(
         "table",
         { class: "diff" },
-        h(
-          "thead",
-          {},
-          h(
-            "tr",
-            {},
-            h("th", { scope: "col" }, "table"),
-            h("th", { scope: "col" }, "rows"),
-            ...lanes.map((n) => h("th", { scope: "col" }, nodeName(trace, n))),
-            ...unknown.map(({ name }) => h("th", { scope: "col" }, name)),
-          ),
-        ),
+        tableHead([
+          "table",
+          "rows",
+          ...lanes.map((n) => nodeName(trace, n)),
+          ...unknown.map(({ name }) => name),
+        ]),
         h("tbody", {}, ...this.#lines),
       ),
       tables.length === 0 ? h("p", { class: "empty" }, "Nothing was written in this trace.") : "",

@@ -1,4 +1,5 @@
 /** The History view: the clients' calls that a violation names, and those around the cursor, in a row for each client. */
+import { memoizeWeakly } from "../../../core/base/memoize.ts";
 import type { Operation } from "../../../sim/history/operation.ts";
 import {
   type HistoryBox,
@@ -12,7 +13,9 @@ import { operationAt } from "../../model/history.ts";
 import { CanvasView } from "../canvas-view.ts";
 import type { Actions, Scene } from "../view.ts";
 
-const histories = new WeakMap<Loaded, readonly Operation[]>();
+const operationsOf = memoizeWeakly(({ trace, index }: Loaded): readonly Operation[] =>
+  [...index.module.calls.values()].map((event) => operationAt(trace, index.module, event)),
+);
 
 export class HistoryView extends CanvasView {
   #calls: readonly (HistoryBox & { readonly event: number })[] = [];
@@ -88,12 +91,8 @@ function aroundOf({ loaded: { failure }, state: { t, event } }: Scene): number |
 }
 
 function pictureOf(scene: Scene, width: number, height?: number): HistoryPicture {
-  const { trace, index, failure } = scene.loaded;
-  const operations =
-    histories.get(scene.loaded) ??
-    [...index.module.calls.values()].map((event) => operationAt(trace, index.module, event));
-  histories.set(scene.loaded, operations);
+  const { trace, failure } = scene.loaded;
   const calls = [...(failure?.calls ?? [])].map((event) => trace.aux[event] as number);
   const options = { calls, title: failure?.text, unit: "ms", around: aroundOf(scene) };
-  return layOutHistory(operations, options, width, height);
+  return layOutHistory(operationsOf(scene.loaded), options, width, height);
 }

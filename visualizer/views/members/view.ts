@@ -99,8 +99,7 @@ export class MembersView extends CanvasView {
 
   #setHovered(lane: readonly [number, number] | null, x: number, y: number): void {
     const { scene } = this;
-    if (lane === null || scene === null) this.tip(0, 0, null);
-    else this.tip(x, y, tipLines(scene, lane));
+    this.tip(x, y, lane === null || scene === null ? null : tipLines(scene, lane));
     this.#hovered = lane;
     this.drawSoon();
   }

@@ -69,11 +69,7 @@ function dropShare({ trace, index, lanes, laneOf }: Loaded, drop: number): numbe
 
 /** Messages by their label, the most frequent kind first. */
 export function byKind(trace: Trace, messages: Int32Array): [label: number, events: number[]][] {
-  const kinds = new Map<number, number[]>();
-  for (const event of messages) {
-    const label = trace.label[event] as number;
-    if (kinds.get(label)?.push(event) === undefined) kinds.set(label, [event]);
-  }
+  const kinds = Map.groupBy(messages, (event) => trace.label[event] as number);
   return [...kinds].sort(([, a], [, b]) => b.length - a.length);
 }
 
@@ -97,25 +93,34 @@ export function drawMessages(
     ctx.lineWidth = few ? 1.25 : 1;
     ctx.globalAlpha = alpha * weight;
     ctx.setLineDash(few ? dash : []);
-    strokeLines(ctx, loaded, events, g);
+    strokeEach(ctx, loaded, events, g, ({ x0, y0, x1, y1 }) => {
+      ctx.moveTo(x0, y0);
+      ctx.lineTo(x1, y1);
+    });
     ctx.setLineDash([]);
     if (few) drawHeads(ctx, loaded, events, g, colour);
   }
   ctx.globalAlpha = opacity * (few ? 1 : 0.7);
-  drawDrops(ctx, loaded, drops, g, palette, few);
+  ctx.strokeStyle = palette.drop;
+  ctx.lineWidth = few ? 1.75 : 1;
+  strokeEach(ctx, loaded, drops, g, ({ x1, y1 }) => cross(ctx, x1, y1, few ? 3.5 : 2));
   drawUnfinished(ctx, loaded, visible.unfinished, g, palette);
   ctx.globalAlpha = 1;
 }
 
-function strokeLines(ctx: Ctx, loaded: Loaded, events: readonly number[], g: Geometry): void {
+function strokeEach(
+  ctx: Ctx,
+  loaded: Loaded,
+  events: readonly number[],
+  g: Geometry,
+  shape: (line: Line) => void,
+): void {
   for (let start = 0; start < events.length; start += bunch) {
     ctx.beginPath();
     const end = Math.min(events.length, start + bunch);
     for (let i = start; i < end; i++) {
       const line = lineOf(loaded, events[i] as number, g);
-      if (line === null) continue;
-      ctx.moveTo(line.x0, line.y0);
-      ctx.lineTo(line.x1, line.y1);
+      if (line !== null) shape(line);
     }
     ctx.stroke();
   }
@@ -144,27 +149,6 @@ function drawHeads(
     ctx.closePath();
   }
   ctx.fill();
-}
-
-function drawDrops(
-  ctx: Ctx,
-  loaded: Loaded,
-  drops: readonly number[],
-  g: Geometry,
-  palette: Palette,
-  few: boolean,
-): void {
-  ctx.strokeStyle = palette.drop;
-  ctx.lineWidth = few ? 1.75 : 1;
-  const radius = few ? 3.5 : 2;
-  for (let start = 0; start < drops.length; start += bunch) {
-    ctx.beginPath();
-    for (const event of drops.slice(start, start + bunch)) {
-      const line = lineOf(loaded, event, g);
-      if (line !== null) cross(ctx, line.x1, line.y1, radius);
-    }
-    ctx.stroke();
-  }
 }
 
 /** Messages that never arrive within the trace are drawn as fading stubs. */

@@ -3,7 +3,7 @@ import type { Loaded } from "../../app/loaded.ts";
 import { localAt } from "../../model/module-events.ts";
 import { lastAt } from "../../model/trace.ts";
 import type { Detail } from "./detail.ts";
-import { lineOf } from "./draw-messages.ts";
+import { type Line, lineOf } from "./draw-messages.ts";
 import { markRise, milestoneRise } from "./draw-marks.ts";
 import type { Geometry } from "./geometry.ts";
 
@@ -51,7 +51,7 @@ export function pick(
     if (line === null) continue;
     if (x < Math.min(line.x0, line.x1) - reachPx || x > Math.max(line.x0, line.x1) + reachPx)
       continue;
-    const { d, share } = distanceTo(line.x0, line.y0, line.x1, line.y1, x, y);
+    const { d, share } = distanceTo(line, x, y);
     if (d >= distance) continue;
     distance = d;
     best = share < 0.15 ? (trace.ref[event] as number) : event;
@@ -63,10 +63,7 @@ export function pick(
 
 /** Distance of a point from a segment, and how far along the nearest point lies. */
 export function distanceTo(
-  x0: number,
-  y0: number,
-  x1: number,
-  y1: number,
+  { x0, y0, x1, y1 }: Line,
   x: number,
   y: number,
 ): { d: number; share: number } {

@@ -234,8 +234,7 @@ export class SpaceTimeView extends CanvasView {
     let event = -1;
     if (scene !== null && g !== null && detail !== null && x >= g.left && y >= axisHeight)
       event = pick(scene.loaded, detail, g, x, y);
-    if (scene !== null && event >= 0) this.tip(x, y, tipLines(scene, event));
-    else this.tip(0, 0, null);
+    this.tip(x, y, scene !== null && event >= 0 ? tipLines(scene, event) : null);
     this.root.style.setProperty("cursor", event >= 0 ? "pointer" : "");
     if (event === this.#hovered) return;
     this.#hovered = event;

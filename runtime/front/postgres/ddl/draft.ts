@@ -57,10 +57,7 @@ export const same = (a: string | null | undefined, b: string): boolean =>
 
 /** The statement that gives the writer a schema. Tables and columns keep their rows if they keep their names. */
 export function schemaStatement(objects: readonly SchemaObject[]): Statement {
-  const parameters = objects.map(({ kind, sql }) =>
-    kind === "table" ? withIds(sql, new Map()) : sql,
-  );
-  return { sql: changeSchemaSql, parameters };
+  return { sql: changeSchemaSql, parameters: objects.map(withoutIds) };
 }
 
 const parsedConstraints = memoizeWeakly((object: SchemaObject) => constraintsOf([object]));
@@ -328,3 +325,7 @@ export class Draft extends Definitions implements DraftState {
     this.unsent = new Set();
   }
 }
+
+/** An older `was` comment could be taken for a rename. */
+export const withoutIds = ({ kind, sql }: SchemaObject): string =>
+  kind === "table" ? withIds(sql, new Map()) : sql;

@@ -10,13 +10,12 @@ import { unsupported } from "../sql/tree.ts";
 import { identifier } from "./column-types.ts";
 import { claimColumn } from "./columns.ts";
 import { moveComments, namesIn } from "./comments.ts";
-import { type Draft, same } from "./draft.ts";
+import { type Draft, same, withoutIds } from "./draft.ts";
 import { renameEnum } from "./enum-types.ts";
 import { makeSerial, renameSequence, serialsOf } from "./serials.ts";
 import { claimConstraint, constraintNamed, renameConstraint } from "./table-constraints.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
-import { withIds } from "../../../../core/schema/schema-text.ts";
 import { namesReadBy } from "../../../base/sqlite/partial-copy.ts";
 import { asidePrefix } from "../../../base/sqlite/schema-copy.ts";
 import { parentsIn } from "../../../engine/store/schema/table-shapes.ts";
@@ -88,10 +87,6 @@ function renameInTable(draft: Draft, table: string, column: string | null, name:
   draft.steps.push({ sql: changeSchemaSql, parameters: draft.statements });
   draft.unsent = null;
 }
-
-/** An older `was` comment could be taken for a rename. */
-const withoutIds = ({ kind, sql }: SchemaObject): string =>
-  kind === "table" ? withIds(sql, new Map()) : sql;
 
 /** Leaves out the tables, with their indexes, that neither refer to this one nor are read by a view or trigger. */
 function objectsAround(objects: readonly SchemaObject[], table: string): SchemaObject[] {

@@ -61,10 +61,7 @@ export function placeArrows(
 function movedClear(stub: Arrow, card: Card, arrows: readonly Arrow[]): Arrow {
   const others = arrows.filter((one) => one !== stub && one.sort !== "idle");
   const roomAt = (x: number): number =>
-    others.reduce(
-      (least, { x0, y0, x1, y1 }) => Math.min(least, distanceTo(x0, y0, x1, y1, x, stub.y1).d),
-      card.dx,
-    );
+    others.reduce((least, other) => Math.min(least, distanceTo(other, x, stub.y1).d), card.dx);
   const x = [0, -0.85, 0.85]
     .map((share) => card.x + share * card.dx)
     .reduce((best, one) => (roomAt(one) > roomAt(best) ? one : best));

@@ -178,9 +178,9 @@ export class StepsView extends CanvasView {
     let best =
       columns.find((one) => one.n < 0 && Math.abs(g.xOf(one) - x) < reachPx)?.events[0] ?? -1;
     let nearest = reachPx;
-    for (const { x0, y0, x1, y1, send, end } of arrows) {
-      const { d } = distanceTo(x0, y0, x1, y1, x, y);
-      if (d < nearest) [nearest, best] = [d, Math.max(send, end)];
+    for (const arrow of arrows) {
+      const { d } = distanceTo(arrow, x, y);
+      if (d < nearest) [nearest, best] = [d, Math.max(arrow.send, arrow.end)];
     }
     return best;
   }
