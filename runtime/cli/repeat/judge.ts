@@ -58,6 +58,7 @@ export function judgeSchedule(
   };
 }
 
+/** Replays a recorded run exactly, and checks it. If the replay diverges, only the order of the events is followed. */
 export function judgeRecording(
   subject: Subject,
   recording: Recording,
@@ -73,19 +74,19 @@ export function judgeRecording(
     beforeStep: breakpointOf(flags, steps),
   });
   const listed = scheduleOf(recording, timeline, nodes.survivingWrites);
-  // A module's own clients stop when they did. Otherwise there is time to spare, for a fix that makes timers longer.
+  // A module's own clients stop at the same time as in the recording. Otherwise there is time to spare, for a fix that makes timers longer.
   const durationMs =
     module.clients === undefined
       ? Math.ceil(1.2 * lengthMs(listed.steps))
       : subject.scenario.durationMs;
   const schedule = { ...listed, durationMs, continues: true };
-  const { watch, gaps } = recording;
-  const end = watch?.at(-1);
+  const { watch: checksLog, gaps } = recording;
+  const end = checksLog?.at(-1);
   const known = { schedule, steps, gaps, recorded: end?.k === "end" ? end.violations : null };
   let divergence: Judgement["divergence"] = nodes.divergence;
-  if (divergence === null && watch !== null && gaps.length === 0) {
+  if (divergence === null && checksLog !== null && gaps.length === 0) {
     const trace: string[] = [];
-    const run = repeatWatch(watch, nodes, subject, (line) => trace.push(line));
+    const run = repeatWatch(checksLog, nodes, subject, (line) => trace.push(line));
     if (typeof run !== "string") {
       const violations = withThrown(run.world.violations, nodes, schedule);
       return { ...known, exact: true, divergence, violations, run, trace };

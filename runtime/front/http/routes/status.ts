@@ -1,4 +1,4 @@
-/** `GET /v1/status` and `GET /v1/members`: the state of this node and of the cluster's members. */
+/** The bodies that answer `GET /v1/status` and `GET /v1/members`: the state of this node and of the cluster's members. */
 import type { Member, Status } from "../../../client/wire/node-status.ts";
 import type { MemberInfo, NodeStatus } from "../../../engine/service/node-service.ts";
 import { whyNoAccess } from "../../../engine/service/permissions.ts";
