@@ -44,7 +44,7 @@ export interface AgreementOptions {
   /** Must differ from one process to the next. */
   readonly rng: Rng;
   readonly nowMs: number;
-  /** The voter's file, synced since it was opened; null if there is none, or it is a copy. */
+  /** The contents of the voter's file, synced since it was opened. Null if there is no file, or it is a copy of another's. */
   readonly stored: Stored | null;
   /** The other members that are alive. A voter that has moved looks for the others among them. */
   readonly members?: (() => readonly Address[]) | undefined;
@@ -61,6 +61,7 @@ export class Agreement {
   readonly #locator: Locator;
   /** Messages from this node to itself. */
   readonly #own: AgreementMessage[] = [];
+  /** The newest group that the mirror (the copy of the agreed keys in a replicated table) has shown to this node. */
   #published: Group | null = null;
   /**
    * Until this time the node refuses to become a voter: it is about to stop, so it must not replace another voter that is leaving.
@@ -143,14 +144,14 @@ export class Agreement {
     );
   }
 
-  /** Until a voter has heard a leader, the others may list it at an address that its own file does not show. */
+  /** Whether to announce this voter's address. Until it has heard a leader, the others may list it elsewhere than its file does. */
   get #mayBeSought(): boolean {
     return (
       this.#locator.hasMoved || (this.role === "preCandidate" && !this.#forwarder.hasHeardLeader)
     );
   }
 
-  /** @param nowMs a monotonic clock, read after the event happened */
+  /** Handles one event, and appends its effects to `out`. @param nowMs a monotonic clock, read after the event happened */
   handle(event: AgreementEvent, nowMs: number, out: AgreementEffect[]): void {
     this.#context.nowMs = nowMs;
     this.#context.out = out;

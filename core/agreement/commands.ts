@@ -63,7 +63,7 @@ export type Read = Bounded & { readonly after?: number } & (
     | { readonly op: "sessions"; readonly id?: string; readonly node?: string }
   );
 
-/** Writes of a lock's holders, which the next holder's node must apply. */
+/** The last database version that a lock's earlier holders wrote as one actor. The next holder's node must first apply it. */
 export interface Owed extends Head {
   /** A holder has used this actor's node and has not released there, so it may have written more. */
   readonly isOpen: boolean;
@@ -73,9 +73,12 @@ export interface Owed extends Head {
 export interface Carried {
   /** The asking node's actor. */
   readonly actor: ActorId;
-  /** What the client may have written. */
+  /** The last versions that the client may have written to the database, which the lock's next holder must see. */
   readonly heads: readonly Head[];
-  /** The node has applied the writes owed at `index`. `corrected` has the last versions that it found to differ from those owed. */
+  /**
+   * Answers an `owed` result: the node has applied the writes that were owed at `index`. `corrected` has the actors whose last
+   * version turned out to differ from the one owed.
+   */
   readonly caughtUp?: { readonly index: number; readonly corrected: readonly Head[] } | undefined;
 }
 
@@ -90,7 +93,7 @@ export type LeaderCommand =
   /** The id must be random: one that is used again would revive an ended session. */
   | { readonly op: "create"; readonly session: Omit<Session, "createIndex"> }
   | { readonly op: "renew" | "destroy"; readonly id: string; readonly carried?: Carried }
-  /** Applies if the group still has this `version`. */
+  /** Sets the wanted voters and the prefixes of agreed keys, provided that the group still has this `version`. */
   | {
       readonly op: "configure";
       readonly version: number;
@@ -123,7 +126,7 @@ export type NodeCommand =
 export type Command = LeaderCommand | NodeCommand;
 
 export interface VoterStatus {
-  /** "" if the node has no file. */
+  /** The voter's id, or "" if the node has no voter's file. */
   readonly id: string;
   readonly isLeader: boolean;
   /** The node serves no group with a lower id than this. */
@@ -131,6 +134,7 @@ export interface VoterStatus {
   /** The whole length of a recovery's lock delay while that runs; otherwise 0. */
   readonly delayMs: number;
   readonly term: number;
+  /** Raft's last term and index, for the state that the node holds. */
   readonly stamp: Position;
   readonly group: Group | null;
   readonly keys: number;
@@ -140,13 +144,16 @@ export interface VoterStatus {
   readonly healthy: readonly string[];
   /** The position of the node's mirror (its copy of the agreed keys in a replicated table). */
   readonly mirror?: GroupPosition | undefined;
-  /** The highest index in a voter's file that the node has set aside. */
+  /** The highest index in a voter's file that the node has set aside. A recovered group must start above it. */
   readonly voidIndex?: number | undefined;
   /** The node's last version of each actor that `inspect` has named. */
   readonly heads?: readonly Head[] | undefined;
 }
 
-/** Only with `unknown` may a failed command have an effect. `notLeader` never reaches a client. The asking node makes `behind`. */
+/**
+ * Only with `unknown` may a failed command have had an effect. `notLeader` never reaches a client. `behind` comes from the asking
+ * node itself, when it lacks writes of a lock's earlier holders.
+ */
 export const failureCodes = [
   "unknown",
   "unavailable",

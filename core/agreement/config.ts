@@ -28,7 +28,6 @@ export const limits = {
 } as const;
 
 export interface AgreementConfig {
-  /** How often the host sends `tick`. */
   readonly tickMs: number;
   readonly heartbeatMs: number;
   /** A voter that hears no leader campaigns after between one and two of these. */

@@ -62,7 +62,7 @@ export class Executor {
   readonly #deletions = new Map<string, number>();
   #discardedIndex: number;
   #sessionsIndex: number;
-  /** The indexes of prefixes that have not changed since they were listed: blocking reads ask every second. */
+  /** Caches the index of each listed prefix until a key under it changes, because blocking reads ask again every second. */
   readonly #listed = new Map<string, number>();
   readonly #listedLengths = new Set<number>();
 
@@ -79,7 +79,7 @@ export class Executor {
     return this.#state.group as Group;
   }
 
-  /** Ends a round. */
+  /** Ends a round, and returns its changed rows, which become the log entry. */
   takeChanges(): Change[] {
     this.workBytes = 0;
     return this.#changes.splice(0);
@@ -89,7 +89,7 @@ export class Executor {
   startTimers(changes: readonly Change[]): void {
     for (const { table, name, value } of changes) {
       if (table !== "session" && table !== "delay") continue;
-      // As in Consul. Patroni relies on twice the TTL that it asks for.
+      // A session lasts for twice its TTL, as in Consul. Patroni relies on that.
       const ms = table === "delay" ? (value ?? 0) : 2 * (value?.ttlMs ?? 0);
       if (ms === 0) this.#endsAtMs[table].delete(name);
       else this.#endsAtMs[table].set(name, this.#context.nowMs + ms);
@@ -109,7 +109,7 @@ export class Executor {
     this.#keep();
   }
 
-  /** @returns null if the answer is the leader's status */
+  /** Runs one command, and undoes its changes if it is refused. @returns null if the answer is the leader's status */
   run(command: LeaderCommand): Result | null {
     const outside = keysOf(command).find(({ key }) => !isAgreed(this.#group, key));
     // A list may span prefixes, so that the agreed part of a wider list is one snapshot.
@@ -143,7 +143,7 @@ export class Executor {
     return operations.filter((one) => isGrant(this.#state, one)).map(({ key }) => key);
   }
 
-  /** Call when a command has succeeded. These rows are never refused for lack of room, as a release must not be. */
+  /** After a command has succeeded, records what the holders have written. Lack of room is ignored, since a release must not fail. */
   #recordWrites(op: LeaderCommand["op"], locks: readonly string[], carried: Carried): void {
     const [writes, index] = [this.#lockWrites, this.index + 1];
     if (op !== "txn") {

@@ -33,7 +33,7 @@ export class Forwarder {
   #lastId: number;
   #leader = { address: "" as Address, group: 0, term: 0, heardAtMs: -Infinity };
   #askedAtMs = -Infinity;
-  /** The earliest deadline and the latest end of the requests that have ended unanswered since the leader's last answer. */
+  /** For `#deadlineOf`: the earliest deadline and the latest end of the requests left unanswered since the leader's last answer. */
   #silence: { readonly dueMs: number; readonly atMs: number } | null = null;
 
   constructor(context: Context) {
@@ -66,6 +66,7 @@ export class Forwarder {
     this.#remove(request);
   }
 
+  /** Notes that a leader was heard at `address`. If its term is new, repeatable requests are sent again. */
   heard(address: Address, group: number, term: number): void {
     const order = group - this.#leader.group || term - this.#leader.term;
     if (order < 0) return;
@@ -90,7 +91,7 @@ export class Forwarder {
     if (from === this.#leader.address && !isForNode(request.command))
       this.#leader.heardAtMs = isRefused ? -Infinity : nowMs;
     if (result.is !== "unchanged" && !isRefused) return this.#answer(request, result);
-    // Counted from the question, because the reply may have been delayed.
+    // The new deadline counts from when the request was sent, because the reply may have been delayed.
     if (!isRefused) request.deadlineMs = request.sent.atMs + config.confirmMs + config.requestMs;
     this.#repeat(request);
   }

@@ -76,7 +76,7 @@ export class Leader {
   /** Whether timers and the voters are to be looked at in the next round. */
   #isUpkeepDue = false;
   #committed = noPosition;
-  /** When a round was committed that this node's disk still lacks. */
+  /** Detects a slow disk: when the followers committed a round that this node has not synced yet. Infinity if there is none. */
   #outrunAtMs = Infinity;
   #resignedAtMs = Infinity;
 
@@ -120,7 +120,7 @@ export class Leader {
     return this.#open === null && this.#isLeaving;
   }
 
-  /** It has resigned, its disk is much slower than the others', or it is to be removed, which its successor does. */
+  /** Whether to hand over: the leader has resigned, has a much slower disk than the others, or is to be removed by its successor. */
   get #isLeaving(): boolean {
     const { nowMs, config } = this.#context;
     const hasResigned = this.#resignedAtMs <= nowMs;

@@ -18,7 +18,10 @@ export class Locator {
   #listed = new Map<string, Address>();
   /** Where each listed voter was last heard. */
   readonly #heard = new Map<string, { readonly address: Address; readonly atMs: number }>();
-  /** Null until the node finds that it has moved; infinite once it is known to be a copy. */
+  /**
+   * A voter at a new address does not vote until this time, so that the original can object if this node is a clone. Null until
+   * the node finds that it has moved; infinite once it is known to be a clone.
+   */
   #mutedUntilMs: number | null = null;
   #announceAtMs = -Infinity;
   #nextMember = 0;
@@ -76,6 +79,7 @@ export class Locator {
       if (to !== address) send(to, { kind: "who", voter });
   }
 
+  /** Handles an announcement. Of two nodes with one id, the one at the listed address keeps it, or else the lower address. */
   receive(from: Address, { id, is }: Announcement): void {
     const { address, out, send } = this.#context;
     if (from === address || this.#mutedUntilMs === Infinity) return;

@@ -76,7 +76,7 @@ export class LockWrites {
   }
 
   /**
-   * Takes over what the new holder's node has found out, so that its successors need not ask again.
+   * Records a grant, with the versions that the new holder's node has corrected, so that later holders need not ask again.
    * @param isAlone whether all earlier holders are gone, which need not be so for a semaphore
    */
   granted(key: string, carried: Carried, isAlone: boolean, index: number): void {
@@ -92,7 +92,7 @@ export class LockWrites {
     this.record(key, carried, true, index);
   }
 
-  /** @param isHeld whether a holder goes on using the asking node */
+  /** Adds the versions that a node reports to the lock's rows. @param isHeld whether a holder goes on using that node */
   record(key: string, carried: Carried, isHeld: boolean, index: number): void {
     const lock = lockOf(key);
     for (const head of [{ actor: carried.actor, version: 0 }, ...carried.heads]) {

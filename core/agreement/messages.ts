@@ -88,7 +88,7 @@ export type AgreementEvent =
   | { readonly type: "cancel"; readonly id: number }
   /** The oldest outstanding `store` is synced. After a failed write the host must start anew from the file. */
   | { readonly type: "stored" }
-  /** The group as the fleet has heard of it. It tells where to ask, and can silence a voter, but grants nothing. */
+  /** The group as published in a replicated table. It tells where to ask, and can stop a superseded voter, but grants nothing. */
   | { readonly type: "group"; readonly group: Group }
   /** The node's mirror (its table of agreed keys) is at a new position. It is only reported in the status. */
   | { readonly type: "mirror"; readonly at: GroupPosition | undefined }

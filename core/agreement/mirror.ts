@@ -37,7 +37,7 @@ export interface MirrorBatch {
   readonly repaired: readonly string[];
 }
 
-/** The reserved key's JSON. Prefixes that are being added are stored among `prefixes` too. */
+/** The reserved key's JSON. `claimed` lists prefixes that are being added but are not agreed yet. They are in `prefixes` too. */
 type Published = Group & { readonly claimed?: readonly string[] };
 
 export const claimsOf = (text: string): readonly string[] =>
@@ -91,6 +91,7 @@ export class Mirror {
     return this.#stale.size;
   }
 
+  /** Takes the leader's committed changes, and marks their keys for writing. A deposed leader discards everything. */
   handle(event: MirrorEvent): void {
     if (event.type === "deposed" || event.isWhole) {
       this.#group = null;

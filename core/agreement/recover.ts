@@ -1,6 +1,8 @@
 /**
- * Starts a new group of voters in place of one whose majority is lost. `recovery.ts` chooses the keys to start from. The steps are
- * a generator that yields only what its host yields, so that a node and the simulator run the same steps.
+ * Starts a new group of voters in place of one whose majority is lost. It surveys the nodes, chooses the newest keys
+ * (`recovery.ts`), fences the old voters so that they cannot serve again, and founds a group with a higher id. The new group
+ * grants no lock until all old sessions must have ended. The steps are a generator that yields only what its host yields, so that
+ * a node and the simulator run the same steps.
  */
 import type { Address } from "../base/ids.ts";
 import type { Command, VoterStatus } from "./commands.ts";
@@ -34,7 +36,10 @@ export interface RecoveryOrder {
   readonly keysFrom?: Copy["kind"] | undefined;
 }
 
-/** With `contested`, some nodes may have been fenced. The other refusals have changed nothing. */
+/**
+ * `contested` means that a competing recovery has a higher id; some nodes may have been fenced. The other refusals have changed
+ * nothing.
+ */
 export type Recovery =
   /** `from`: the voter whose keys were taken; undefined for the mirror */
   | {

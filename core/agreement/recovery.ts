@@ -48,7 +48,10 @@ export function copiesOf(old: Group, found: ReadonlyMap<string, VoterStatus>): C
   return copies.toSorted((a, b) => compareGroupPositions(b.at, a.at));
 }
 
-/** @param table one snapshot of the asking node's table @param forced the operator's choice, however old or torn */
+/**
+ * Chooses the copy of the keys to recover from: a voter's file, unless a mirror is newer. @param table one snapshot of the asking
+ * node's mirror @param forced the operator's choice, however old or torn
+ */
 export function chooseSource(
   old: Group,
   copies: readonly Copy[],
@@ -96,8 +99,9 @@ const maxSkewMs = 10_000;
 const clockIndex = (wallMs: number): number => Math.floor(wallMs * indexesPerMs) + 20 * lostIndexes;
 
 /**
- * The group must not be founded before `waitMs` have passed. Then the clock is above its indexes, also for a later
- * recovery that has lost every record of them. That fails if it `isAhead`: some clock is or was wrong.
+ * Derives a new group's id (its first index) from the wall clock, so that fencing tokens keep rising. The group must not be
+ * founded before `waitMs` have passed. Then the clock is above its indexes, also for a later recovery that has lost every record
+ * of them. `isAhead` means that this guarantee fails, because a known index is far ahead of the clock: some clock is or was wrong.
  * @param marginMs is added in the clock's units. Make it random, so that two recoveries do not take one id.
  */
 export function nextGroupId(

@@ -12,7 +12,7 @@ export interface VoterName {
 }
 
 export interface Group {
-  /** Its first index. A related group with a higher id supersedes it. */
+  /** The group's first Raft index. A recovery founds a group with the same origin and a higher id, which supersedes this one. */
   readonly id: number;
   /** The id of the group that `init` started, from which this one descends. Absent if the group was stored by a release that kept none. */
   readonly origin?: number;

@@ -22,7 +22,7 @@ export class KeyedHeap<T> {
     return this.#size;
   }
 
-  /** Smallest key; Infinity when empty. */
+  /** Infinity when empty. */
   get minKey(): number {
     return this.#size === 0 ? Infinity : (this.#keys[0] as number);
   }
@@ -72,7 +72,6 @@ export class KeyedHeap<T> {
     this.#size = 0;
   }
 
-  /** Sifts an item down from the root. */
   #sink(key: number, seq: number, value: T | undefined): void {
     const keys = this.#keys;
     const seqs = this.#seqs;

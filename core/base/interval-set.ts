@@ -41,12 +41,10 @@ export class IntervalSet {
     return this.#to < this.#from;
   }
 
-  /** Smallest member; undefined when empty. */
   get min(): number | undefined {
     return this.#ends.length > 0 ? this.#ends[0] : this.isEmpty ? undefined : this.#from;
   }
 
-  /** Largest member; undefined when empty. */
   get max(): number | undefined {
     return this.isEmpty ? undefined : this.#to;
   }
@@ -154,7 +152,6 @@ export class IntervalSet {
     return i < this.#ends.length && (this.#ends[i] as number) <= n;
   }
 
-  /** Whether all of `from`..`to` are in the set. */
   hasAll(from: number, to: number): boolean {
     checkRange(from, to);
     if (to > this.#to) return false;
@@ -163,7 +160,6 @@ export class IntervalSet {
     return i < this.#ends.length && (this.#ends[i] as number) <= from;
   }
 
-  /** Whether any of `from`..`to` is in the set. */
   hasAny(from: number, to: number): boolean {
     checkRange(from, to);
     if (from > this.#to || this.isEmpty) return false;
@@ -172,7 +168,7 @@ export class IntervalSet {
     return i < this.#ends.length && (this.#ends[i] as number) <= to;
   }
 
-  /** Whether the two sets intersect. */
+  /** Whether the two sets have an integer in common. */
   meets(other: IntervalSet): boolean {
     if (this.isEmpty || other.isEmpty) return false;
     if (this.hasAny(other.#from, other.#to)) return true;
@@ -233,7 +229,6 @@ export class IntervalSet {
     return [this.#ends[at] as number, this.#ends[at + 1] as number];
   }
 
-  /** All ranges, ascending. */
   ranges(): Interval[] {
     const ranges: Interval[] = [];
     for (let i = 0; i < this.#ends.length; i += 2) {

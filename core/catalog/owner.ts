@@ -22,11 +22,11 @@ export class Owner {
   readonly #wrong = new Set<string>();
   /** Local registrations that have a removal (a record that they were deregistered). */
   readonly #removed = new Set<string>();
-  /** The other removals wait here, by timer token, and then move to `#spent`, where they may be deleted. */
+  /** Removals with no local registration wait here for `dismissAfterMs`, by timer token. Then they move to `#spent`, for deletion. */
   readonly #waiting = new Map<number, string>();
   readonly #spent = new Set<string>();
   #rival: Address | null = null;
-  /** The name is in the row of a machine that is gone. `timer` is null once that has lasted long enough. */
+  /** Set while this node's name belongs to a machine that is gone. `timer` is null once this node may take the name over. */
   #vacancy: { readonly of: Address; timer: number | null } | null = null;
   /** How often the node has taken the name from a machine that it never saw alive in between. */
   #takeovers = 0;
@@ -86,7 +86,7 @@ export class Owner {
     if (!ok) this.#repairTimer = this.#arm(this.#options.config.retryMs, out);
   }
 
-  /** Call after every event. */
+  /** Checks who has the name, and schedules a repair if any row is wrong. Call after every event. */
   settle(out: KeeperEffect[]): void {
     this.#checkName(out);
     if (this.#repairTimer !== null || this.#writing !== null) return;

@@ -22,7 +22,7 @@ interface Watch {
 }
 
 const stepsToLimit = 8;
-/** A minority counts this many times slower. It must count at all, since most nodes may be gone for good. */
+/** A node that sees most nodes down may be cut off, so it counts this many times slower. It must count, as they may be gone. */
 export const minorityFactor = 7;
 
 export class Reaper {
@@ -83,7 +83,7 @@ export class Reaper {
     return [{ type: "reap", node }, hasRemovals ? count : { type: "close", node, removals: false }];
   }
 
-  /** Null if there is nothing to wait for. */
+  /** How long the node must be away before its rows are deleted. Null if it is up, or has left nothing behind. */
   #limitOf(node: string, presence: Presence): number | null {
     const { name, view, config } = this.#options;
     if (presence === "up" || node === name) return null;

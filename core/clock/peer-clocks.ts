@@ -43,7 +43,7 @@ interface Round {
   readonly asked: ReadonlySet<Address>;
   /** Whether it asks all peers, or as many as any round does. */
   readonly decides: boolean;
-  /** By peer, the least by which this clock is ahead; 0 if they may be near each other. */
+  /** By peer, a lower bound on the clocks' difference in ms: positive if this clock is ahead, 0 if they may be near each other. */
   readonly answers: Map<Address, number>;
 }
 

@@ -39,8 +39,9 @@ export class Census {
   }
 
   /**
-   * The deletes that the census stands for in this row. A generation may have replaced an earlier one, which the census does not
-   * name. So its tombstone takes the origin of one of its writes, and keeps that version for the members that lack it.
+   * The deletes that the census implies for this row. An ended generation may have replaced an earlier one that the census does
+   * not name, and members must still learn of that. So the tombstone takes the origin (version) of one of its writes, which keeps
+   * it.
    * @returns each delete with that origin, which is undefined if every member has those writes
    */
   deletesIn(
@@ -59,7 +60,7 @@ export class Census {
   }
 
   /**
-   * Whether a store may purge the census, since rule CT23 now drops the same generations, or returning nodes skip its versions.
+   * Whether the census may be purged: its versions are stable (applied by all members, CT23), or returning nodes skip them.
    * @param origin the version that carries the census
    */
   isSpent({ actor, version }: VersionName, stable: VersionSet): boolean {

@@ -18,11 +18,11 @@ export interface Overwrite {
   readonly row: Row;
   readonly column: number;
   readonly generations: readonly Row[];
-  /** Null if any timestamp might beat a client's write. */
+  /** The overwrite's timestamp, which must beat the hidden cells but no client's write. Null if there is no such timestamp yet. */
   readonly timestamp: Hlc | null;
 }
 
-/** A counter is left alone: the bases and totals of all generations may count. */
+/** The overwrites that erase the row's hidden cells, once all members have them. Counters are skipped: every generation counts. */
 export function overwritesOf(
   rules: TableRules,
   row: Row,

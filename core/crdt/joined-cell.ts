@@ -16,7 +16,7 @@ import type { TableRules } from "./table-rules.ts";
 import { type Value, valuesEqual } from "./value.ts";
 import { compareValues } from "./value-order.ts";
 
-/** @returns whether the cell changed. @throws PolicyError, before it changes */
+/** Merges a write into data column `i`. @returns whether the cell changed. @throws PolicyError, before it changes */
 export function mergeSibling(
   rules: TableRules,
   row: Row,

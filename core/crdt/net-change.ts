@@ -253,14 +253,14 @@ function changedCells(
   return cells;
 }
 
-/** With all columns written, an actor's first increment would pass for an insert. */
+/** Marks an actor's first increment as an update. Otherwise receivers would take a change of all columns for an insert. */
 function markedAsUpdate(cell: CellWrite): CellWrite {
   return "add" in cell && cell.add === cell.total ? { ...cell, isUpdate: true } : cell;
 }
 
 /**
- * The base that makes a counter show `reset` beside the increments seen here. Bases replace each other, so concurrent
- * resets subtract those increments once. Null if there is no reset, or the base would not fit in 64 bits.
+ * A counter is a base plus all actors' increments. Returns the base that makes it show `reset`. Bases replace each other, so
+ * concurrent resets subtract the increments once. Null if there is no reset, or the base would not fit in 64 bits.
  */
 function baseFor(before: Row, i: number, reset: Value): Value {
   if (!isCount(reset)) return null;

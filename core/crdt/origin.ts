@@ -59,7 +59,7 @@ export class Origin {
     return this.#live;
   }
 
-  /** Counts pieces of state that this version has written. */
+  /** Adds pieces of state that this version has written. */
   retain(pieces = 1): void {
     this.#live += pieces;
   }

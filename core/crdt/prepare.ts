@@ -18,7 +18,6 @@ import { PolicyError, receivedValue, whyOtherPolicy } from "./custom-policy.ts";
 /** Far more than any real row reaches, and far below the point where adding 1 stops being exact. */
 export const maxCausalLength = 2 ** 48;
 
-/** Shared by all changes that write no cell. */
 const none: never[] = [];
 
 /**

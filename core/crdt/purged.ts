@@ -54,7 +54,7 @@ export class Purged {
   }
 
   /**
-   * Whether a slot that came by repair is merged. It may restore a generation that the store has lost, but not a tombstone.
+   * Whether to merge a slot that a peer sent to repair a divergence. It may restore a lost generation, but no purged tombstone.
    * @param hasPurged whether a purge has covered the table
    */
   repairs({ id }: TableRules, row: Row, slot: Generation, hasPurged: boolean): boolean {
@@ -63,8 +63,8 @@ export class Purged {
   }
 
   /**
-   * In the common slot (for inserts that name no actor), causal lengths start again after a purge. So a tombstone that other
-   * members may have dropped gives way to a change that it would discard (CT02).
+   * In the common slot (for inserts that name no actor), causal lengths start again after a purge. So a purgeable tombstone is
+   * dropped here, or it would discard a new insert from a member that has purged it already (CT02).
    * @returns the causal length of the tombstone that was dropped; 0 if none was
    */
   makeWay(rules: TableRules, row: Row, change: Generation, sum: StateSum): number {

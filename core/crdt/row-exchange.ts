@@ -44,7 +44,7 @@ import { compareValues } from "./value-order.ts";
 import { compareIds } from "../base/ids.ts";
 import { PolicyError, joinValues } from "./custom-policy.ts";
 
-/** Returns this store's origin for a timestamp. */
+/** Returns this store's `Origin` (the shared record of the version that made a write) for a timestamp. */
 export type OriginOf = (timestamp: Timestamp) => Origin;
 
 /** @param slots the slots (the row's states, one for each inserting actor) to export, at least one */

@@ -25,7 +25,6 @@ export class TableRules {
   /** The values of a row before any write. */
   readonly defaults: Value[];
   readonly noOrigins: (Origin | null)[];
-  /** The indexes of all data columns, from 0. */
   readonly allColumns: readonly number[];
   readonly hasCounters: boolean;
   /** The indexes of the columns with a custom policy. */

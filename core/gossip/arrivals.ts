@@ -30,7 +30,6 @@ export class Arrivals<T extends ChunkKey> {
     return (this.#came - this.#gone) | 0;
   }
 
-  /** When the oldest message arrived. */
   get oldestMs(): number {
     return this.#atMs[this.#gone & this.#mask] as number;
   }

@@ -96,7 +96,7 @@ export class Batching {
   #busy = 0;
   #busyUntilMs = 0;
   #hurryUntilMs = -Infinity;
-  /** When a batch of the parent last passed, and from when the next may. */
+  /** When the parent's batch last released this node's own, and the earliest time at which the next may. */
   #followedMs = -Infinity;
   #followFromMs = -Infinity;
 
@@ -184,7 +184,7 @@ export class Batching {
     return true;
   }
 
-  /** A token bucket for the parent's batches, of two in an interval: the parent may not batch at all. */
+  /** Whether a message from the parent releases the batch. At most two do in an interval, since the parent may not batch at all. */
   #follows(monoMs: number, intervalMs: number): boolean {
     if (monoMs < this.#followFromMs) return false;
     this.#followFromMs = Math.max(this.#followFromMs + intervalMs / 2, monoMs);
@@ -226,7 +226,7 @@ export class Batching {
     return monoMs < this.#busyUntilMs ? this.#batchMs * this.#busy * busyIntervals : 0;
   }
 
-  /** 0 while single versions take less than half of the budget, rising to the whole interval when they take all. */
+  /** The batch interval: 0 while under half a version arrives per `batchMs` (longer if busy), rising to all of it at one version. */
   #intervalMs(monoMs: number): number {
     const wholeMs = Math.max(this.#batchMs, this.#busyIntervalMs(monoMs));
     const used = (this.#rate(monoMs) * wholeMs) / 1000;

@@ -64,7 +64,6 @@ export interface BroadcastStats {
   readonly eager: number;
   /** Received pushes that were new. */
   readonly fresh: number;
-  /** Received pushes that were already known. */
   readonly duplicates: number;
   /** New chunks, own or received, that waited for a batch. */
   readonly batched: number;
@@ -127,7 +126,7 @@ export class Broadcast {
     }
   }
 
-  /** Starts a fetched chunk on the routes of this node's own versions, to those members that probably lack it. */
+  /** Broadcasts a chunk that sync has fetched, along the routes of this node's own versions, to members that probably lack it. */
   forward(now: Now, chunk: Chunk, lacksIt: (member: Address) => boolean, out: Effect[]): void {
     const push = encodePush(chunk, 1);
     markRouted(push);
@@ -247,7 +246,7 @@ export class Broadcast {
     const { chunk, unknownField } = push;
     if (unknownField) notify({ type: "unknown", from, what: "field" }, out);
     const hops = bytes[hopsAt] as number;
-    // A spare copy still counts as one hop.
+    // A spare copy (a second push to another region, in case the first is lost) still counts as one hop.
     const next = hops === expressHops ? 2 : hops + 1;
     this.#spread(now, chunk, push.relayed(next), hops, from, out);
     this.#intake.take(now, chunk, from, out);

@@ -9,14 +9,13 @@ import type { ChunkRef } from "../wire/gossip-messages.ts";
 
 /** The most missing messages tracked. Overflow policy: further announcements are ignored, and sync fetches the messages. */
 export const maxMissing = 4096;
-/** Maximum announcers remembered per message. */
 const maxSources = 4;
 
 export interface Missing {
   readonly ref: ChunkRef;
   /** Announcers not asked yet, in order of announcement. */
   readonly sources: Address[];
-  /** Monotonic time of the first announcement. */
+  /** The monotonic time of the first announcement. At `dueMs` the next announcer is asked. */
   readonly announcedMs: number;
   dueMs: number;
   /** The announcer asked last, or null. */

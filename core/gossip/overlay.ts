@@ -12,7 +12,6 @@ import type { ByRegion } from "../swim/by-region.ts";
 import type { GossipConfig } from "./config.ts";
 import type { RecentMessages } from "./recent.ts";
 
-/** The members, as the overlay needs them. */
 export interface Peers {
   /** The alive members; may include this node. The same array until they change. */
   aliveAddresses(): readonly Address[];
@@ -29,7 +28,7 @@ export interface Neighbour {
   eager: boolean;
   /** Whether this node chose the link, rather than only the other end. */
   chosen: boolean;
-  /** Whether the link is in the set that is enough to reach every member. */
+  /** Whether the neighbour is this node's successor in one of two rings. Those links alone are enough to reach every member. */
   backbone: boolean;
 }
 
@@ -155,7 +154,6 @@ export class Overlay {
     if (this.#suspended.size > 0 && this.#suspended.delete(peer)) this.#dirty = true;
   }
 
-  /** Resumes the peers whose suspension is over. */
   expire(monoMs: number): void {
     if (this.#suspended.size === 0) return;
     for (const [peer, untilMs] of this.#suspended) if (monoMs >= untilMs) this.resume(peer);

@@ -11,7 +11,7 @@ import { type ByRegion, groupByRegion } from "../swim/by-region.ts";
 import type { Overlay, Peers } from "./overlay.ts";
 import { RegionOrder, search } from "./region-order.ts";
 
-/** The children of a place in each tree. A node sends at most twice as many copies in that tree. */
+/** The number of children per position in each tree. A node sends at most twice as many copies in that tree. */
 export const fanouts = { regions: 48, members: 16, bulk: 2 } as const;
 
 /** The member at which a message enters a region, and the one that gets the spare copy: another, if there is one. */

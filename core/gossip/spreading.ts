@@ -18,7 +18,7 @@ export interface Spreading {
   unknown?(now: Now, from: Address, bytes: Uint8Array, out: Effect[]): boolean;
   /** Forwards a message that is new to this node. */
   spread(now: Now, message: Recent, out: Effect[]): void;
-  /** Whether to flag this node's own push of size `bytes` as `untimed` whatever the load. Called once, before `spread`. */
+  /** Whether to flag this node's push of size `bytes` as `untimed` (batchable) at any load. Called once, before `spread`. */
   goesAhead(now: Now, actor: ActorId, bytes: number): boolean;
   /** Whether this node's own push must travel without waiting in batches. Default: never. */
   shapes?(now: Now, actor: ActorId): boolean;

@@ -88,7 +88,7 @@ export class Tree implements Spreading {
       message.told |= overlay.find(to)?.bit ?? 0;
       outbox.send(now, to, "push", bytes, from === null, out);
     }
-    // Bulk is often seconds behind its announcement, and would be sent twice. Anti-entropy repairs it.
+    // Bulk data is not announced: it would often arrive seconds later, and so be requested too. Anti-entropy repairs a loss.
     if (isBulk(bytes) || overlay.neighbours().every(({ bit }) => (message.told & bit) !== 0))
       return;
     // Under load, further copies would make more messages late.
@@ -101,7 +101,7 @@ export class Tree implements Spreading {
     }
   }
 
-  /** A dead node stays in the routes until it is suspected. Meanwhile those behind it need not ask for every message. */
+  /** Also pushes to neighbours that recently had to request a message, since their route may lead through an undetected dead node. */
   #bypass(now: Now, message: Recent, out: Effect[]): void {
     const { overlay, outbox } = this.#parts;
     for (const neighbour of overlay.neighbours()) {

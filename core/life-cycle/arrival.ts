@@ -24,9 +24,9 @@ export interface ArrivalFacts {
   readonly unlisted: readonly AbsentMember[];
   /** Whether the node has been admitted to a cluster that has data. */
   readonly isBound: boolean;
-  /** See `LifeCycle.hasLostDatabase`. */
+  /** Whether the node remembers a cluster but its database is in none. It must then not found another. */
   readonly hasLostDatabase: boolean;
-  /** See `LifeCycle.isNewCluster`. */
+  /** Whether an operator has said that no node has data, so that silent bootstrap nodes need not be waited for. */
   readonly isNewCluster: boolean;
   /** How many versions any peers have listed that this node lacks. */
   readonly missing: number;
@@ -42,7 +42,7 @@ const withoutNamesMs = 30_000;
 const reportsToFound = 8;
 /** One version that no node can take must not keep every new node out. */
 const negligibleShare = 0.01;
-/** A node that waits for its first copy knows its peers only by address. */
+/** Advice for the operator. It takes an address, since a node that waits for its first copy knows no names. */
 const remedy = "start them, or if they are lost, run patina members forget ADDRESS";
 /** The remaining nodes have no data and are rarely a majority, so the command needs `--force` (MR07). */
 const forcedRemedy = `${remedy} --force on this node for each`;
@@ -128,7 +128,7 @@ export class Arrival {
     return members.every(hasAnswered) ? null : waits;
   }
 
-  /** Whether all members are incomplete and none of them misses another, so that waiting can bring nothing. */
+  /** Whether no member has a complete database or waits for an absent member, so that waiting longer can bring no data. */
   #isNobodyElseLeft(nowMs: number, { absent, missing, idleMs }: ArrivalFacts): boolean {
     const { membership, peerHoldings } = this.#replica;
     if (absent.length > 0 || (missing > 0 && idleMs < othersHaveMs)) return false;

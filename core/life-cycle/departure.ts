@@ -41,7 +41,7 @@ export class Departure {
     }
   }
 
-  /** @param shared what other members held when the node's last run ended */
+  /** Updates `takers`, and sets `result` once the hand-over is over. @param shared what others held when the last run ended */
   look(nowMs: number, shared: VersionSet): void {
     const { members } = this.#replica;
     const [unmet, unlisted] = [members.unmet(nowMs), members.unlisted(nowMs)];

@@ -8,7 +8,7 @@ import { addressesOf, isRunning } from "../members/member-view.ts";
 /** The pause between two rounds doubles from `least` to `most`, while there is somebody to ask. */
 export const pausesMs = { urgent: { least: 20, most: 250 }, routine: { least: 1000, most: 5000 } };
 const askedAtOnce = 3;
-/** While one peer fetches from a node that stops, others are tried in one round of this many. */
+/** While some peer is already fetching from a stopping node, further peers are tried only once in this many rounds. */
 const roundsPerTry = 8;
 
 export class Inquiry {
@@ -46,7 +46,7 @@ export class Inquiry {
       if (report === undefined || report.isIncomplete) return false;
       return holdings.lacking(report.held) > 0;
     };
-    // A new report from such a peer would only move the goal.
+    // Peers that this node is still catching up with are not asked: a new report would only add more versions to wait for.
     const others = alive.filter((peer) => !isCatchingUpWith(peer));
     if (alive.length - others.length >= askedAtOnce) return [];
     const listed = others.filter((peer) => bootstrapNodes.includes(peer));

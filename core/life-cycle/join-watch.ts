@@ -21,7 +21,7 @@ export class JoinWatch {
   bootstrapNodes: readonly Address[] = [];
   readonly #options: JoinWatchOptions;
   readonly #beganMs: number;
-  /** If the node was ready while former members were unmet: how many peers had reported their versions. */
+  /** Set if the node became ready before it had seen all members of its last run: how many peers had reported versions by then. */
   #toldApart: number | null = null;
   #metAllMs: number | null = null;
   #isCurrent = false;

@@ -78,7 +78,7 @@ export class LifeCycle {
   foundedWithout: readonly Address[] | null = null;
   /** The nodes that were silent, if the node went on from a backup. They may have joined the cluster since the backup (SQ12). */
   restoredWithout: readonly Address[] = [];
-  /** See `Lineage.isBound`. */
+  /** Whether the node has met a cluster that has data (`Lineage.isBound`). */
   isBound = false;
   /**
    * The database is in no cluster, and the bootstrap nodes are not configured, but are members that the node
@@ -162,7 +162,7 @@ export class LifeCycle {
     return groupsOf(this.#replica).reduce((sum, group) => sum + this.#unshared(group), 0);
   }
 
-  /** For the next run: how many versions the node holds if it has abandoned none, and else 0. */
+  /** Saved for the next run: the number of versions that the node holds, if other members have them all too. Otherwise 0. */
   get sharedVersions(): number {
     if (this.handedOver?.abandoned !== 0) return 0;
     return this.#holdings().reduce((sum, { tracker }) => sum + tracker.heldVersions, 0);
@@ -220,7 +220,7 @@ export class LifeCycle {
     return peers.map((peer): Event => ({ type: "askHoldings", peer }));
   }
 
-  /** RD15. An old copy is still one of the cluster's data, but not after a reseed. */
+  /** Why reads are refused (RD15). Outdated data may be read, but not an incomplete copy, or one that a reseed has discarded. */
   #whyUnreadable({ why }: Standing): string | null {
     return this.#missedReseed.why ?? (this.#isFilling ? why : null);
   }
@@ -236,7 +236,7 @@ export class LifeCycle {
     const joining = this.#whyJoining(nowMs);
     if (joining !== null) return { phase: "joining", why: joining, hasData: false };
     if (backlog !== null) return { phase: "behind", why: backlog, hasData: false };
-    // RD14. A node that serves goes on, or the first host with a new module would put all others out of service.
+    // RD14. A node that is serving continues, or the first host with a new merge policy would put all others out of service.
     if (this.policyFault !== null && !this.state.hasData) {
       const why = cannotApply(this.policyFault);
       return { phase: this.state.phase === "joining" ? "joining" : "behind", why, hasData: false };
@@ -285,7 +285,7 @@ export class LifeCycle {
     return why;
   }
 
-  /** RD08. Only a first comparison can show that the node is far behind, so load never does. */
+  /** Why the node is too far behind to serve (RD08). Only a first comparison with a peer can show that; load never does. */
   #whyFarBehind(nowMs: number): string | null {
     const { membership, peerHoldings } = this.#replica;
     const isAlive = (peer: Address): boolean => membership.aliveAddresses().includes(peer);

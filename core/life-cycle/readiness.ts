@@ -11,7 +11,6 @@ export const transientStates = {
   stopping: "the node is being stopped",
 } as const;
 
-/** The facts that readiness is decided from. */
 export interface Surroundings {
   /** How many other members are alive. */
   readonly peers: number;

@@ -11,7 +11,7 @@ export type Decision = "refuse" | "prevail" | "unite" | "yield";
  */
 type Relation = "related" | "forked" | "invited" | "foreign";
 
-/** How this side compares with the peer's. `pinned`: level, but it may have issued keys from a sequence, and so cannot yield. */
+/** Which side has more to lose. `pinned`: neither has, but this one may have issued keys from a sequence, and so cannot yield. */
 type Standing = "ahead" | "level" | "pinned" | "behind";
 
 const decisions: Readonly<Record<Relation, Readonly<Record<Standing, Decision>>>> = {

@@ -1,4 +1,7 @@
-/** Decides whether a peer belongs to this node's cluster, before the two exchange anything else (`DESIGN.md`). */
+/**
+ * Decides in the handshake whether a peer belongs to this node's cluster (`DESIGN.md`). Without this check, one wrong address
+ * could merge two unrelated clusters' data. If both sides have founded a cluster, one may *yield*: it enters the other's.
+ */
 import { assert, unreachable } from "../base/assert.ts";
 import { hashText } from "../base/hash.ts";
 import type { Address, NodeId } from "../base/ids.ts";
@@ -15,14 +18,16 @@ export interface SavedLineage {
   /** `new`: in no cluster yet. `alone`: has founded one. `founding`: has met only nodes without a history. */
   readonly stage: "new" | "alone" | "founding" | "member";
   readonly marks: readonly string[];
+  /** The bootstrap nodes without which this node founded its cluster, and which it has not met since. */
   readonly unmetSeeds: readonly Address[];
   readonly foundedAt: Address | null;
-  /** As in `Greeting`. Release 0.4.0 stored none of the following. */
+  /** The ids of the cluster's founders. Release 0.4.0 stored neither this field nor the following. */
   readonly origins?: readonly string[];
+  /** Ids shared with the sides that were meant to be one cluster with this one. */
   readonly kin?: readonly string[];
-  /** A member has said that the cluster's history is exclusive. Its rows may arrive before other signs of that. */
+  /** A member has said that the cluster has issued keys that another would repeat. Such rows may arrive before other signs of it. */
   readonly isExclusive?: boolean;
-  /** The claims that members have named. */
+  /** The claims to ranges of sequence numbers that members have named. */
   readonly claims?: readonly Claim[];
 }
 
@@ -48,7 +53,7 @@ export interface LineageHost {
   /** The actors of which the node holds a version, sorted. */
   actors(): readonly string[];
   history(): History;
-  /** See `Ranges.claims`. */
+  /** The claims to ranges of sequence numbers that this side has won (`Ranges.claims`). */
   claims(): readonly Claim[];
   /** When the stage leaves `new`, the node must also repeat the handshake with the peers that had no marks. */
   save(lineage: SavedLineage): void;
@@ -57,7 +62,7 @@ export interface LineageHost {
    * up the node's sequence numbers (`Ranges.yieldTo`) and stores the lineage. After `done`, the node must greet all peers again.
    */
   yieldTo(peer: Address, lineage: SavedLineage, done: (hasYielded: boolean) => void): void;
-  /** See `LifeCycle.joinAgain`. */
+  /** Marks the database as incomplete until it has the data of the peer's cluster (`LifeCycle.joinAgain`). */
   joinAgain(peer: Address): void;
 }
 

@@ -9,7 +9,7 @@ import type { MemberStatus } from "../members/member-view.ts";
 const listedWithinMs = 15_000;
 
 export class Audience {
-  /** As of the last `look`. */
+  /** The members that must be asked, as of the last `look`. */
   addresses = new Set<Address>();
   readonly #view: MigrationView;
   readonly #startedMs: number;
@@ -34,7 +34,7 @@ export class Audience {
     return [...this.#members.keys()];
   }
 
-  /** @returns the members that have come within reach */
+  /** Updates `addresses` from the member list. @returns the members that have come within reach */
   look(now: Now): Address[] {
     const members = this.#view.members(now);
     const before = this.addresses;
@@ -67,7 +67,7 @@ export class Audience {
     this.#givenUp.delete(from);
   }
 
-  /** Whether to go on without a member that has not answered since then. Null: it has answered. */
+  /** Whether to go on without a member. @param unansweredMs when the oldest unanswered message was sent to it; null if none is */
   givesUpOn(nowMs: number, member: Address, unansweredMs: number | null): boolean {
     if (!this.addresses.has(member)) return true;
     if (unansweredMs === null || nowMs - unansweredMs < answerMs(this.#givenUp.has(member)))

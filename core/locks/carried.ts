@@ -8,7 +8,10 @@ export class Carried {
   readonly #versions = new Map<ActorId, number>();
   #generation = 0;
 
-  /** @param hasAbsentees whether members were absent, whose last writes may have arrived unannounced @returns see `LockOutcome` */
+  /**
+   * Records the versions that a grant waited for, and returns a counter that rises if any is new. @param hasAbsentees whether
+   * members were absent, whose last writes may have arrived unannounced
+   */
   add(heads: Iterable<Head>, hasAbsentees: boolean): number {
     let isNew = hasAbsentees;
     for (const { actor, version } of heads) {

@@ -25,7 +25,7 @@ export class Deadlocks {
       forward({ origin: this.#self, request: request.wish.id, rank: request.rank }, request, out);
   }
 
-  /** @param holders this node's requests that hold what the probe's sender waits for */
+  /** Forwards a probe, or fails its request if it has come back. @param holders local requests that hold what the sender awaits */
   probed(
     probe: LockProbe,
     holders: readonly LockRequest[],

@@ -37,11 +37,11 @@ interface Waiter {
   readonly untilMs: number;
 }
 
-/** A waiter that has not repeated its question for this long has given up. */
+/** A waiter that has not repeated its request for this long has given up. */
 const waiterMs = 3 * renewMs;
-/** Longer than it takes to replace a hung writer, since ending a tool in mid-run is worse than a short wait. */
+/** A holder is reported as stalled after this long. Replacing a hung writer is faster, so a tool is not ended needlessly. */
 const stalledHolderMs = 20_000;
-/** Longer than the time between two ticks, and shorter than it takes to give up on a member or to declare it down. */
+/** A longer gap between inputs means that the node was paused. It exceeds a tick, but not the time to give up on a member. */
 const pauseMs = 1.5 * renewMs;
 
 /** Requests of one node never exclude each other here. Its host keeps them apart before it makes them. */
@@ -58,7 +58,7 @@ export class Locks {
   readonly #lost = new Map<number, number>();
   /** The time of the last input. */
   #ran: Now | null = null;
-  /** The highest rank that the node has given or seen. */
+  /** A Lamport clock: the highest rank (timestamp of a request) that the node has given or seen. Lower ranks go first. */
   #rank = 0;
   /** The node's versions when it last released a lock. */
   #released: OwnHeads;
@@ -127,7 +127,7 @@ export class Locks {
     return out;
   }
 
-  /** Call `resume` first. */
+  /** Whether the session `owner` may still commit under its locks. Call `resume` first. */
   standingOf(owner: number): Standing {
     if (this.#lost.values().some((one) => one === owner)) return "lost";
     const waits = this.#unsettled.values().some((r) => r.isUnconfirmed && r.wish.owner === owner);
@@ -248,7 +248,7 @@ export class Locks {
     const heads = this.#headsFor(from, ask);
     this.#waiters.delete(key);
     out.push({ type: "send", to: from, message: { ...answer, heads } });
-    // Whatever the ranks are, two requests are never granted by each other's agreement.
+    // Local requests for the same locks must ask that node again. Otherwise each could be granted by the other's agreement.
     for (const rival of this.#rivalsOf(ask.locks)) {
       rival.doubt(from);
       this.#advance(now, rival, out);

@@ -2,7 +2,6 @@
 import type { Address } from "../base/ids.ts";
 import type { LockMessage } from "../wire/lock-messages.ts";
 
-/** The most locks in one request. */
 export const maxLocksAtOnce = 1000;
 
 export interface LockWish {
@@ -10,7 +9,7 @@ export interface LockWish {
   readonly id: number;
   /** The session. */
   readonly owner: number;
-  /** See `LockTable`. They are granted and released together. */
+  /** Each is the letter of a mode, followed by a name (see `LockTable`). They are granted and released together. */
   readonly locks: readonly string[];
   /** Whether the request waits for a holder, or is refused. */
   readonly waits: boolean;
@@ -19,7 +18,7 @@ export interface LockWish {
 export type LockOutcome =
   /** `generation` rises with each grant that may have brought versions which no earlier one has. */
   | { readonly type: "granted"; readonly generation: number }
-  /** See `LockAnswer.taken`. It is empty if the locks are free, but the member's writes have not arrived in time. */
+  /** `taken` lists the locks in the way. It is empty if the locks are free, but the member's writes have not arrived in time. */
   | { readonly type: "refused"; readonly by: Address; readonly taken: readonly string[] }
   | { readonly type: "deadlock" };
 

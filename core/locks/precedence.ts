@@ -4,7 +4,7 @@ import type { Address } from "../base/ids.ts";
 import type { LockAsk } from "../wire/lock-messages.ts";
 import type { LockRequest } from "./request.ts";
 
-/** Ranks are equal only on different nodes, whose addresses then decide. */
+/** A rank is a request's Lamport timestamp. Ranks are equal only on different nodes, whose addresses then decide. */
 export function isEarlier(
   rank: number,
   node: Address,
@@ -14,7 +14,10 @@ export function isEarlier(
   return rank === otherRank ? node < otherNode : rank < otherRank;
 }
 
-/** Whether a request of this node keeps out another node's, whose locks exclude its own. */
+/**
+ * Whether this node's request refuses a conflicting one of `asker`. `stance` says whether that one holds the locks already, queues
+ * for them, or wants them at once. `since` is null unless the asker is a holder that has been paused.
+ */
 export function keepsOut(
   own: Pick<LockRequest, "phase" | "rank" | "isCutOff" | "wasPausedFor">,
   self: Address,

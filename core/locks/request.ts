@@ -1,5 +1,5 @@
 /**
- * A session's request for locks. It asks every member, waits for those that object, and then for the versions that they name.
+ * A session's request for locks, in Ricart and Agrawala's mutual exclusion. It asks every member, is `blocked` while one objects, and waits for the earlier holders' writes that they name. If those take too long it is `behind`, and lets others go first.
  *
  *     blocked ◀──▶ asking ──▶ held
  *                    ▲▼
@@ -22,7 +22,6 @@ import type { Takeovers } from "./takeovers.ts";
 /** A request stays behind earlier waiters only this long, since they may be waiting for its own session. */
 const queueMs = 1000;
 
-/** What the requests of one node share. */
 export interface RequestHost {
   readonly view: MigrationView;
   readonly audience: Audience;
@@ -37,9 +36,9 @@ export interface RequestHost {
 interface Question {
   readonly id: number;
   askedMs: number;
-  /** The time of the oldest repetition without an answer; null if there is none. */
+  /** When the oldest unanswered copy of this message was sent; null if there is none. */
   unansweredMs: number | null;
-  /** The versions that the member has named. */
+  /** The versions that the member has named in its agreement, which this node must apply before the grant. */
   heads: readonly Head[];
   /** The named versions that are not here yet; null until the member has agreed. */
   lacking: readonly Head[] | null;
@@ -57,9 +56,11 @@ export class LockRequest {
   readonly rank: number;
   readonly #host: RequestHost;
   readonly #beganMs: number;
-  /** The open questions: to all members while asking, to the objectors while blocked, and to those not yet told once it is held. */
+  /**
+   * The exchange with each member: with all while asking, with the objectors while blocked, and with those not yet told once held.
+   */
   readonly #questions = new Map<Address, Question>();
-  /** `LockAnswer.takeovers` of each member's last agreement, unless that is 0. */
+  /** Each member's takeover number (`takeovers.ts`) when it last agreed, unless 0. After a pause, it is asked about later ones. */
   readonly #takeovers = new Map<Address, number>();
   /** The members that have agreed since the last pause; null if there was none while it was held. */
   #confirmedBy: Set<Address> | null = null;
@@ -172,7 +173,8 @@ export class LockRequest {
       else isAwaited = true;
     }
     if (isAwaited) return;
-    // The digest does not cover members that were expected to answer. Their last writes may have reached only others.
+    // A member that did not answer may have left its last writes with others. Ask again, and have all list every version they
+    // hold.
     if (absent.length > 0 && present.size > 0 && this.#listing.when !== "always")
       return this.#askAgain(now, out, true);
     const ahead = this.#memberAhead();
@@ -227,7 +229,7 @@ export class LockRequest {
     if (this.#questions.size === 0) this.#askAgain(now, out);
   }
 
-  /** Tells the members that had no say, since one of them may hold the locks too (LK05). */
+  /** Tells the members that were absent at the grant, since one of them may hold the locks too (LK05). */
   #announce(nowMs: number, out: LockEffect[]): void {
     const { audience } = this.#host;
     for (const [member, question] of this.#questions) {

@@ -1,6 +1,6 @@
 /**
- * The locks that this node was granted while a member was absent. That member may have been holding them, and asks
- * about them if it was only paused (LK10). Such grants are numbered, and each agreement names the latest number.
+ * The locks that this node was granted while a member was absent. That member may have been holding them, and asks about them if
+ * it was only paused (LK10). Such a grant is a *takeover*. They are numbered, and each agreement names the latest.
  */
 import type { Address } from "../base/ids.ts";
 import { rivalsOf } from "./lock-table.ts";
@@ -48,7 +48,7 @@ export class Takeovers {
     this.#base = base;
   }
 
-  /** The number of the last; 0 if there was none. */
+  /** The number of the last takeover; 0 if there was none. */
   get latest(): number {
     return this.#count === 0 ? 0 : this.#base + this.#count;
   }

@@ -77,7 +77,7 @@ export class Ends {
     this.#count(end, -1);
   }
 
-  /** Call when the member has run elsewhere since. The end still holds for its former address. */
+  /** Detaches an end from its member, which has run at another address since. The end still holds for the former address. */
   disown(end: End): void {
     this.delete(end);
     this.#put({ ...end, nodeId: undefined });

@@ -1,6 +1,6 @@
 /**
- * The members that are not running (`DESIGN.md`). Membership soon forgets them. Each has one record here: an absence, or
- * an end that has replaced it.
+ * Remembers the members that are not running, which SWIM soon drops but majorities and purges must still count (`DESIGN.md`). Each
+ * has one record: an *absence* if it may return, or an *end* if it is gone for good.
  */
 import type { Address } from "../base/ids.ts";
 import type { AbsentMember, Event, MemberNotice, Now } from "../node/event.ts";
@@ -23,7 +23,7 @@ import {
 
 export type Start = Extract<Event, { type: "start" }>;
 
-/** The oldest absences come first. To look at all for each member that returns would be slow when a large partition heals. */
+/** `hasUnlisted` checks only this many of the oldest absences. Checking all would be slow when a large partition heals. */
 const maxLookedAt = 64;
 /** A member whose clock was set back takes the next epoch at each start. None of those may equal its end's, or the end would hold while it runs. */
 const spareEpochs = 1000;
@@ -49,8 +49,8 @@ export class MemberRecords {
   }
 
   /**
-   * The time since the node was stopped does not count: one that was off for weeks must not conclude that all other
-   * members are gone.
+   * Restores the records of the last run. The time since the node was stopped does not count: one that was off for weeks must not
+   * conclude that all other members are gone.
    */
   start(now: Now, { seeds: bootstrapNodes, known = [], absent = [], former = [] }: Start): void {
     const self = this.#membership.identity;

@@ -1,9 +1,9 @@
 /**
- * Who is a member, and who is absent (MR08). Migrations, locks, sequences, waits, purges, readiness and the catalog all
- * ask here. The answers are computed at each call from the detectors: membership, the watch, stalls and the records.
+ * Who is a member, and who is absent (MR08). Migrations, locks, sequences, waits, purges, readiness and the catalog all ask here.
+ * The answers are computed at each call from the detectors: membership, the watch, stalls and the records.
  *
- * Only `statuses`, `stateOf` and `describe` heed the watch. Its verdicts come within seconds and may be wrong. That is good
- * enough to stop waiting for an answer, but not to leave a member out of a purge, or of `wait=all`.
+ * Only `statuses`, `stateOf` and `describe` use the watch, which reports silent hosts within seconds and may be wrong. That is
+ * good enough to stop waiting for an answer, but not to leave a member out of a purge, or of `wait=all`.
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { AbsentMember, MemberState, Silence } from "../node/event.ts";
@@ -34,7 +34,7 @@ export interface MemberStatus {
   /** Set if the member has been absent since before this node's start. */
   readonly isRecalled?: boolean;
   readonly isSuspect?: boolean;
-  /** See `electorOf`. */
+  /** A hash of the member's identity, under which it counts in majorities (`electorOf`). */
   readonly elector?: number | undefined;
 }
 
@@ -45,7 +45,10 @@ export interface MemberDescription
   readonly silence: Silence | null;
 }
 
-/** The latest ends keep their members from entering the member list through another node's. Others are struck a step later. */
+/**
+ * This many latest ends (records of removed members) are always reported, so that no peer's list brings them back. Others follow
+ * later.
+ */
 const latestEnds = 256;
 /** For this long a node takes over the absences of its peers (MR04), so it may not have seen them begin. */
 const startingMs = 60_000;
@@ -190,7 +193,7 @@ export class MemberView {
     };
   }
 
-  /** The `former` members of the next run; null until this one has started. */
+  /** The members to save for the next run's `start` event, as `former`; null until this run has started. */
   toSave(nowMs: number): FormerMember[] | null {
     if (!this.#records.hasStarted) return null;
     const unmet = this.#unmet(nowMs).map((one) => ({ ...one, epoch: 0 }));

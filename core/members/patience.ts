@@ -19,7 +19,7 @@ export class Patience {
   readonly purgeMs: number;
   /** How long a record lasts. Until then the member may count for majorities, and migrations that convert rows miss it. */
   readonly recordMs: number;
-  /** Until then member lists have the member. */
+  /** How long SWIM's member lists keep an absent member. */
   readonly listedMs: number;
   readonly #stoppedMs: number;
   readonly #hasPurges: boolean;

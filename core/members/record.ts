@@ -46,7 +46,10 @@ export function identityKeyOf({ name, nodeId }: Known | RetiredMember): string |
   return name === undefined || nodeId == null ? undefined : `${stemOf(nodeId)} ${name}`;
 }
 
-/** A member's entry in the rolls of electors (TU14); undefined if its identity is not known. A host that has lost its disk gets another. */
+/**
+ * A member's id in the lists of voting members (TU14); undefined if its identity is unknown. A host that has lost its disk gets
+ * another.
+ */
 export function electorOf(member: Known): number | undefined {
   const identity = identityKeyOf(member);
   return identity === undefined ? undefined : hashText(identity).hi >>> 0;

@@ -29,14 +29,14 @@ export interface MigrationRequest extends Pick<MigrationAsk, "names" | "after"> 
 
 type Lateness = Extract<Absentee["why"], "unreachable" | "behind">;
 
-/** Allows for clocks that run at different rates, and for the time to a commit. */
+/** How long a grant is relied on: less than its lease, to allow for clock drift and for the time to a commit. */
 const trustedMs = leaseMs - 2000;
 /** Nodes that have waited for the same lock must not all ask everybody at once. */
 const backOffMsPerMember = 10;
-/** Several ticks. Otherwise two rivals retry in step, and the senior always finds that the junior has granted itself. */
+/** Several ticks. Otherwise two rivals retry in step, and the earlier always finds that the later has granted itself the lock. */
 const rivalBackOffMs = 400;
 
-/** A node that waits is ranked by the wall clock at its first request. */
+/** A waiting node's rank (its place in the queue) is the wall-clock time of its first request. */
 type Phase =
   | { readonly kind: "idle" }
   | { readonly kind: "waiting"; readonly sinceWallMs: number }
@@ -48,10 +48,11 @@ interface Asked {
   askedMs: number;
   /** The time of the oldest request without an answer; null if there is none. */
   unansweredMs: number | null;
-  /** Since when it has been free to grant, without the exchange of versions being complete. */
+  /** Since when only missing versions have held up its grant. `lacking` lists those that it has named and this node lacks. */
   behindMs: number;
   grantedUntilMs: number;
   lacking: readonly Head[];
+  /** The nodes that have announced a migration's commit to this member, which has not learnt the outcome. */
   doubts: readonly Address[];
 }
 
@@ -88,7 +89,7 @@ export class Asker {
     return this.#wish?.commits === true;
   }
 
-  /** Repeating a request only confirms that the grants still hold. */
+  /** Asks for the lock; the effect `held` follows. Repeating a request only confirms that the grants still hold. */
   hold(now: Now, wish: MigrationRequest, out: MigrationEffect[]): void {
     if (this.#phase.kind === "idle") this.#queueUp(now);
     if (JSON.stringify(wish) !== JSON.stringify(this.#wish)) this.#nextRound();
@@ -172,7 +173,7 @@ export class Asker {
     out.push({ type: "held", migrationLock });
   }
 
-  /** The digest does not cover members that were expected to answer. Their last writes may have reached only others. */
+  /** Whether a member was asked but is out of reach. Its last writes may be with others, who must then list all their versions. */
   #mayLackWritesOf(absent: readonly Absentee[]): boolean {
     if (this.#phase.kind === "holding" || this.#listing.when === "always") return false;
     return absent.some((member) => isApart(member) && this.#asked.has(member.address));
@@ -206,7 +207,7 @@ export class Asker {
     return this.#wish?.blocksWrites === true;
   }
 
-  /** The stall of a node that may hold up the others no longer; null if it still may. */
+  /** The member's stall, if it has lasted too long to wait for; otherwise null. */
   #overlongStall(nowMs: number, member: Address): Stall | null {
     const stall = this.#view.stallOf(member);
     if (stall === null || (member === this.#view.self && stall.cause === "migrating")) return null;

@@ -5,7 +5,7 @@
 import { hashText } from "../base/hash.ts";
 import type { Roll, Rolls } from "../wire/migration-messages.ts";
 
-/** A *roll* is a numbered list of electors. Until a first roll is in force, all members are electors. */
+/** A *roll* is a configuration: a numbered list of electors (voting members). Until a first roll is in force, all members vote. */
 export const noRolls: Rolls = { inForce: { term: 0, electors: [] }, pending: [] };
 
 /** What a node knows of the rolls. It only grows, and the order in which the node learns does not matter. */

@@ -15,7 +15,7 @@ interface Grant {
   readonly holder: Address;
   ask: MigrationAsk;
   untilMs: number;
-  /** The token of this round's fence; null while the member lacks `ask.after`. */
+  /** Identifies this round's fence to the host. Null until this node has the versions that the request requires (`ask.after`). */
   token: number | null;
   /** The versions that the holder must receive; null until the fence is in place. */
   heads: readonly Head[] | null;

@@ -4,7 +4,7 @@ import type { Address } from "../base/ids.ts";
 import type { Head } from "../wire/migration-messages.ts";
 import type { OwnHeads, MigrationView } from "./port.ts";
 
-/** When a member must list all its heads in this round. */
+/** When a member must list its whole version vector. `different`: if its digest of absent actors' versions is not the asker's. */
 export type Listing =
   | { readonly when: "never" }
   | { readonly when: "different"; readonly digest: number }

@@ -72,8 +72,8 @@ function isMajorityOf({ electors }: Roll, present: Present, absent: readonly Abs
 }
 
 /**
- * Any two sets of members for which this holds have a member in common. Exactly half will do if this process has
- * seen all the others stop. An earlier run does not count: two halves that stop together each see the other do so.
+ * Whether the present members are a quorum, so that any two such sets intersect. Exactly half will do if this process has seen all
+ * the others stop. An earlier run does not count: two halves that stop together each see the other do so.
  * @param present counts the node itself
  */
 export function isMajority(present: number, absent: readonly Absentee[]): boolean {
@@ -81,7 +81,7 @@ export function isMajority(present: number, absent: readonly Absentee[]): boolea
   return absent.every(({ why, isRecalled }) => why === "stopped" && isRecalled !== true);
 }
 
-/** See `HeldMigrationLock.isCutOff`. */
+/** Whether at least as many members may be running out of reach as are present. A lone node also counts stopped ones. */
 export function isCutOff(present: number, absent: readonly Absentee[]): boolean {
   const apart = absent.filter(isApart).length;
   if (present > 1) return apart >= present;

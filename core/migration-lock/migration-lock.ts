@@ -1,6 +1,7 @@
 /**
- * Lets one node at a time migrate, over all rows that the reachable members have. This state machine runs beside the
- * replica and only reads from it. See `DESIGN.md`.
+ * Lets one node at a time migrate, over all rows that the reachable members have. The node asks every member for a lease
+ * (`asker.ts`). Each member blocks its writes to the affected tables, and names the versions that the node must first receive
+ * (`grantor.ts`). This state machine runs beside the replica and only reads from it. See `DESIGN.md`.
  */
 import type { FencedHeads, MigrationEffect, MigrationView } from "./port.ts";
 import { Asker, type MigrationRequest } from "./asker.ts";
@@ -75,7 +76,7 @@ export class MigrationLock {
     return this.#run(now, (out) => this.#grantor.fenced(token, own, out));
   }
 
-  /** @param migrations as in `FencedHeads`, and read after the effect was given */
+  /** Call when a `save` effect is done. @param migrations the latest migrations that the node holds, read after the effect */
   saved(
     now: Now,
     { to, receipt }: Extract<MigrationEffect, { type: "save" }>,

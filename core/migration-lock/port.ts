@@ -16,7 +16,7 @@ export interface MigrationView {
   /** The other members, including the absent ones that may return. */
   members(now: Now): readonly MemberStatus[];
   holds(head: Head): boolean;
-  /** Also of this node. */
+  /** Why the member's store makes no progress; null if it does. The member may be this node. */
   stallOf(member: Address): Stall | null;
   /** What the node holds of all actors that write shared tables. */
   heads(): readonly Head[];
@@ -31,7 +31,7 @@ export interface OwnHeads {
   readonly regional: Head | null;
 }
 
-/** What a node reports when its fence stands. */
+/** What a node reports once it has blocked writes to those tables. */
 export interface FencedHeads extends OwnHeads {
   /** The latest migrations that it holds, whoever has made them. */
   readonly migrations: readonly Head[];

@@ -1,6 +1,8 @@
 /**
- * Keeps the *roll* of electors (the members among which a migration needs its majority) equal to the running members while hosts
- * come and go (TU15). `DESIGN.md` says why that is safe.
+ * Quorum reconfiguration, as in Raft's joint consensus. It keeps the *roll* (the configuration) of *electors* (the members among
+ * which a migration needs its majority) equal to the running members while hosts come and go (TU15). A node proposes a pending
+ * roll in an *offer*, and members store it and acknowledge with a *receipt*. The roll is committed (put in force) once a majority
+ * of the old roll and of every pending one has agreed, and holds the same migrations. `DESIGN.md` says why that is safe.
  */
 import { Backoff } from "../base/backoff.ts";
 import { assert } from "../base/assert.ts";
@@ -15,7 +17,7 @@ import type { MemberStatus } from "../members/member-view.ts";
 
 /** With fewer electors, the loss of any one would leave no majority. */
 const leastElectors = 3;
-/** How many members propose a renewal, one after another, and how many a node asks for the rolls when it starts. */
+/** How many members may propose a new roll, one after another, and how many a node asks for the rolls when it starts. */
 const fewMembers = 3;
 const reviewMs = 200;
 /** How long an offer waits for most of its receipts, and each proposer for the one before it. */
@@ -85,7 +87,7 @@ export class Renewal {
     if (waitMs === Infinity) {
       this.#differsSinceMs = Infinity;
       this.#pause.reset();
-      // No notice says that a silence is over.
+      // Poll, because no event reports that a silent member answers again.
       const hasSilent = members.some(({ state }) => state === "silent");
       this.dueMs = hasSilent ? now.monoMs + receiptMs : Infinity;
       return;
@@ -118,7 +120,7 @@ export class Renewal {
     return (isOnlyAbsence ? graceMs : 0) + gatherMs + rank * receiptMs;
   }
 
-  /** A node that is new, or has been away, must not decide by what it knew. */
+  /** Sends a few peers an offer, whose receipts bring newer rolls. A new or returning node would otherwise count by an old one. */
   #askForRolls(running: readonly MemberStatus[], out: MigrationEffect[]): void {
     const peers = running.filter(({ address }) => address !== this.#view.self);
     shuffle(peers, this.#rng);
@@ -175,7 +177,6 @@ export class Renewal {
     return message;
   }
 
-  /** Including this node. */
   #members(now: Now): MemberStatus[] {
     const { self, elector } = this.#view;
     return [{ address: self, name: self, state: "up", elector }, ...this.#view.members(now)];

@@ -127,7 +127,7 @@ export class ActorWatch {
     } else this.#sharers.add(address);
   }
 
-  /** Handles one page of a peer's holdings. */
+  /** Handles one page of a peer's holdings (its list of the versions that it holds). */
   told(peer: Address, entries: readonly HoldingsEntry[], last: boolean): void {
     if (last) this.agreed();
     this.compare(peer, entries, this.#actor, this.#tracker);

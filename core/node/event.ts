@@ -218,7 +218,7 @@ export interface AbsentMember {
   readonly state: "down" | "left";
   readonly region: string;
   readonly name?: string | undefined;
-  /** See `Identity`. */
+  /** The version of the protocol that the member speaks; see `Identity`. */
   readonly protocol?: number;
   /** Whether the member has been seen at another address since. */
   readonly hasMoved?: boolean | undefined;

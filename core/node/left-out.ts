@@ -1,4 +1,4 @@
-/** The writes that a rebuilt node could not bring into the cluster, with their values. */
+/** Lists the writes that a node could not safely merge after a rebuild, so that an operator can apply or discard them (CT13). */
 import { formatHlc } from "../clock/hlc.ts";
 import { counterValue } from "../crdt/policies.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
@@ -195,7 +195,7 @@ export class LeftOutList {
     if (reason === schemaChanged) {
       const versions = (source.versions ??= []);
       for (const id of ["", ...change.cells.map(({ column }) => column)]) {
-        // No undo counts as having had a version whose number is unknown.
+        // An unknown version number counts as the highest, so that no undo of the drop is taken to include it.
         const write = [id, actor, version === 0 ? Number.MAX_SAFE_INTEGER : version] as const;
         put(versions, write, ([column, by]) => column === id && by === actor);
       }

@@ -158,7 +158,7 @@ export class ReplicationGroup {
     this.sync.memberChanged(now, about, state, out);
   }
 
-  /** See `Inbox.pushedMs`. */
+  /** Since when peers' fresh writes have waited for the store; Infinity if none does. */
   get pushedMs(): number {
     return this.#inbox.pushedMs;
   }

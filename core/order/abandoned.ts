@@ -23,7 +23,7 @@ export const abandonedReason = "earlier write lost";
 
 /** The entries follow from the chunk and the schema alone, so all nodes list the same. */
 export function abandonedWrites(tables: TableView, chunk: Chunk, wallMs: number): LeftOut[] {
-  // No client wrote a copy.
+  // Rows that a schema change has copied are no client's writes, so they are not listed.
   if (isCopyTimestamp(chunk.hlc, wallMs)) return [];
   const schemaRows = new LeftOutList();
   const writes = withoutReplaced(changesOf(chunk)).flatMap((change) => {
@@ -104,7 +104,7 @@ function sourceOf(
   };
 }
 
-/** A version behind a gap has never been decoded. */
+/** Returns nothing for a damaged chunk. A version behind a gap has never been decoded, so it may be damaged. */
 function changesOf(chunk: Chunk): RowChange[] {
   try {
     return decodeChanges(chunk.payload, chunk);

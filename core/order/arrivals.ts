@@ -1,4 +1,4 @@
-/** The versions that the chunks of one request make complete, until they are merged or staged. */
+/** Groups the chunks of one delivery into complete versions, and keeps those until `gate.ts` merges or stages them. */
 import { assert } from "../base/assert.ts";
 import type { ActorId } from "../base/ids.ts";
 import { compareHlc } from "../clock/hlc.ts";

@@ -54,7 +54,7 @@ interface BornRows extends Generation {
   readonly keys: Value[];
 }
 
-/** Rows whose inserts are accepted, but not in the tables. */
+/** A set of rows whose inserts ("births") are accepted but not merged yet. Updates of these rows need not wait. */
 export class Births {
   /** Most batches are never searched, so rows are indexed on demand. */
   #unindexed: BornRows[] = [];

@@ -7,7 +7,7 @@ import { emptyPayload } from "../wire/changes.ts";
 import type { ActorId } from "../base/ids.ts";
 import { copyTimestamp } from "../crdt/copy-timestamp.ts";
 
-/** Its timestamp is that of a copy, so it moves no clock. The counter comes from the far end, which a clock does not reach. */
+/** Makes a bracket. Its timestamp is backdated, so it advances no clock, and has a counter higher than any clock reaches. */
 export function bracket(actor: ActorId, version: number, wallMs: number): Chunk {
   const hlc = copyTimestamp({ ms: Math.floor(wallMs), counter: 0xffff - (version % 0x8000) });
   return { actor, version, index: 0, count: 1, hlc, payload: emptyPayload };

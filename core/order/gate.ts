@@ -1,6 +1,7 @@
 /**
- * The gate stands between the protocol and a store, whose own merge takes versions in any order. It lets a version in only when
- * the store then shows a state that the version's actor had (`DESIGN.md`). Until then the version is *staged*.
+ * The gate stands between the protocol and a store, whose own merge takes versions in any order. It admits a version only after
+ * its actor's earlier ones, and once its rows and tables exist (`DESIGN.md`). Otherwise readers would see states that never
+ * existed. Until then the version is *staged*: on disk, but not applied.
  */
 import type { ActorId } from "../base/ids.ts";
 import { isOfRegion, markOf } from "../node/region.ts";

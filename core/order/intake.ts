@@ -66,7 +66,7 @@ export class Intake {
     }
   }
 
-  /** Merges the staged versions among `vouched` and the markers in one transaction, whatever they seem to need (OR04). */
+  /** Merges, in one transaction, the staged and overwritten versions that complete a peer's state, whatever they need (OR04). */
   applyVouched(vouched: readonly VersionRange[], overwritten: readonly VersionRange[]): void {
     const byActor = Map.groupBy(VersionSet.of(vouched).ranges(), ({ actor }) => actor);
     const chunks = inMergeOrder(
@@ -124,7 +124,7 @@ export class Intake {
     return true;
   }
 
-  /** Null if it has not arrived, or a version before it has not. */
+  /** The number of the version that closes the group. Null if it has not arrived, or a version before it has not. */
   #closingBracket(actor: ActorId, opening: number, before: Need | null): number | null {
     for (let version = before?.type === "bracket" ? before.from : opening + 1; ; version++) {
       const chunk = this.#firstChunk(actor, version);

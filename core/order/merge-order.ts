@@ -42,7 +42,7 @@ export function* inMergeOrder<Item extends Head>(
 
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
     const first = actors.get(head.actor);
-    // It has been brought forward.
+    // The item was already yielded ahead of its timestamp.
     if (first?.next !== head) continue;
     const waiting = [first];
     for (let actor = waiting.at(-1); actor !== undefined; actor = waiting.at(-1)) {

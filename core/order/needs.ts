@@ -18,7 +18,7 @@ export type Need =
   /** `column` is null if the whole table is unknown. */
   | { readonly type: "schema"; readonly table: string; readonly column: string | null };
 
-/** Reads versions that are applied together. */
+/** Reads versions that are applied together, and finds what they still need. `births` collects the rows that they insert. */
 export class Inspection {
   readonly births = new Births();
   writesSchema = false;

@@ -39,7 +39,7 @@ export interface OrderPort extends TableView {
   /** The payload bytes that are merged in one call, and those of one segment. */
   readonly sizes: { readonly batchBytes: number; readonly segmentBytes: number };
 
-  /** The versions of all stored segments. */
+  /** The versions of all stored segments (the records in which staged versions are kept on disk). */
   segments(): Iterable<VersionRange>;
   /** When the actor's first staged version arrived, by the wall clock. */
   stagedSince(actor: ActorId): number;

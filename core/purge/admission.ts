@@ -18,7 +18,7 @@ interface Known {
   /** The latest round that the member has agreed to or takes part in; −1 if it has not reported one. */
   upTo: number;
   askedMs: number;
-  /** The number of unanswered questions. */
+  /** How many questions it has not answered. */
   asked: number;
   /** Whether its report has been withdrawn once in this epoch. */
   wasDoubted: boolean;

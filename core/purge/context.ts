@@ -33,16 +33,15 @@ export interface PurgerOptions extends PurgeConfig {
   readonly stallOf?: StallOf;
   readonly tracker: VersionTracker;
   readonly state: StateView;
-  /** Returns the node's regional state, or null if there are no regional tables. */
+  /** Null if there are no regional tables. */
   readonly region: () => OwnRegion | null;
   readonly ids: IdSource;
   readonly rng: Rng;
   readonly collection: PurgeState;
-  /** Whether the database was empty when this node started. */
   readonly beganEmpty: boolean;
   /** Whether the database may be an image of another node's disk, or an older one of its own. */
   readonly mayBeImage?: boolean;
-  /** See `ReplicaOptions`. */
+  /** When the database, or the one that it is a copy of, was last empty, by the wall clock. */
   readonly beganMs: number;
   /** Called when a member's data is accepted from now on, so it is time to sync with it. */
   readonly admitted: (now: Now, peer: Address, out: Effect[]) => void;

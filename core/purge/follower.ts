@@ -1,6 +1,6 @@
 /**
- * A member's part in a purge round (`round.ts`). Until the member agrees, its state is in memory only: a
- * restart makes the round fail, which is harmless. What the member has agreed to is on disk.
+ * A participant in a purge round (`round.ts`), which resembles two-phase commit: it reports its versions, stores its agreement,
+ * and begins the new era on the leader's order. Until it agrees nothing is on disk, and a restart harmlessly fails the round.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import type { Address } from "../base/ids.ts";
@@ -30,7 +30,7 @@ interface Part {
   readonly round: number;
   readonly leader: Address;
   readonly members: readonly Participant[];
-  /** The members' epochs when the round began. */
+  /** The members' epochs (ids of their process runs) when the round began. A change means that the member has restarted. */
   readonly epochs: ReadonlyMap<Address, number | undefined>;
   /**
    * The leader's `agree` order, while this node waits for the versions that it names. Null before it arrives and after

@@ -62,7 +62,7 @@ export class PurgeInquiry {
   heard(from: Address, progress: PurgeProgress): void {
     const before = this.#answers.get(from);
     const isSame = before?.isCovered === true && before.erases === progress.erases;
-    // Under writes there are ever later eras, which the members need not have erased.
+    // Keep the first covering era. While writes go on, new eras keep beginning, and the request would never be settled.
     const coveredIn = isSame ? before.coveredIn : progress.era;
     this.#answers.set(from, { ...progress, coveredIn });
   }

@@ -12,7 +12,7 @@ import { type PurgerOptions, type StoredPurgeState, leaderOf } from "./context.t
 import { Electorate } from "./electorate.ts";
 import { type RegionTally, Round, roundsPerMs } from "./round.ts";
 
-/** A round that takes longer than this is abandoned. */
+/** A round that takes longer is abandoned. */
 const roundMs = 20_000;
 /** The minimum and maximum delay before a region's request starts another round. It doubles while rounds fail. */
 const [minPauseMs, maxPauseMs] = [10_000, 120_000];

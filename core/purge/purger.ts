@@ -41,7 +41,7 @@ import { addressesOf } from "../members/member-view.ts";
 const neighboursHaveMs = 200;
 /** In a cluster up to this size each new member is asked at once which round it has agreed to. */
 const maxAskedEarly = 256;
-/** How many other members are asked whether this node was left behind. */
+/** How many members are asked whether this node was left behind. */
 const maxAskedAtOnce = 8;
 /** The operator is notified once a member has left this many questions unanswered. */
 const unansweredToTell = 20;
@@ -200,7 +200,7 @@ export class Purger {
   /** Whether this member's data is accepted. If not, it is asked which round it has agreed to. */
   admits(now: Now, from: Address, out: Effect[]): boolean {
     if (this.outdated) return false;
-    // Until a peer hears of the restart, it admits this database on the word of the one that it has replaced (CT04).
+    // A restored node reports first. Otherwise the peer would admit it on the report of the database that it replaced (CT04).
     const isUnannounced = this.isRestored && !this.#admission.hasReported(from);
     const isInDoubt =
       isUnannounced || this.#leftBehind.isSaidBy(from) || this.#seniority.disputes(from);
@@ -288,7 +288,6 @@ export class Purger {
     this.#snapshot.timer(now, token, out);
   }
 
-  /** To be called after each event while `waits`. */
   settle(now: Now, out: Effect[]): void {
     this.#follower.settle(now, out);
   }
@@ -340,6 +339,7 @@ export class Purger {
     else sendPurge(to, answer, out);
   }
 
+  /** Sets the round that a member must have agreed to before its data is accepted. */
   #gate(): void {
     const { era } = this.#kept.value;
     this.#admission.round = this.#follower.round || this.#kept.agreed || era;
@@ -351,6 +351,7 @@ export class Purger {
     this.#admission.joined(round, epochs, this.#kept.agreed || this.#kept.value.era);
   }
 
+  /** Handles a member's *standing* (its report of its era and rounds): admits the member, or finds that one of the two is behind. */
   #heardStanding(now: Now, from: Address, told: Standing, out: Effect[]): void {
     const kept = this.#kept;
     this.#leader.heardOf(Math.max(told.era, told.agreed, told.closing));

@@ -7,7 +7,6 @@ const hurried = { leastMs: 1000, mostMs: 8000 };
 /** How long a call of `hurry` has effect. Whoever waits for a purge calls it more often than this. */
 const hurriedForMs = 10_000;
 
-/** The last of a series of failures. */
 interface Failure {
   readonly why: string;
   readonly firstMs: number;

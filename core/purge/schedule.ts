@@ -32,9 +32,8 @@ export interface ScheduleOptions {
   readonly replica: Replica;
   /** Within this time a purge covers every write. */
   readonly withinMs: number;
-  /** Whether purges are turned off. */
   readonly isOff: boolean;
-  /** See `ReplicaOptions`. */
+  /** When the database, or the one that it is a copy of, was last empty, by the wall clock. */
   readonly beganMs: number;
   /** Hands the replica a `collect` event. */
   readonly collect: (regional: boolean) => void;
@@ -82,7 +81,7 @@ export class PurgeSchedule {
   /** The last era (purge round) whose stable versions have been counted as covered. */
   #coveredEra = 0;
   #store: StoreNews | null = null;
-  /** Somebody wants a purge of all that the node held at this time. */
+  /** The latest time for which a purge was requested: it must cover all versions that the node held then. */
   #wantedMs = -Infinity;
   /** Whether a member has asked this node for a round. */
   #isAsked = false;

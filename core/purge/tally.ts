@@ -14,7 +14,6 @@ export class Tally {
   /** For each version that members hold in part, the chunks that all of these lack. */
   readonly #lacked = new Map<string, IntervalSet>();
 
-  /** Records which versions one member holds. */
   add(actors: readonly HeldOfActor[], parts: readonly HeldPart[]): void {
     const [own, ownComing] = [new VersionSet(), new VersionSet()];
     for (const { actor, held, coming } of actors) {

@@ -1,6 +1,6 @@
 /**
- * Messages by which nodes ask for purges, and how far they have got (`schedule.ts`), on the channel `host`.
- * Release 0.6.0 ignores them.
+ * Encodes the messages by which nodes ask for purges and report their progress (`schedule.ts`), on the channel `host`. Release
+ * 0.6.0 ignores them.
  */
 import { Reader } from "../wire/reader.ts";
 import { Writer } from "../wire/writer.ts";

@@ -25,7 +25,7 @@ import { servedBy } from "./unseen-versions.ts";
 const nothing: CarriedOver = { versions: [], leftOut: [] };
 
 /**
- * @param from the store that was left behind
+ * @param from the stale store, which has missed a purge
  * @param into a snapshot of another node's store, under an actor that has written nothing yet
  * @param sealOf signs chunks; needed where versions are signed
  * @param voided versions of revoked members, which are left behind
@@ -106,8 +106,8 @@ function copyOrRewrite(
 }
 
 /**
- * Copies versions unchanged, as far as they are in order without the void ones. Markers stay behind: one may rest on a
- * void version, while another member has the content.
+ * Copies versions unchanged, as far as they are in order without the void ones. Markers (versions without content) are skipped: a
+ * void version may have overwritten one, and this node would then never fetch the content that another member has.
  * @returns whether all contents were copied
  */
 function copyInOrder(

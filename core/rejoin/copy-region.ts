@@ -59,7 +59,7 @@ export function copyVersions(
     for (const range of served.overwritten) overwritten.push(range);
     wants = served.rest;
   }
-  // Markers come last, since they count as held only together with the versions that have overwritten them.
+  // Markers (versions without content) come last: they count as held only together with the versions that overwrote them.
   if (overwritten.length > 0) into.receive(wallMs, [], overwritten);
   into.setBaseline([...baseline, ...VersionSet.of(from.baseline).common(all).ranges()]);
 }

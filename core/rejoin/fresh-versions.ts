@@ -7,7 +7,7 @@ import { targetChunkBytes } from "../wire/limits.ts";
 import type { Chunk, Store, StoreSummary } from "../node/store.ts";
 
 const lastCounter = 0xffff;
-/** Peers hold a version in memory while they apply it. */
+/** Bounds the size of a version, since peers hold it in memory while they apply it. */
 const deletesPerVersion = 10_000;
 
 export interface FreshVersion {
@@ -35,6 +35,7 @@ export class FreshVersions {
     return { ms: Math.floor(this.#wallMs), counter: 0 };
   }
 
+  /** Writes an empty version. Peers apply all versions between two of these as one transaction (OR03). */
   bracket(): void {
     this.#store([this.#seal(bracket(this.#actor, this.written.length + 1, this.#wallMs))]);
   }

@@ -28,7 +28,7 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
   const { from, into, wallMs, missing, versions, fresh } = unseen;
   if (!mayCopy(unseen)) return null;
   const leftOut = new LeftOutList();
-  // First, so that no copied update begins its generation again.
+  // The deletes come first. Otherwise a copied update could recreate a row that the cluster has deleted and purged.
   fresh.writeDeletes([...endUnnamedGenerations(unseen, leftOut), ...unseen.purgedUnnamed]);
   listSuspected(unseen, unseen.maybePurged, leftOut);
   const stable = VersionSet.of(allStable(from.collection));
@@ -56,6 +56,7 @@ export function rejoin(unseen: Unseen): CarriedOver | null {
   return { versions: fresh.written, copied: versions.length, leftOut: leftOut.entries };
 }
 
+/** Whether the versions can be copied unchanged, without bringing back a deleted row or breaking an actor's order. */
 function mayCopy({ into, held, missing, versions, revoked, rows, sealOf }: Unseen): boolean {
   if (revoked.size > 0) return false;
   if (versions.some(({ actor, isAbridged }) => isAbridged && sealOf(actor) === null)) return false;
@@ -64,7 +65,7 @@ function mayCopy({ into, held, missing, versions, revoked, rows, sealOf }: Unsee
   if (held.without(theirs).count > missing.count) return false;
   const known = new KnownVersions(theirs);
   return versions.every(({ version, rows: changes }) => {
-    // The copies for a new key or merge policy would bring deleted rows back.
+    // A schema change with a new key or merge policy copies all rows, which would bring deleted rows back.
     if (version === 0 || changes.some(recreatesTables)) return false;
     return changes.every((change) => {
       const birth = birthOf(change);

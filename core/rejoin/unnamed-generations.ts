@@ -12,7 +12,7 @@ import { type SlotState, timestampsOf } from "../wire/row-state.ts";
 import { generationsIn } from "./purged-generations.ts";
 import { allRows, readSlot, servedBy, timestampName } from "./unseen-versions.ts";
 
-/** Only writes of an earlier release that have not reached the other side leave a doubt. */
+/** Whether the other side has had the row. It is in doubt only if writes of an earlier release have not reached that side. */
 export type Answer = "yes" | "no" | "in doubt";
 
 /** What another store has had of the unnamed generations of `owner`. */

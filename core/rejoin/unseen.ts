@@ -52,7 +52,7 @@ export interface Unseen extends Sides {
   readonly sealOf: SealOf;
 }
 
-/** @param from the store that was left behind. @param into a snapshot of another node's store */
+/** Compares the two stores. @param from the stale store @param into the snapshot of another node's store that replaces it */
 export function findUnseen(
   from: Store,
   into: Store,

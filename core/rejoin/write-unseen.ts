@@ -101,9 +101,9 @@ class Sorting {
   }
 
   /**
-   * @param isCopy it has a copy timestamp: no client wrote its rows, so they are not listed
-   * @param isOfRebuild it is part of, or comes after, a new key or merge policy. That is left out, since its copies
-   *   would bring deleted rows back.
+   * @param isCopy whether a schema change copied the version's rows. No client wrote them, so they are not listed.
+   * @param isOfRebuild it is part of, or comes after, a new key or merge policy. That is left out, since its copies would bring
+   *   deleted rows back.
    */
   sort(
     version: UnseenVersion,

@@ -10,7 +10,7 @@ export function touches({ before, after }: RowWrite, column: number): boolean {
 }
 
 /**
- * The value of the last write that counts. That may be one which the first void write has never seen, because the two were
+ * For last-writer-wins: the value of the last write that is not void. The first void write may never have seen it, if the two were
  * concurrent. It may also be one that is not recorded, and shows only as the value that a void write has found.
  * @param cell the writes that touch the column; at least one
  * @param completeFromMs from this time on, every member has told of all its writes
@@ -33,7 +33,7 @@ export function formerValue(
     const [earlier, end] = isRestored
       ? [writes.all, writes.all.lastIndexOf(cell[at] as RowWrite)]
       : [cell, at];
-    // An absent member may have written a value that the cell has had before, but hardly a void one.
+    // If the history is incomplete, an old value may have been rewritten by an absent member. A void value hardly was.
     const from = isComplete || isRestored ? 0 : last + 1;
     let isKnown = isFound(cell[last]?.after[column]);
     for (let k = end - 1; k >= 0 && !isKnown; k--) {

@@ -49,7 +49,7 @@ export interface Kept {
 }
 
 export interface RowPlan {
-  /** The generations to end. */
+  /** The generations (inserts of the row that are not deleted yet) to delete. */
   readonly ends: readonly Row[];
   /** The values with which a deleted row returns. */
   readonly insert: readonly Value[] | null;
@@ -74,7 +74,7 @@ export function planRow(
 interface Existence {
   /** Whether the row should exist. */
   readonly exists: boolean;
-  /** The writes since the last delete that counts. */
+  /** The writes since the last delete that counts. A write *counts* unless it is void (reverted). */
   readonly writes: readonly RowWrite[];
   /** The last insert or revert among them that counts, or the insert whose row a write that counts has changed. */
   readonly birth: RowWrite | undefined;
@@ -244,7 +244,7 @@ class RowPlanner {
     });
   }
 
-  /** @param counted the writes after `birth` */
+  /** Plans a counter of a living row. @param counted the writes after `birth`, the row's insert */
   #counter(counted: readonly RowWrite[], column: number, birth: RowWrite | undefined): void {
     const [row, writes] = [this.#row, this.#writes];
     const held = row.origins[column];
@@ -273,7 +273,7 @@ class RowPlanner {
     });
   }
 
-  /** A later reset has cancelled an increment already. */
+  /** Plans to undo or redo the reverted increments of a counter, except those that a later reset has cancelled already. */
   #takeBack(counted: readonly RowWrite[], column: number): void {
     const [writes, held] = [this.#writes, this.#row.origins[column]];
     const since = new Set(counted);

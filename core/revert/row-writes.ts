@@ -46,7 +46,7 @@ type Timestamped = Pick<RowWrite, "actor" | "timestamp">;
 export class RowWrites {
   /** In the order in which the merge ranks them. */
   readonly all: readonly RowWrite[];
-  /** The writes that this revert takes back, or brings back. */
+  /** The writes that this revert is asked to take back, or to bring back. */
   readonly asked: readonly RowWrite[];
   readonly #asked: Reversal;
   readonly #void = new Set<RowWrite>();

@@ -17,7 +17,7 @@ const delayMs = 30_000;
 const most = { versions: 200_000, bytes: 256 * 1024 * 1024 };
 
 export class Retention {
-  /** Versions logged after this many keep their content. After a start, all do that still have it. */
+  /** A position in the log: versions logged after it keep their content. It is 0 after a start, so all keep what they have. */
   after = 0;
   /** The growth of the store is measured from here. */
   #base: LogMark | null = null;

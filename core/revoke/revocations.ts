@@ -231,7 +231,7 @@ function textOf(statement: Statement): string {
   return encodeStatement(statement).join();
 }
 
-/** Of two cuts the earlier holds. Their intersection would not do: no node might be clean under it. */
+/** Of two concurrent cuts the earlier wins. Under their intersection no node might be clean, so none could give a snapshot. */
 function supersedes(one: Statement, known: Statement): boolean {
   if (one.generation !== known.generation) return one.generation > known.generation;
   return one.atMs === known.atMs ? textOf(one) < textOf(known) : one.atMs < known.atMs;

@@ -1,7 +1,8 @@
 /**
  * Summarizes the dropped regional tables and columns, for anti-entropy. A drop discards the content of the versions that wrote
- * them, so peers serve those versions as markers (without content). But a drop is a shared version, which no list of regional
- * versions names. Regional markers therefore come with the drops that they may depend on (RG12).
+ * them, so peers serve those versions as markers (without content). But the drop itself replicates with the non-regional versions,
+ * and may arrive later. A node could then accept the markers and lack rows of a table that it still has. Regional markers
+ * therefore come with the drops that they may depend on (RG12).
  */
 import { hashText } from "../base/hash.ts";
 import { goneIn, type SchemaRow } from "./schema-rows.ts";

@@ -35,7 +35,7 @@ export interface SchemaStep {
   readonly anew: readonly Successor[];
   /** The replicated tables and columns that this change dropped or recreated. */
   readonly drops: readonly Dropped[];
-  /** For the tables in `drops`: by actor, the version up to which the node that made the change had all writes. */
+  /** Tells an undo whether a saved copy of `drops` is complete: by actor, the version up to which the author had all writes. */
   readonly held: Readonly<Record<string, number>>;
   /** By actor, the last version that the node making the change had, if that is later than in `held`. */
   readonly ahead: Readonly<Record<string, number>>;

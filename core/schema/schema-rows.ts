@@ -199,7 +199,7 @@ const statements = new WeakMap<
   { readonly name: string; readonly owned: readonly SchemaRow[]; readonly sql: string }
 >();
 
-/** `tableSql`, which is called only for a table whose rows are not the very objects of the last time. */
+/** A cached `tableSql`. The statement is built again only if the table's row objects have changed. */
 function knownTableSql(
   row: SchemaRow,
   name: string,

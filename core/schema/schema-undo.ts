@@ -7,7 +7,7 @@ import { birthOf } from "../crdt/generation.ts";
 import { idOf, type TableSchema } from "../crdt/schema.ts";
 import type { Generation } from "../wire/changes.ts";
 
-/** A version number for each actor. */
+/** A version vector: a version number for each actor. */
 export type Versions = Readonly<Record<string, number>>;
 
 /** Whether a node with these versions has the insert that began this generation of a row. False if that insert is not recorded. */

@@ -1,6 +1,7 @@
 /**
- * Keeps a node supplied with numbers for its sequences, and answers other nodes' requests (`DESIGN.md`). Nodes own disjoint ranges
- * of numbers. A node that runs low borrows from a peer, or has the cluster vote on a claim to a range that nobody owns.
+ * Keeps a node supplied with numbers for its SQL sequences, and answers other nodes' requests (`DESIGN.md`). Nodes own disjoint
+ * ranges of numbers, so they generate unique keys without coordination. A node that runs low borrows from a peer, or asks the
+ * leader to claim a range that nobody owns. The roster (all other nodes that this one has heard of) votes on each claim.
  */
 import { Backoff } from "../base/backoff.ts";
 import type { Address } from "../base/ids.ts";
@@ -49,6 +50,7 @@ export class Allocator {
   #asked: RangeMessage<"borrow">[] = [];
   /** The needs of statements that found no number, keyed by the maximum of their sequence. */
   readonly #lacking = new Map<number, Want>();
+  /** The search for numbers that is in progress, if any. Each iteration sends one request; the next is due at `#nextMs`. */
   #search: Iterator<void> | null = null;
   #nextMs = 0;
   readonly #pause = new Backoff(answerMs, slowMs);
@@ -75,8 +77,8 @@ export class Allocator {
   }
 
   /**
-   * The state that `standIn` needs to vote for this node; valid once the ranges are stored. Null for a node that is alone, because
-   * such a node may gain numbers between two steps.
+   * The state that `standIn` needs to vote on this node's behalf while its store is stalled. It is valid once the ranges are
+   * stored. Null for a node that is alone, because such a node may gain numbers between two steps.
    */
   get mandate(): Mandate | null {
     return this.isAlone ? null : mandateOf(this.peers.ranges, this.#claimant.claimId);
@@ -89,7 +91,7 @@ export class Allocator {
     this.#lacking.set(max, { from, max, count: Math.max(count, this.#reserve(from, max)), goal });
   }
 
-  /** @param windows the next number and the maximum of every sequence */
+  /** Handles messages, then requests numbers if few are left. @param windows the next number and the maximum of every sequence */
   step(
     nowMs: number,
     { view, heard }: AllocatorInput,
@@ -133,6 +135,7 @@ export class Allocator {
       .filter((want) => !this.#isMet(want));
   }
 
+  /** How many numbers of `from`..`max` to keep in stock: at most a quarter of an equal share, to leave some for others. */
   #reserve(from: number, max: number): number {
     const { roster, used } = this.peers.ranges;
     const share = (max - from + 1) / (roster.size + 1);

@@ -1,7 +1,8 @@
 /**
- * Claims a range of sequence numbers that no node owns (`DESIGN.md`). A lost vote wastes the range, so the node first holds a poll
- * (a trial vote without a range) among the roster (all nodes that it has heard of). A claim may leave out absent nodes if the
- * witnesses (the voters of the last won claim) outnumber them.
+ * Claims a range of sequence numbers that no node owns, by dynamic voting (`DESIGN.md`). A lost vote wastes the range, so the node
+ * first holds a poll without a range, like Raft's pre-vote. It then proposes the range, and announces the win. The whole roster
+ * (all nodes that it has heard of) must agree, except that absent nodes may be left out if the witnesses (the voters of the last
+ * won claim) outnumber them. At most one side of a partition can meet that condition.
  */
 import type { Address } from "../base/ids.ts";
 import type { RangeMessage } from "../wire/range-messages.ts";
@@ -27,7 +28,7 @@ export class Claimant {
   #skipped: readonly Address[] = [];
   /** The addresses that this node considers gone for good but a voter still lists. The claim counts them as absent (SQ16). */
   readonly #disputed = new Set<Address>();
-  /** How often the silent voters have been asked. */
+  /** How often the silent voters (those whose vote in favour is missing) have been asked. */
   #asked = 0;
   /** How often the claim has got a new hash. */
   #changes = 0;
@@ -61,7 +62,7 @@ export class Claimant {
     return this.#claim === null && nowMs >= this.#nextMs;
   }
 
-  /** @param need null claims no numbers, and only renews the witnesses */
+  /** Starts a claim, if idle. @param need null claims no numbers, and only makes the running nodes the witnesses (a renewal) */
   begin(nowMs: number, need: Need | null): void {
     if (!this.isIdle(nowMs) || !this.#peers.hasJoined) return;
     this.#need = need;
@@ -97,7 +98,7 @@ export class Claimant {
     }
   }
 
-  /** @returns whether the claim was won */
+  /** Takes the claim's next step: asks the voters that have not agreed, ends the poll, or gives up. @returns whether it was won */
   advance(nowMs: number): boolean {
     if (this.#claim === null) return false;
     const { view, ranges, away, leader } = this.#peers;
@@ -162,7 +163,10 @@ export class Claimant {
     );
   }
 
-  /** Whether so many witnesses have voted that the absent nodes cannot win a claim of their own (SQ03). */
+  /**
+   * Whether so many witnesses have voted that the absent nodes cannot win a claim of their own (SQ03). An absent address need not
+   * be outnumbered if it is `excused` (no voter takes it for a possible witness). It is ignored if its node has also moved away.
+   */
   #outnumbers(voters: readonly Address[], absent: readonly Address[]): boolean {
     const votes = voters.flatMap((one) => this.#votes.get(one) ?? []);
     const isVacant = (one: Address): boolean =>

@@ -15,8 +15,8 @@ import {
 import type { Ranges } from "./ranges.ts";
 
 /**
- * A former address stays in the roster until a claim is won without it, because all rosters must become equal, and
- * other nodes may not know whose it was.
+ * Replaces the addresses of moved nodes in `ranges`. A former address stays in the roster until a claim is won without it, because
+ * all rosters must become equal, and other nodes may not know whose it was.
  * @returns the new address of each node that has moved, by its former one
  */
 export function followMoves(

@@ -10,7 +10,7 @@ import type { Listed } from "../swim/whereabouts.ts";
 import { followMoves } from "./moves.ts";
 import type { Claim } from "./claims.ts";
 
-/** What membership knows. The lists of addresses are disjoint, and lack `self`. */
+/** The cluster's membership, as the allocator sees it. The lists of addresses are disjoint, and lack `self`. */
 export interface AllocatorView {
   readonly self: Address;
   /** How many other nodes it was told to join through. */
@@ -30,7 +30,7 @@ export interface AllocatorView {
   readonly remembered?: readonly Address[];
   /** Declared gone for good by an operator. */
   readonly forgotten: readonly Address[];
-  /** The claims that peers have named in their handshakes, which arrive before any of their rows. */
+  /** The won claims that peers have reported on connecting, so the node knows that a number is taken before its row arrives. */
   readonly claims?: readonly Claim[];
   /** The node is stopping. The host announces that once a step has returned `hasLeft`. */
   readonly isLeaving?: boolean;
@@ -54,7 +54,7 @@ export class Peers {
   readonly rng: Rng;
   readonly outbox: Envelope[] = [];
   view: AllocatorView;
-  /** The forgotten addresses that have left the roster. Views must go on naming them, or they would enter it again. */
+  /** Addresses removed from the roster as gone for good. Each view must keep them in `forgotten`, or a peer could add them again. */
   struck: readonly Address[] = [];
   #greeted: readonly Address[] = [];
 
@@ -64,7 +64,7 @@ export class Peers {
     this.view = view;
   }
 
-  /** @returns the nodes that have moved, as `followMoves` does */
+  /** Updates the roster from a new view. @returns the new address of each node that has moved, by its former one */
   see(view: AllocatorView): ReadonlyMap<Address, Address> {
     this.ranges.grant((view.claims ?? []).map(([low, high]) => [low, high]));
     this.#greet(view);
@@ -80,7 +80,7 @@ export class Peers {
     return moves;
   }
 
-  /** Tells newcomers what is granted (SQ11). They get the rows at once, and may outlive all others before they vote. */
+  /** Tells new members which numbers are taken (SQ11). Otherwise they could claim them again if all other nodes were lost. */
   #greet({ up }: AllocatorView): void {
     const { granted, witnesses } = this.ranges;
     const before = this.#greeted;
@@ -105,12 +105,12 @@ export class Peers {
     return witnesses.length > 0 || (this.view.hasJoined && isFounded);
   }
 
-  /** Only the leader claims, because a contested range is lost. Two leaders are still safe. */
+  /** The running node with the lowest address. Only it claims, because a contested range is lost. Two leaders are still safe. */
   get leader(): Address {
     return this.view.up.reduce((a, b) => (a < b ? a : b), this.view.self);
   }
 
-  /** The addresses of the roster that a claim leaves out. Only witnesses can do without a stalled member (SQ13). */
+  /** The addresses that a claim leaves out. Stalled members must vote in the first claim, which has no witnesses (SQ13). */
   get away(): Address[] {
     const { up, stalled = [] } = this.view;
     const voting = new Set(this.ranges.isBeforeFirstClaim ? [...up, ...stalled] : up);

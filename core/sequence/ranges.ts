@@ -1,6 +1,7 @@
 /**
  * A node's durable state for allocating sequence numbers (`DESIGN.md`). Nodes own disjoint ranges, which they borrow from peers or
- * win by a claim, on which all nodes vote. An owned number is either `spare` (it can still be lent) or `used` (it cannot).
+ * win by a claim, on which all nodes vote. An owned number is either `spare` (it can still be lent) or `used` (it cannot). The
+ * quorum is dynamic: a claim may leave out absent nodes if the witnesses (the voters of the last won claim) outnumber them.
  */
 import { assert } from "../base/assert.ts";
 import type { ActorId, Address } from "../base/ids.ts";
@@ -50,8 +51,8 @@ export interface Need {
 }
 
 /**
- * A host that is lost takes its numbers with it, so it gets few until it has shown that it uses many. A loan is a reserve
- * and a half, so that the first keys need no second loan.
+ * The size of a loan. A lost host takes its numbers with it, so it gets few until it has shown that it uses many. `least` is 1.5
+ * times the reserve (the numbers that a node keeps in stock), so that the first keys need no second loan.
  */
 const loan = { least: 49_152, maxParts: 64 };
 /** `first` and `perVoter` size the first claim for a sequence, which must give every node its reserve. */
@@ -73,21 +74,21 @@ export class Ranges {
   readonly roster: Set<Address>;
   /** Rises with each won claim. */
   term: number;
-  /** The voters of the last won claim that have not resigned, if this actor is one. */
+  /** The voters of the last won claim, except those that have resigned by stopping. Empty if this node was not one of them. */
   electors: readonly Address[];
-  /** The electors, without those that a claim granted since has left out. */
+  /** The `electors` that count towards a quorum: those that were also voters in every later claim that this node has voted for. */
   witnesses: readonly Address[];
-  /** The voters of the claims granted since, which may have been won. */
+  /** The voters of those later claims. Such a claim may have been won without this node's knowledge, so they may be witnesses too. */
   pending: readonly Address[];
-  /** Which node each of these addresses stands for, if that is known; null if it has moved away. */
+  /** The node at each voter's address, if known, so that a change of address can be detected. Null if the node has moved away. */
   holders: ReadonlyMap<Address, MemberKey | null>;
-  /** Oldest first. There are several if two leaders claim at once, or one has given up a claim. */
+  /** This node's votes whose outcome is unknown, oldest first. Concurrent or abandoned claims can leave several. */
   openVotes: readonly OpenVote[];
-  /** Repeated to voters that have missed it. */
+  /** The announcement of the last won claim, which is sent again to voters that have missed it. */
   lastWon: RangeMessage<"won"> | null;
   /** The won claims that this database has voted for. The list is replaced when it changes. */
   claims: readonly Claim[];
-  /** The host clears this when it has stored `toSave()`. */
+  /** Whether there are changes to store. The caller clears this when it has stored `toSave()`. */
   isUnsaved = false;
 
   constructor(actor: ActorId, saved?: SavedRanges) {
@@ -178,7 +179,7 @@ export class Ranges {
     };
   }
 
-  /** The last claimed number that a sequence at `from` can reach, or `from - 1`. Those beyond are for other sequences. */
+  /** The last granted number that a sequence at `from` can reach without skipping more than `maxGap` at once; `from - 1` if none. */
   reach(from: number, max: number): number {
     let last = from - 1;
     for (const [low, high] of this.granted.within(from, max)) {

@@ -18,8 +18,8 @@ export interface Mandate {
 }
 
 /**
- * Null if the node is a witness, or may become one through another node's claim. It could then help to win a later claim
- * without the nodes that remember this one.
+ * Extracts the mandate. Null if the node is a witness, or may become one through another node's claim. It could then help to win a
+ * later claim without the nodes that remember this one.
  * @param ownClaim the id of the claim that the node is making
  */
 export function mandateOf(ranges: Ranges, ownClaim?: number): Mandate | null {
@@ -34,13 +34,13 @@ export function keepsMandate({ up, stalled = [], hasJoined }: AllocatorView): bo
 }
 
 export interface StandIn {
-  /** For the claimant. It is not stored. */
+  /** The vote to send to the claiming node. It is not stored, since the store is stalled. */
   readonly vote: RangeMessage<"vote">;
-  /** For the allocator's next step, after the claim. The node's own claim thus learns of this one, or ends with its process. */
+  /** Tells the node's own allocator that the range is taken, so that it does not claim the same range after the stall. */
   readonly reminder: RangeMessage<"lent">;
 }
 
-/** Null if the claim must wait for the allocator. */
+/** Computes the vote from the mandate alone. Null if that is unsafe, so that the claim must wait until the store works again. */
 export function standIn(
   { actor, granted, roster }: Mandate,
   view: AllocatorView,

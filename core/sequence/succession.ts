@@ -22,7 +22,7 @@ export class Succession {
   readonly #claimant: Claimant;
   /** The nodes that have resigned as witnesses, for as long as membership still lists them as up. */
   #resigned: Address[] = [];
-  /** The nodes that resigned without knowing the outcome of the claim `id`. They name each other as pending voters. */
+  /** The nodes that resigned while the claim `id` was undecided. Their reports of each other as possible witnesses are ignored. */
   #together = { id: 0, voters: new Set<Address>() };
   /** The term in which another node last asked for a renewal. */
   #askedInTerm = -1;
@@ -60,6 +60,7 @@ export class Succession {
     this.#resigned = [...this.#resigned.filter(isOther), from];
   }
 
+  /** If the witnesses differ from the running nodes, starts a renewal or asks the leader for one. Retries with backoff. */
   renew(nowMs: number): void {
     const { ranges, view, leader, away } = this.#peers;
     const witnesses = new Set(ranges.witnesses);
@@ -95,7 +96,7 @@ export class Succession {
     this.#renewMs = Math.min(this.#renewMs, nowMs + pauseMs);
   }
 
-  /** Resigns if the node is stopping, once its successors are witnesses or the time is over. */
+  /** If the node is stopping, waits up to `handOverMs` for a renewal, then resigns: tells others that it is no witness. */
   leave(nowMs: number): void {
     const { ranges, view } = this.#peers;
     this.#resigned = this.#resigned.filter((one) => view.up.includes(one));

@@ -26,6 +26,7 @@ export class Voter {
     return { voters, hash: (hi >>> 12) * 2 ** 32 + (lo >>> 0) };
   }
 
+  /** Agrees if both nodes list the same voters and the range is free. A witness also checks that the absent are outnumbered. */
   vote(claim: RangeMessage<"claim">): RangeMessage<"vote"> {
     const { ranges } = this.#peers;
     const { id, absent, term } = claim;
@@ -58,6 +59,7 @@ export class Voter {
     return { kind: "vote", id, hash, isGranted, granted, roster, vacated, ...standing };
   }
 
+  /** Learns that a claim was won. If this node voted for it, its voters become the witnesses, and the absent leave the roster. */
   won(message: RangeMessage<"won">): void {
     const { id, hash, term } = message;
     const { ranges } = this.#peers;
@@ -76,7 +78,7 @@ export class Voter {
     ranges.lastWon = message;
   }
 
-  /** Another claim may have been won too, and other voters may have granted it last (SQ14). */
+  /** A concurrent claim may have been won too. Only the voters of both stay witnesses, or two quorums could form (SQ14). */
   #allowFor({ voters }: OpenVote): void {
     const { ranges } = this.#peers;
     ranges.witnesses = ranges.witnesses.filter((one) => voters.includes(one));

@@ -40,7 +40,7 @@ export interface Witness {
 export type NextStep<Kept> =
   /** No snapshot is kept. */
   | { readonly type: "fetch" }
-  /** No member could confirm this snapshot. */
+  /** Accept this snapshot without confirmation, because no member could confirm it. */
   | { readonly type: "believe"; readonly kept: Kept }
   /** Ask these members. If there are none, wait for the absent ones, or for the next try. */
   | {
@@ -61,7 +61,7 @@ export class Confirmation<Kept extends Unconfirmed> {
     return this.#kept;
   }
 
-  /** Call when a snapshot is neither confirmed nor confirms another. */
+  /** Keeps a snapshot for comparison with later ones. Call if it needs confirmation, and matches none of those already kept. */
   keep(nowMs: number, snapshot: Kept): void {
     if (this.#kept.some(({ name }) => name === snapshot.name)) return;
     this.#kept = [...this.#kept, snapshot];
@@ -87,7 +87,7 @@ export class Confirmation<Kept extends Unconfirmed> {
     return scopes.filter((scope) => !members.some((one) => this.#mayConfirm(one, sender, scope)));
   }
 
-  /** Call about once a second, unless a snapshot is being verified. */
+  /** Decides what the rebuild does next. Call about once a second, unless a snapshot is being verified. */
   next(nowMs: number, members: readonly Witness[]): NextStep<Kept> {
     // The word of a member that was revoked or forgotten no longer counts.
     this.drop(({ from }) => !members.some(({ address }) => address === from));
@@ -129,7 +129,7 @@ function isOther({ address, name }: Witness, sender: Sender): boolean {
 }
 
 /**
- * @param members all that membership lists, this node included
+ * Lists the other members that could confirm a snapshot: those that run, and the absent ones that a purge would wait for.
  * @param isReseeded nodes that this one has not met may then be from before the reseed, and have none of the data
  */
 export function witnessesAmong(

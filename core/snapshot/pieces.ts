@@ -1,6 +1,7 @@
 /**
  * Compares a row as two members hold it, cell by cell, to verify a snapshot (CT10). The values themselves are compared, since a
- * member that lies could find a collision of the state hash.
+ * member that lies could find a collision of the state hash. A row has a slot for each actor that has inserted its key. The slot's
+ * sentinel records the insert or delete itself, and an origin identifies the write that a value came from.
  */
 import { normalise } from "../crdt/affinity.ts";
 import { joinValues, sameState } from "../crdt/custom-policy.ts";
@@ -17,7 +18,7 @@ import { type Value, valuesEqual } from "../crdt/value.ts";
 export interface Side {
   readonly rules: TableRules;
   readonly purged: Purged;
-  /** Whether every member has applied this version, or no signature proves it. */
+  /** Whether a write must be found on the other side: every member has applied its version, or no signature proves it. */
   readonly isCompared: (origin: Origin) => boolean;
 }
 
@@ -30,7 +31,7 @@ interface Piece {
 
 /**
  * Whether `other` has each compared piece of `row`, from the same version.
- * @param mayBeOverwritten a write that beats the piece will do too
+ * @param mayBeOverwritten also accept a different write that would win over the piece in a merge
  */
 export function isCovered(
   side: Side,

@@ -65,6 +65,7 @@ export class TransferSender {
     this.#options = options;
   }
 
+  /** Handles a request for snapshot `id` at offset `from`. An unknown id starts a new snapshot; the end offset finishes one. */
   asked(nowMs: number, receiver: Address, id: number, from: number, out: SenderEffect[]): void {
     const snapshot = this.#snapshots.get(id);
     const isComparing = snapshot?.comparing.has(receiver) ?? (id === 0 && from === toCompare);

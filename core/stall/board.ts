@@ -34,9 +34,9 @@ export class Board {
     isSilent: (member: Address) => this.#silent.has(member),
     silentMembers: () => [...this.#silent],
   };
-  /** At most one for each member. One that is no longer in force stays, so that an older one cannot return. */
+  /** Each member's latest bulletin. It is spread ("in force") until `untilMs`, and then kept so that no older one can return. */
   readonly #posted = new Map<Address, { readonly bulletin: Bulletin; readonly untilMs: number }>();
-  /** The origins whose bulletins each member gets with the next flush. */
+  /** The send queue: for each recipient, the origins (authors) whose bulletins it gets with the next flush. */
   readonly #mail = new Map<Address, Set<Address>>();
   #flushedMs = -Infinity;
   #compareMs = Infinity;
@@ -66,7 +66,7 @@ export class Board {
     return known?.epoch !== epoch || known.serial < serial;
   }
 
-  /** @param from the member that sent it; null if it is this node's */
+  /** Stores a new bulletin, and queues it for forwarding. @param from the member that sent it; null if it is this node's */
   post(nowMs: number, from: Address | null, bulletin: Bulletin): void {
     assert(from === null || this.isNews(bulletin), "a bulletin replaces only an older one");
     const { origin, stall, notes } = bulletin;

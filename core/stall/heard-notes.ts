@@ -19,7 +19,7 @@ export class HeardNotes {
   readonly #holds: (head: Head) => boolean;
   /** By origin and key, oldest first. */
   readonly #notes = new Map<Address, Map<string, Heard>>();
-  /** Until then all notes are kept. */
+  /** When this node's store should have caught up after its own stall. Until then, even notes of stored versions are kept. */
   #settledMs = -Infinity;
 
   constructor(holds: (head: Head) => boolean) {
@@ -37,7 +37,8 @@ export class HeardNotes {
   /** Call with the notes of each new bulletin, and with none when its origin has started again. */
   take(nowMs: number, origin: Address, notes: readonly Heard[], out: StallEffect[]): void {
     const kept = new Map<string, Heard>();
-    // What the origin no longer calls unstored is in one of its versions, or never will be.
+    // A null version means that the origin has not stored the row. Unless the note is repeated, that has ended, and 0 lets it
+    // expire.
     for (const [key, note] of this.#notes.get(origin) ?? [])
       kept.set(key, { ...note, version: note.version ?? 0 });
     for (const note of notes) {

@@ -1,6 +1,7 @@
 /**
  * Chooses which changes of this node's own rows are announced as notes in its bulletin, the status message that members keep in
- * memory (ST03). A change needs a note if some member, such as a stalled one, may not store it soon.
+ * memory (ST03). A change needs a note if some member, such as a stalled one, may not store it soon. Readers there would otherwise
+ * see the old row. A note's `version` is the version that stored the change, or null while this node has not stored it.
  */
 import { maxNotesSize, type Note, sizeOfNotes } from "../wire/bulletin-messages.ts";
 import { repeatMs } from "./port.ts";
@@ -13,7 +14,7 @@ export interface OwnNote extends Note {
 interface Entry {
   readonly note: OwnNote;
   readonly changedMs: number;
-  /** Until when bulletins carry it. */
+  /** Until when bulletins carry the note: -Infinity if it was never announced, Infinity while it is announced as not stored. */
   untilMs: number;
 }
 
@@ -67,7 +68,7 @@ export class OwnNotes {
       if (nowMs < entry.untilMs) this.#announce(nowMs, entry);
   }
 
-  /** @param mayBeLate whether some member may be slow to store any version */
+  /** Announces the changes that are due and need a note. @param mayBeLate whether some member may be slow to store any version */
   decide(nowMs: number, mayBeLate: boolean): void {
     for (const [key, dueMs] of this.#undecided) {
       if (dueMs > nowMs) return;

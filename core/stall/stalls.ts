@@ -20,9 +20,9 @@ import type { Stall, StallOf } from "./stall.ts";
 
 /** The pause after a bulletin grows with its size, which bounds what one host costs each link. */
 const pauseMs = { least: 50, most: 1000 };
-/** A member may have been behind for a while before it stalled. */
+/** When a member stalls, the changes of this long before are announced too, since it may have been behind already. */
 const behindMs = 30_000;
-/** After a stall or a large version, later versions may queue behind a transfer for this long before anybody stalls. */
+/** After a stall or a large version, changes are announced as notes for this long, as they may queue behind a transfer. */
 const aftermathMs = 60_000;
 const largeVersionBytes = 1024 * 1024;
 /** Leaves room above any serial that a peer makes up. */
@@ -96,7 +96,7 @@ export class Stalls {
       const isValid = serial < maxSerial && sizeOfNotes(notes) <= maxNotesSize;
       if (!isValid || !this.#board.isNews(bulletin)) continue;
       if (origin === this.#self) {
-        // This node has not written it, and refutes it as it would a suspicion.
+        // A bulletin in this node's name that it has not written. It is overridden by a true one with a higher serial.
         this.#serial = Math.max(this.#serial, serial);
         this.#isChanged = true;
         continue;

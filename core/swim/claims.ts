@@ -1,7 +1,8 @@
 /**
  * Applies claims (SWIM's updates, such as "X is suspect") to the member list. It asks three questions in turn: which identity
  * holds the address, which claim about that identity wins (`precedence.ts`), and whether a reported death may be believed at once.
- * A `slot` is the number of an address, and an `entry` the number of an identity (`directory.ts`).
+ * A `slot` is the number of an address, and an `entry` the number of an identity (`directory.ts`). A record is a claim in a
+ * message. Before a suspect is declared down, it gets a last round of pings (`lastWords` and `questions`; see `final-probes.ts`).
  */
 import { assert } from "../base/assert.ts";
 import type { Effect, MemberState, Now } from "../node/event.ts";
@@ -93,7 +94,7 @@ export class Claims {
     this.#addAccuser(now, slot, selfTag, out);
   }
 
-  /** Announces for a member that is down that it has left. If it lives, it refutes that. */
+  /** Announces on behalf of a down member that it has left. If the member is in fact alive, it will refute that. */
   dismiss(now: Now, slot: number, out: Effect[]): void {
     const { memberList } = this.#context;
     this.#become(
@@ -120,7 +121,7 @@ export class Claims {
     this.#armSuspicion(now, words.open ? 0 : expireTogetherMs, out);
   }
 
-  /** The suspects whose time is up, plus all that have been suspect for a while. An overloaded node takes only one. */
+  /** Selects for the final pings the expired suspects, and all that have been suspect for a while. If overloaded, only one. */
   #onTrial(now: Now): number[] {
     const { suspicions, config, pace } = this.#context;
     const slots: number[] = [];
@@ -139,7 +140,7 @@ export class Claims {
     return slots;
   }
 
-  /** Leaves a suspect alone for at least a period. */
+  /** Postpones the decision on a suspect by at least one probe period. */
   #adjourn(now: Now, slot: number): void {
     const { memberList, suspicions, config } = this.#context;
     const index = memberList.noteAt(slot);
@@ -489,6 +490,7 @@ export class Claims {
     if (entries.length > 1) this.#dismissMoved(now, entries, out);
   }
 
+  /** Queues the member's state for immediate gossip. With `full`, its whole identity is sent, and not only the hash. */
   #tell(slot: number, full: boolean): void {
     this.#context.rumors.add(slot, full);
     this.#context.fresh = true;

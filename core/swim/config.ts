@@ -34,9 +34,9 @@ export interface SwimConfig {
   readonly localHealthMax: number;
   /** Lifeguard's buddy system: the next message to a suspect tells it so. Turned off only to measure the benefit. */
   readonly tellAccused: boolean;
-  /** Whether a reported death is checked before it is believed. Off, as in SWIM, only to measure the benefit. */
+  /** Whether a reported death is checked before it is believed. Turning it off gives plain SWIM, for comparison. */
   readonly weighDeaths: boolean;
-  /** Whether a late timer means that this process was frozen. Off, as in SWIM, only to measure the benefit. */
+  /** Whether a late timer means that this process was frozen. Turning it off gives plain SWIM, for comparison. */
   readonly noticeStalls: boolean;
   /** How many times slower membership may run while timers or answers are late. 1 never slows it. */
   readonly paceMax: number;

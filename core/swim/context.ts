@@ -19,7 +19,7 @@ import { Rumors } from "./rumors.ts";
 import { areFew, retransmitLimit } from "./scale.ts";
 import { Suspicions } from "./suspicions.ts";
 
-/** The timers of membership; a token is (generation · 8 + timer) · 4, as the replica gives membership the multiples of 4. */
+/** A timer's token is (generation · 8 + timer) · 4. Rearming raises the generation; multiples of 4 are reserved for membership. */
 export const timerPeriod = 0;
 export const timerProbe = 1;
 export const timerGossip = 2;
@@ -182,7 +182,7 @@ export class Context {
     }
   }
 
-  /** Whether suspects and down members get as few messages as possible (SW35). */
+  /** Whether to send as little as possible to suspects and down members, who may only be overloaded (SW35). */
   get sparesSilent(): boolean {
     const { suspects, downs, size } = this.memberList;
     return this.config.paceMax > 1 && areFew(suspects + downs, size);
@@ -212,7 +212,7 @@ export class Context {
     this.#timers[timerCount + timer] = Infinity;
   }
 
-  /** When the timer is due, or Infinity. */
+  /** When the timer is due, or Infinity if it is not set. */
   dueMs(timer: number): number {
     return this.#timers[timerCount + timer] as number;
   }
@@ -234,7 +234,6 @@ export class Context {
     return timer;
   }
 
-  /** Sends what the writer holds. */
   send(to: Address, kind: MessageKind, reliable: boolean, out: Effect[]): void {
     this.sendBytes(to, kind, reliable, writer.finish(), out);
   }

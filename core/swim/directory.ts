@@ -42,7 +42,6 @@ export class Directory {
   #lastEntries = new Int32Array(initialCapacity);
   readonly #freeSlots: number[] = [];
   readonly #slotOf = new Map<Address, number>();
-  /** Shared sorted arrays of alive members. */
   readonly alive = new AliveViews();
   /** Shared views of the members, such as by region. */
   readonly views = new MemberViews();
@@ -75,7 +74,6 @@ export class Directory {
     return this.#addresses.length;
   }
 
-  /** The number of identities held. */
   get size(): number {
     return this.#entries - this.#freeEntries.length;
   }

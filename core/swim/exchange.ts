@@ -163,7 +163,7 @@ export class Exchange {
     this.#sendGroups(peer, out);
   }
 
-  /** Sends this node's records to a peer whose news was stale. The peer treats them as second-hand reports. */
+  /** Corrects a peer that sent outdated records, by sending it the current ones. It treats them as second-hand reports. */
   answer(now: Now, peer: Address, out: Effect[]): void {
     const { answers, told, memberList, writer, selfTag } = this.#context;
     replies.length = 0;

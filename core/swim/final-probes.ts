@@ -66,7 +66,7 @@ export class FinalProbes {
     this.#turn = 0;
   }
 
-  /** Whether this node has become late since the pings began, or hears nobody, so that silence proves nothing. */
+  /** Whether missing answers prove nothing, because this node has become overloaded since the pings began, or hears nobody. */
   isVoid(now: Now): boolean {
     const { pace } = this.#context;
     if (this.isOver(now) && pace.seemsBlocked(now)) return true;

@@ -42,7 +42,6 @@ export class Gossiper {
     this.#context.arm(timerGossip, now, config.gossipIntervalMs, out);
   }
 
-  /** Call when the gossip interval has passed. */
   tick(now: Now, out: Effect[]): void {
     this.#earn(now);
     this.#spread(now, this.#context.config.gossipFanout, -1, out);
@@ -86,7 +85,6 @@ export class Gossiper {
     this.#countedMs = now.monoMs;
   }
 
-  /** Picks distinct peers. */
   #pickTargets(count: number, except: number): void {
     const { memberList, gossipRng, partners, isLarge } = this.#context;
     const targets = this.#targets;

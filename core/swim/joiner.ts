@@ -177,7 +177,6 @@ export class Joiner {
     this.#context.send(joiner, "joinReply", true, out);
   }
 
-  /** Handles a bootstrap node's member list. */
   replied(now: Now, m: SwimMessage, out: Effect[]): void {
     for (let i = 0; i < m.records.length; i++) this.#claims.judge(now, m.records, i, true, out);
     if (this.#context.memberList.peers > 0) this.#joining = false;

@@ -28,7 +28,7 @@ const incarnationWord = 1;
 const noteWord = 2;
 /** This word holds the member's index in the list for its state. */
 const positionWord = 3;
-/** This word belongs to the rumor queue. */
+/** This word holds the member's entry in the gossip queue; `rumors.ts` defines its bits. */
 const rumorWord = 4;
 
 const alive = 0;
@@ -39,7 +39,6 @@ const left = 3;
 /** The tag (hash) of an identity has 48 bits. */
 const tagRange = 2 ** 48;
 
-/** A member as shown to users and tests. */
 export interface Member extends Identity {
   readonly state: MemberState;
   readonly incarnation: number;
@@ -77,7 +76,6 @@ export class MemberList {
   readonly #peers = new SlotList();
   #cursor = 0;
   readonly #downs = new SlotList();
-  /** Cached length of `#downs`, which every event checks. */
   #downCount = 0;
   readonly #lefts = new SlotList();
   readonly #living: AliveSet;
@@ -129,6 +127,7 @@ export class MemberList {
     return this.#lefts.length;
   }
 
+  /** The digest of the whole list: the sum of all group digests. Pings carry it, so that peers can compare their lists. */
   get root(): number {
     return this.#root;
   }

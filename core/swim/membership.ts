@@ -252,12 +252,12 @@ export class Membership {
       this.#prober.pingBare(now, this.#context.directory.slotOf(address), out);
   }
 
-  /** Says whether the watch would notice a crash, so that probes may be rare. */
+  /** Call with true while the watch would notice a crash. SWIM then probes less often. */
   relax(isWatched: boolean): void {
     this.#prober.isWatched = isWatched;
   }
 
-  /** Call when a silent member answers again. */
+  /** Call when a silent member answers again. If it is a suspect, its suspicion timeout starts over. */
   reprieve(now: Now, address: Address, out: Effect[]): void {
     if (this.stateOf(address) === "suspect")
       this.#claims.reprieve(now, this.#context.directory.slotOf(address), out);

@@ -8,7 +8,7 @@ import type { SwimConfig } from "./config.ts";
 
 /** A timer counts as late after this part of a period. Garbage collection and an ordinary scheduler stay below it. */
 const latePeriods = 0.1;
-/** A period's lateness counts for less than twice the pace, so that a single stall changes nothing. */
+/** One period's lateness is capped at this multiple of the current pace, so that a single pause does not change the pace. */
 const maxStep = 1.9;
 /** The weights of a period in the smoothed lateness: it rises quickly, and halves in eleven calm periods. */
 const riseWeight = 1 / 2;
@@ -28,7 +28,7 @@ const blockedPeriods = 60;
 /** The most members whose lateness is remembered. Overflow policy: the others are treated as punctual. */
 const maxRemembered = 256;
 
-/** How full the token bucket (allowance) must be for a kind of message. Less urgent kinds leave some for the more urgent. */
+/** Under overload, a token bucket (the allowance) limits optional messages. These are the tokens that it must hold for each. */
 const needs = { finalPing: 1, retry: 2, exchange: 2, reconnect: 3 } as const;
 export const maxAllowance = needs.reconnect;
 
@@ -53,7 +53,7 @@ class Lateness {
 export class Pace {
   /** How many times slower than configured membership runs. Above 1 the node sheds work: it omits optional messages. */
   factor = 1;
-  /** When a timer was last later than the pace allows for. */
+  /** When a timer last fired later than the current pace tolerates. Probes that began before then prove nothing. */
   lateMs = -Infinity;
   /** The longest recent round trip of a ping that was answered in time. */
   roundTripMs = 0;

@@ -42,7 +42,7 @@ export class Prober {
   /** The slot of the member from which the watch has not heard, or −1. */
   #missed = -1;
   #relaxedPeriods = 0;
-  /** The thousandths of a probe that may be left out. */
+  /** Credit for skipping probes, in thousandths of a probe. It grows at the rate `savedProbesPerSec`. */
   #savings = 0;
 
   constructor(context: Context, claims: Claims) {
@@ -86,7 +86,7 @@ export class Prober {
     return (this.#relaxedPeriods + 1) * config.periodMs < relaxedPeriodMs;
   }
 
-  /** Probes this member next, to make up for omitted probes. If none are omitted, this would declare it down too early. */
+  /** Probes this member next, to make up for skipped probes. Profiles that skip none ignore this, or they would accuse early. */
   probeNext(slot: number): void {
     if (this.#context.config.periodMs < relaxedPeriodMs) this.#missed = slot;
   }

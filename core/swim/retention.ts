@@ -17,7 +17,6 @@ export class Retention {
     this.#context = context;
   }
 
-  /** Discards the members whose retention time is over. */
   sweep(now: Now, out: Effect[]): void {
     const { memberList } = this.#context;
     if (memberList.downs === 0 && memberList.lefts === 0) return;

@@ -24,7 +24,6 @@ const counts = new Int32Array(maxSent + 2);
 export class Rumors {
   readonly #memberList: MemberList;
   readonly #queue = new SlotList();
-  /** Cached length of the queue, which every event checks. */
   #size = 0;
 
   constructor(memberList: MemberList) {

@@ -16,7 +16,7 @@ export class SlotList {
     return this.#items[index] as number;
   }
 
-  /** Returns the new slot's index. */
+  /** Appends a slot, and returns its index. */
   push(slot: number): number {
     if (this.#length === this.#items.length) this.reserve(Math.max(8, this.#length * 2));
     this.#items[this.#length] = slot;

@@ -120,7 +120,6 @@ export class Suspicions {
     }
   }
 
-  /** The earliest deadline, or Infinity if there is no suspicion. */
   nextDeadline(): number {
     let next = Infinity;
     for (let i = 0; i < this.#size; i++) {

@@ -22,7 +22,7 @@ export interface PartialVersion {
   readonly have: IntervalSet;
   /** Chunk indexes handed to the store, which has not answered yet. */
   readonly pending: IntervalSet;
-  /** Chunk indexes requested from a peer. */
+  /** Chunk indexes requested from a peer, which has not sent them yet. */
   readonly asked: IntervalSet;
   /** Until this monotonic time, broadcast is expected to bring the other chunks. */
   pushedUntilMs?: number;
@@ -43,7 +43,7 @@ export class ActorVersions {
   /** The hash of the version numbers that are held in full. */
   readonly hash: Lanes = { hi: 0, lo: 0 };
   readonly held = new IntervalSet();
-  /** The version tracker's `heldVersions` when `held` last grew. */
+  /** Orders actors by recent activity: the node's total count of held versions at the moment when `held` last grew. */
   lastHeldAt = 0;
   #partials: Map<number, PartialVersion> | null = null;
   // Most actors have nothing in flight most of the time, and there may be a thousand actors on each of a thousand nodes
@@ -53,7 +53,7 @@ export class ActorVersions {
   #marked: IntervalSet | null = null;
   #refused: IntervalSet | null = null;
   #staged: IntervalSet | null = null;
-  /** Versions that this node has given up. It fetches them again only from a peer that holds them. */
+  /** Staged versions that this node has dropped without applying them. It fetches them again only from a peer that holds them. */
   abandoned: IntervalSet | null = null;
 
   constructor(actor: ActorId) {
@@ -197,7 +197,6 @@ export class ActorVersions {
     return this.#without(this.held.gaps(from, to));
   }
 
-  /** The ranges of `from`..`to` that are not held. */
   lacking(from: number, to: number): Interval[] {
     return this.held.gaps(from, to);
   }

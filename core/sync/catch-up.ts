@@ -58,7 +58,8 @@ export class CatchUp {
 
   /**
    * How many of the awaited versions are not held yet.
-   * @param canSend what only other peers have listed is not awaited, once a peer that can send has told its holdings
+   * @param canSend whether a peer can supply versions. Once such a peer has reported, versions listed only by others are not
+   *   counted
    */
   missing(canSend: (peer: Address) => boolean = () => true): number {
     const hasSource = this.#peers.values().some(canSend);

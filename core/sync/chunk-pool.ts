@@ -13,7 +13,6 @@ import type { Chunk } from "../node/store.ts";
 const slots = 4096;
 
 export class ChunkPool {
-  /** The cache slots, allocated when the first chunk arrives. */
   #chunks: (Chunk | null)[] = [];
 
   /** Returns an equal chunk seen before, or else `chunk` itself. */

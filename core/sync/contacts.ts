@@ -17,7 +17,6 @@ import type { ActorVersions } from "./actor-versions.ts";
 import type { SyncConfig } from "./config.ts";
 
 export interface Members {
-  /** How many other members are alive. */
   readonly aliveCount: number;
   /** The other alive member at `index`, in code unit order. */
   aliveAt(index: number): Address;
@@ -236,7 +235,6 @@ export class Contacts {
     return chosen;
   }
 
-  /** Urgent members that may be contacted now. */
   takeUrgent(now: Now): Address[] {
     if (this.#urgent.length === 0 || now.monoMs < this.#urgentFromMs) return [];
     this.#urgentFromMs = now.monoMs + this.#pauseMs(urgentPauseMs);

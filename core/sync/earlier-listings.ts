@@ -1,7 +1,7 @@
 /**
- * Detects that a peer's database was replaced during a pull, by comparing its successive listings of the versions that it holds.
- * Markers (stand-ins for overwritten versions) are safe only if a later listing comes from the same database (SY30). But requests
- * go to an address, where a process may since have started with an empty or older database.
+ * Detects that a peer's database was replaced during a pull, by comparing its successive listings of the versions that it holds. A
+ * peer may send a marker (an empty changeset) for an overwritten version; its next listing then names the overwriting versions
+ * (SY30). If the peer has restarted with an empty or older database, that listing omits them, and this node would miss writes.
  */
 import type { Ranges } from "./marker-pool.ts";
 

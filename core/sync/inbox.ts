@@ -46,7 +46,7 @@ interface Batch {
   readonly pushedMs: number;
 }
 
-/** What the store is to do with staged versions; see `Delivery`. */
+/** What the store is to do with staged versions (those that wait for an earlier write): apply `vouched`, drop the others. */
 interface StageOrders {
   readonly vouched: VersionRange[];
   readonly abandoned: ActorId[];
@@ -159,8 +159,8 @@ export class Inbox {
   }
 
   /**
-   * Hands the store, with its next call, markers and the staged versions that a peer has vouched for (`marker-pool.ts`). The
-   * caller guarantees what `Delivery` asks.
+   * Queues what `marker-pool.ts` has found safe to apply: markers (empty changesets for overwritten versions), and staged versions
+   * that a peer has vouched for by listing them as applied. The caller guarantees what `Delivery` asks.
    */
   release(overwritten: readonly VersionRange[], vouched = none): void {
     assert(!this.isDropping, "nothing is released while staged versions are being dropped");

@@ -1,8 +1,8 @@
 /**
- * Holds markers until it is safe to count them as held. A version that a peer serves as *overwritten* has no content: the writes
- * that beat it reached that peer in other versions. A node may count the marker as held only once it holds everything the peer
- * held when it answered. Otherwise its rows would lack writes that its holdings (the versions that it lists as held) claim, and it
- * would repeat that claim to others.
+ * Buffers markers (empty changesets) until it is safe to count them as held. A version that a peer serves as *overwritten* has no
+ * content: the writes that beat it reached that peer in other versions. A node may count the marker as held only once it holds
+ * everything the peer held when it answered. Otherwise its rows would lack writes that its holdings (the versions that it lists as
+ * held) claim, and it would repeat that claim to others.
  *
  * A group is the markers that one peer served between two listings of its holdings. The second listing closes the group, which
  * then waits for every listed version that this node lacks. Closed groups may wait for each other's markers (each peer had
@@ -11,8 +11,9 @@
  * a marker is beaten by a larger timestamp in its peer's holdings. Timestamps cannot rise for ever along markers, so every such
  * chain ends in a version held with its content.
  *
- * A staged version counts like a held one here, and is applied together with the markers: the peer's holdings are a whole state,
- * so the peer *vouches* for it (OR04). A listing that names staged versions makes a group even without markers.
+ * A staged version (one that has arrived, but waits for an earlier write) counts as held here, and is applied together with the
+ * markers. That is safe because the peer's holdings are a consistent state: the peer *vouches* for it (OR04). A listing that names
+ * staged versions makes a group even without markers.
  */
 import { assert } from "../base/assert.ts";
 import { getOrAdd } from "../base/get-or-add.ts";
@@ -130,7 +131,7 @@ export class MarkerPool {
     for (const group of this.#groups) if (isPulling(group.peer)) group.touchedMs = monoMs;
   }
 
-  /** Takes out all that may be released together; those markers are no longer marked. */
+  /** Removes from the pool, and returns, the markers and staged versions that can now be applied together. */
   release(monoMs: number): Release {
     const released: Release = { overwritten: [], vouched: [] };
     const groups = this.#releasable(monoMs);
@@ -179,7 +180,7 @@ export class MarkerPool {
     }
   }
 
-  /** Whether the peer may show this actor's versions out of order, and it is too early to follow it (OR07). */
+  /** Whether to keep waiting because the peer's listing skips versions of this actor, which may still arrive in order (OR07). */
   #isDoubtful(
     monoMs: number,
     group: MarkerGroup,
@@ -208,7 +209,7 @@ export class MarkerPool {
     }
   }
 
-  /** Drops groups that have not changed since `beforeMs`; returns how many. */
+  /** Drops groups that have not changed since `beforeMs`, so that their versions are requested again. Returns how many. */
   expire(beforeMs: number): number {
     const old = this.#groups.filter((group) => group.touchedMs < beforeMs);
     for (const group of old) this.#drop(group);

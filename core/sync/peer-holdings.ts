@@ -25,7 +25,7 @@ export const emptyBuckets = new Int32Array(2);
 const flags = ["isIncomplete", "isLeaving", "awaits", "listsAsker"] as const;
 /** Leaves room for further flags. */
 const tokenStep = 256;
-/** The only bit that a question may have: the answer should name the members that the peer knows (RD13). */
+/** The only flag that a request's token may carry. It asks the peer to name the members that it knows (RD13). */
 const wantsMembers = 128;
 export type Condition = Readonly<Record<(typeof flags)[number], boolean>>;
 
@@ -55,11 +55,11 @@ export class PeerHoldings {
   introductions: Introductions | null = null;
   /** The answers since `discardReports`. */
   readonly reports = new Map<Address, Report>();
-  /** What a few peers were last known to hold. */
+  /** The versions that a few peers were last known to hold, which shows which of this node's versions have a copy elsewhere. */
   readonly copies = new Map<Address, VersionSet>();
   /** The peers that this node has compared with. Only a first comparison can set `ahead`. */
   readonly compared = new Set<Address>();
-  /** A peer that had more new versions than this node held in all. */
+  /** Shows that this node is far behind: at their first comparison, it lacked more of this peer's versions than it held in all. */
   ahead: { readonly peer: Address; readonly held: VersionSet; readonly wasEmpty: boolean } | null =
     null;
   /** Listings of which further pages are due. */
@@ -108,7 +108,7 @@ export class PeerHoldings {
     this.#noteCopy(from, this.#held());
   }
 
-  /** Call with each page of a listing. @returns whether it is part of a report, and so of no pull */
+  /** Call with each page of a listing. @returns whether it belongs to a report, rather than to an anti-entropy fetch */
   told(from: Address, tell: Tell): boolean {
     const isReport = tell.token >= firstToken.ofReport;
     const isFirst = !this.compared.has(from);
@@ -139,7 +139,6 @@ export class PeerHoldings {
       records.delete(about);
   }
 
-  /** The versions that this node holds in full. */
   held(): VersionSet {
     return this.#held().clone();
   }

@@ -1,4 +1,7 @@
-/** The state of one pull (an anti-entropy fetch from one peer): the versions that the peer offered, the requests, and progress. */
+/**
+ * The state of one pull (an anti-entropy fetch from one peer). In the stage `telling`, the peer lists the versions that it holds,
+ * and those missing here form its offer. In the stage `fetching`, they are requested in batches (`pulls.ts`).
+ */
 import type { Address } from "../base/ids.ts";
 import { IntervalSet } from "../base/interval-set.ts";
 import type { WireHash } from "../wire/wire-hash.ts";
@@ -29,7 +32,7 @@ export class Pull {
   urgent: boolean;
   /** The versions that the peer holds in full and this node does not. */
   offered: Ranges = new Map();
-  /** The versions that the peer lists as stranded (staged, with their actor gone; `stalls.ts`), and that are new here. */
+  /** Versions that the peer has but cannot apply, because an earlier write is missing and their actor is gone (`stalls.ts`). */
   stranded: Ranges = new Map();
   readonly earlier = new EarlierListings();
   readonly parts: PartOffer[] = [];
@@ -43,7 +46,7 @@ export class Pull {
   incomplete = false;
   /** The number of versions to ask for in one request. */
   slice: number;
-  /** Versions fetched so far, markers included. */
+  /** How many versions were fetched so far, including markers (empty changesets for overwritten versions). */
   versions = 0;
   /** No request is sent before this monotonic time. */
   askFromMs = 0;

@@ -52,7 +52,7 @@ export class Pulls {
   /** The running pulls. The array is replaced, never mutated, so that it can be iterated during changes. */
   #pulls: readonly Pull[] = [];
   readonly #ended: PullEnd[] = [];
-  /** Until when pushes are taken to be queued at each peer. Old entries are dropped with each new one. */
+  /** Until when each peer is assumed to have broadcasts queued for this node. Requesting those would send them twice. */
   readonly #pushing = new Map<Address, number>();
   readonly #firstNumber: number;
   #nextToken: number;
@@ -336,7 +336,7 @@ export class Pulls {
     return this.#inbox.failing || this.#inbox.bytes > this.#inbox.maxBytes / 2;
   }
 
-  /** Judges an answer without an open request: null if it is merely late, an error if this node never asked. */
+  /** Classifies an answer that has no open request: null if it is merely late, an error if this node never asked. */
   #late(number: number, next: number): string | null {
     return number >= this.#firstNumber && number < next
       ? null

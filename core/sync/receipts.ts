@@ -1,11 +1,11 @@
 /**
- * Receipts record which versions a rebuilt node has written again under its own actor. Nodes that were away together
- * hold the same versions, and the next one to return must not write them again: their rows may have been deleted since.
+ * Receipts record which versions a rebuilt node has written again under its own actor. Nodes that were away together hold the same
+ * versions, and the next one to return must not write them again: their rows may have been deleted since.
  *
- * A receipt is a run of versions without content, by a synthetic actor whose id names the real actor and the first
- * version. So it spreads like any marker, also through earlier releases, and a node holds it only once it holds what
- * was written again. Marking the real versions as held would not work: a member may still have their content, and its
- * rows would then differ from those of nodes that took the marker.
+ * A receipt is a run of versions without content, by a synthetic actor whose id names the real actor and the first version. So it
+ * spreads like any marker (the empty changeset sent for an overwritten version), also through earlier releases, and a node holds
+ * it only once it holds what was written again. Marking the real versions as held would not work: a member may still have their
+ * content, and its rows would then differ from those of nodes that took the marker.
  */
 import { hashText } from "../base/hash.ts";
 import type { ActorId } from "../base/ids.ts";
@@ -35,7 +35,7 @@ export function mayBeReceipt({ actor }: Pick<VersionRange, "actor">): boolean {
   return actor.startsWith(prefix);
 }
 
-/** Gives versions and their receipts the same name, under as much of the actor's id as a receipt has. */
+/** Maps real versions and their receipts to one canonical range, so that they can be compared. Its actor id is abbreviated. */
 export function originalOf(range: VersionRange): VersionRange {
   const { actor: id, from, to } = range;
   const [head, before] = mayBeReceipt(range)
@@ -83,7 +83,7 @@ export class KnownVersions {
 }
 
 /**
- * Whether a node that holds these versions descends from the history of a round with these stable ones. Versions with a
+ * Whether a node that holds `held` shares its history with the members of a purge round, who all held `stable`. Versions with a
  * receipt do not count: a rebuilt node has brought them over from that history (CT14).
  */
 export function sharesHistory(held: VersionSet, stable: VersionSet): boolean {

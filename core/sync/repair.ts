@@ -47,6 +47,7 @@ interface Session {
   /** The range digests that were sent for comparison. */
   parts: readonly RangeDigest[];
   storeId: number;
+  /** How many steps were invalid because the two nodes held different versions. `mended` counts the rows repaired here. */
   voids: number;
   mended: number;
   touchedMs: number;
@@ -101,7 +102,7 @@ export class Repair {
     this.#ask(this.#session, { type: "tableDigests" }, out);
   }
 
-  /** Handles a peer's answer in a repair. Returns why it is invalid, or null. */
+  /** Handles a peer's repair message, and passes its requests to the helper. Returns why the message is invalid, or null. */
   message(now: Now, from: Address, message: RepairMessage, out: Effect[]): string | null {
     switch (message.type) {
       case "tableDigests":

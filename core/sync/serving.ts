@@ -58,7 +58,7 @@ export class Serving {
     return this.#open.size;
   }
 
-  /** Lists the holdings of all actors in the buckets that differ, and the staged versions of the `stranded` ones. */
+  /** Lists the holdings of the actors whose hash buckets differ, and the unapplied versions of `stranded` ones (`stalls.ts`). */
   ask(
     from: Address,
     message: Of<"ask">,
@@ -123,7 +123,7 @@ export class Serving {
     return true;
   }
 
-  /** Clips wants to known actors and their heads, so that the store never sees absurd ranges. */
+  /** Clips the requested ranges to each known actor's highest version, so that the store never sees absurd ranges. */
   #heldOf(wants: readonly Want[]): Want[] {
     const held: Want[] = [];
     for (const want of wants) {

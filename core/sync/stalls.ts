@@ -2,7 +2,8 @@
  * Ensures that staged versions (received, but waiting for earlier writes) do not wait for ever. While an actor's versions are
  * staged and none is applied, the node asks peers which versions they hold. A peer either has what is missing, or vouches for the
  * staged versions by having applied them (OR04). If no member holds them and their actor is gone, they are *stranded*: the node
- * offers them to its peers, and then gives them up (OR06).
+ * offers them to its peers, and then gives them up (OR06). A "stall" here is such a wait of one actor's versions, and has nothing
+ * to do with a stalled store.
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { MemberState, Now } from "../node/event.ts";
@@ -41,13 +42,13 @@ interface Stall {
   dueMs: number;
   pauseMs: number;
   polls: number;
-  /** The peers whose last listing had nothing new of the actor. */
+  /** The peers that cannot help: their last listing had no version of the actor that this node lacks. */
   readonly denials: Set<Address>;
-  /** Since when nobody is known who could end the wait; Infinity while somebody is. */
+  /** Since when the actor has not been alive and no absent member has been awaited; Infinity while either could still help. */
   hopelessMs: number;
 }
 
-/** What the node should do now. */
+/** What the node should do now: ask `peers` for their holdings, and drop the staged versions of the `abandoned` actors. */
 export interface Due {
   readonly peers: Address[];
   readonly abandoned: ActorVersions[];
@@ -160,7 +161,7 @@ export class Stalls {
     return this.#actors.memberOf(actor)?.state === "alive";
   }
 
-  /** The actor certainly has all that its versions need, but may be out of this node's reach. */
+  /** Chooses whom to ask. It alternates the actor, which has all that is missing but may be unreachable, with other peers. */
   #peerFor(now: Now, { actor }: ActorVersions, stall: Stall): Address {
     const member = this.#actors.memberOf(actor);
     const { aliveCount } = this.#members;

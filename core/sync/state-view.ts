@@ -7,7 +7,10 @@ export class StateView {
   schema: WireHash;
   /** Whether any versions are in quarantine. If so, nodes with the same versions need not have the same rows. */
   quarantined = false;
-  /** Hashes of the dropped regional tables and columns. Empty for shared versions, whose listings name the drops themselves. */
+  /**
+   * Hashes of the dropped regional tables and columns. A peer must have applied these drops before it accepts this node's markers
+   * (empty changesets), which may omit dropped rows (RG12). Empty for cluster-wide tables, whose drops are ordinary versions.
+   */
   drops: readonly number[] = [];
   #summary: StoreSummary;
   #hash: WireHash | null = null;

@@ -88,7 +88,6 @@ export class VersionSet {
     return both;
   }
 
-  /** The versions in this set that are not in the other. */
   without(other: VersionSet): VersionSet {
     const rest = new VersionSet();
     this.#byActor.forEach((versions, actor) => {

@@ -1,8 +1,8 @@
 /**
  * A replica's record of which versions it holds, lacks or is receiving, per actor. It keeps a 64-bit hash of the versions held
- * (the holdings), per bucket of actors and in total, so one comparison shows whether two nodes hold the same. The version tracker
- * mirrors the store: it changes when the store has answered, in the order of the store's operations. A version that is held in
- * full stays held.
+ * (the holdings), per bucket of actors and in total, so one comparison shows whether two nodes hold the same. A staged version has
+ * arrived, but waits for an earlier write. The version tracker mirrors the store: it changes when the store has answered, in the
+ * order of the store's operations. A version that is held in full stays held.
  */
 import { assert } from "../base/assert.ts";
 import type { Lanes } from "../base/hash.ts";
@@ -76,7 +76,6 @@ export class VersionTracker {
     return this.#partials;
   }
 
-  /** How many versions are held whole. */
   get heldVersions(): number {
     return this.#heldVersions;
   }

@@ -167,7 +167,7 @@ function firstChunks(ranges: readonly Interval[]): Interval[] {
   return chosen;
 }
 
-/** Clears the marks of wants that were answered or never will be. */
+/** Marks these ranges as no longer requested, because the request was answered or never will be. */
 export function unask(books: VersionTracker, wants: readonly AskedWant[]): void {
   for (const { tracker, from, to, chunks } of wants) {
     // A version requested before any of its chunks was known is marked whole, even if only some chunks were requested.

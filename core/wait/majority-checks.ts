@@ -11,7 +11,7 @@ import type { Majority, WaitEffect } from "./port.ts";
 export interface MajorityCheck {
   /** Also wait until this node holds what each running member had written when it answered. */
   readonly readsWrites: boolean;
-  /** See `Reach.hasMajority`. */
+  /** Whether exactly half of the members can count as a majority, by the tie-break of `Reach.hasMajority`. */
   readonly breaksTie?: boolean;
   readonly timeoutMs: number;
 }

@@ -20,6 +20,6 @@ export type WaitEffect =
   /** A message to send reliably, on a stream. */
   | { readonly type: "send"; readonly to: Address; readonly message: WaitMessage }
   | { readonly type: "timer"; readonly token: number; readonly delayMs: number }
-  /** Hand this event to the replica: the awaited version may be in a batch. */
+  /** Pass this to the replica, so that it sends its batched broadcasts at once: the awaited version may be among them. */
   | { readonly type: "hurry" }
   | { readonly type: "done"; readonly id: number; readonly result: WaitResult };

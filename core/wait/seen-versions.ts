@@ -8,7 +8,7 @@ import type { Replica } from "../node/replica.ts";
 import type { VersionTracker } from "../sync/version-tracker.ts";
 import type { Head } from "../wire/migration-messages.ts";
 
-/** A moment in a node's run, as the number of versions that it held then. */
+/** A logical point in time: how many versions of cluster-wide (shared) and of regional tables this node held then. */
 export interface Position {
   readonly shared: number;
   readonly regional: number;

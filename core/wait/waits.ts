@@ -1,6 +1,8 @@
 /**
  * Tracks what a node's clients wait for: a version to be applied here, or a write to be applied by peers (`wait=N|all|decided`).
- * Also answers the peers' questions. This state machine runs beside the replica and only reads from it.
+ * The node asks each peer, which answers once it has applied the write. With `decided`, this node must then also apply all that
+ * the peer had written, so that it has seen every competing write. This file has both sides of the exchange. This state machine
+ * runs beside the replica and only reads from it.
  */
 import { Backoff } from "../base/backoff.ts";
 import type { ActorId, Address } from "../base/ids.ts";
@@ -15,11 +17,14 @@ import type { JoinWatch } from "../life-cycle/join-watch.ts";
 import { type Awaited, VersionWaits } from "./version-waits.ts";
 import { cannotStore } from "../stall/stall.ts";
 
-/** If peers must apply the version, it may be 0: the actor has not written yet. */
+/** What to wait for. In a wait for peers, `version` may be 0, which means that the actor has not written yet. */
 export interface WaitRequest extends Awaited {
   /** Which peers must apply the version; null if only this node must. */
   readonly peers: PeersWanted | null;
-  /** Whether a client's transaction waits, for which WT12 and WT13 hold. Recovering the voters must wait in a minority too. */
+  /**
+   * Set for a client's transaction. Peers must then also hold what it may have read (WT12), and `all` and `decided` need a
+   * majority (WT13). The recovery of the voters leaves it unset, since it must work in a minority too.
+   */
   readonly isOfClient?: boolean;
   readonly timeoutMs: number;
 }
@@ -49,7 +54,7 @@ interface Wait extends WaitRequest {
   seen: Position | null;
   readonly applied: Set<Address>;
   readonly again: Backoff;
-  /** How many members may have been asked by now. */
+  /** The most members to ask for now. It grows with each retry, so that a small `wait=N` does not ask the whole cluster. */
   breadth: number;
 }
 

@@ -14,13 +14,14 @@ import type { SilentMembers } from "./silent-members.ts";
 /** The latest failure report of one watcher on one subject (a host or a region). */
 interface Seen {
   failureReport: FailureReport;
-  /** When it came; −Infinity once it is discarded. */
+  /** When the report arrived; −Infinity once it is discarded. */
   atMs: number;
 }
 
+/** The failure reports that are queued for one recipient. */
 interface Mail {
   readonly contents: Set<Seen>;
-  /** False while all are withdrawals, which can do no harm. */
+  /** Whether the recipient must have been heard recently. False if all reports are withdrawals, which can do no harm. */
   needsAnswer: boolean;
   postedMs: number;
   pingedMs: number;

@@ -10,6 +10,7 @@ import type { Subject, FailureReport } from "../wire/watch-messages.ts";
 import type { Courier } from "./courier.ts";
 import { healingMs } from "./timing.ts";
 
+/** This node's finding on one subject (a host or region): a failure report if `isSilent`, and otherwise its withdrawal. */
 interface Ruling {
   readonly isSilent: boolean;
   witness: Address;
@@ -21,7 +22,7 @@ const firstIntervalMs = 150;
 const maxIntervalMs = 8000;
 /** A withdrawal is sent until its interval has grown to this: four times. */
 const lastWithdrawalMs = 5000;
-/** A lease covers at least three repetitions, and the time in which another watcher takes over. */
+/** A report's lease (how long it is valid) covers at least three repetitions, and the time for another watcher to take over. */
 const leaseIntervals = 8;
 const maxLeaseMs = 40_000;
 const takeOverMs = 4000;

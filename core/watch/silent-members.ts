@@ -8,19 +8,19 @@ interface Entry {
   /** `held`: it answers, but has flapped. `gone`: it is down or has left, so SWIM keeps it out. */
   state: "silent" | "held" | "gone" | "back";
   silence: Silence;
-  /** When the lease or the hold ends, or `times` is discarded. */
+  /** When the state ends: the report expires (`silent`), the penalty is over (`held`), or `times` is reset (the others). */
   untilMs: number;
   returnedMs: number;
   /** When it last returned because somebody had heard it. */
   answeredMs?: number;
   /** Whether this node has had a packet from it since it fell silent. */
   isHeard: boolean;
-  /** How often it has fallen silent without a calm `calmMs` in between. */
+  /** Detects flapping: how often the member has fallen silent, with less than `calmMs` of good health in between. */
   times: number;
 }
 
 const calmMs = 30_000;
-/** How long a member stays out after it has returned, by `Entry.times`. */
+/** Flap damping: how long service discovery still omits a member that has returned, indexed by `Entry.times`. */
 const holdsMs = [0, 0, 0, 10_000, 20_000, 40_000];
 
 export class SilentMembers {

@@ -1,6 +1,6 @@
 /** The time constants of the watch (the fast failure detector). No profile changes them: network delays are measured instead. */
 
-/** This interval, a tolerated pause of a second and a message's way around the world must fit into the two seconds for a report. */
+/** The heartbeat interval. With a tolerated pause of 1 s and the network's delay, a failure must be reported within 2 s. */
 export const heartbeatMs = 650;
 
 /** A member counts as answering for this long after any packet from it. */

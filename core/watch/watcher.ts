@@ -27,6 +27,7 @@ import {
 } from "./timing.ts";
 import { Comeback } from "./comeback.ts";
 
+/** The investigation of one host or region that may have failed. */
 interface Case {
   readonly probe: Probe;
   /** When a subject (a host or a region) that had only paused would have been heard. */
@@ -56,7 +57,7 @@ export class Watcher {
   /** The member whose heartbeats are expected, and when the last one came. */
   #watched: Address | null = null;
   #beatMs = -Infinity;
-  /** How many subjects the search may take in, and from when on it grows. */
+  /** How many hosts or regions the search for the end of the gap may probe at once. It doubles from `#widensMs` on. */
   #width = 1;
   #widensMs = 0;
   #quickUntilMs = 0;
@@ -159,7 +160,7 @@ export class Watcher {
     return Math.min(monoMs + (isWithinMargin ? pingGapMs : quickRoundMs), nearest.overdueMs);
   }
 
-  /** Starts what takes time as soon as a failure report is likely. */
+  /** Once a failure report is likely, has SWIM probe the host, and opens the connections that will carry the report. */
   #anticipate(now: Now, { probe, overdueMs }: Case, out: Effect[]): void {
     if (probe.pings === 2 * leastPings && !isRegion(probe.subject))
       this.#parts.members.probeNext(nameOf(probe.subject) as Address);

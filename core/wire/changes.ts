@@ -36,8 +36,8 @@ export interface CellSet {
 }
 
 /**
- * A labelled value has the form of an increment, with this prefix and the label as its amount. Releases without custom
- * policies find that the column is no counter, and quarantine the version.
+ * A value of a custom merge policy is encoded as an increment, whose amount is this prefix and the policy's label. Releases
+ * without custom policies find that the column is no counter, and quarantine the version.
  */
 const labelPrefix = "merge ";
 
@@ -63,7 +63,7 @@ export interface CellAdd {
 
 /** Which generation of a key a change writes or ends. */
 export interface Generation {
-  /** The actor of a named generation's insert. Absent for the common slot, which holds the generations without a name. */
+  /** The actor that inserted the row. Absent for a generation without a name; all of those share one slot, the common slot. */
   readonly inserter?: ActorId | undefined;
   /** Odd: alive; even: deleted. At least 1. For a named generation, twice the number of the insert's version, less 1. */
   readonly causalLength: number;

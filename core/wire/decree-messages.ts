@@ -5,7 +5,7 @@ import { Writer } from "./writer.ts";
 
 /** The part of a decree that the certificate authority (CA) signs. */
 export interface Ruling {
-  /** What it is about. One decree is in force for each subject. */
+  /** What the decree is about, such as one API token. One decree is in force for each subject. */
   readonly subject: string;
   readonly generation: number;
   /** The protocol does not read it, so a node passes on the decrees of later releases too. */

@@ -96,7 +96,7 @@ export function isRouted(push: Uint8Array): boolean {
   return ((push[flagsAt] as number) & routed) !== 0;
 }
 
-/** A spare copy counts only when the first is late, so it waits in no batch. */
+/** Makes a spare copy (see `expressHops`). It is useful only when the first copy is late, so it never waits in a batch. */
 export function spareCopy(push: Uint8Array): Uint8Array {
   const copy = copyPush(push, expressHops);
   copy[flagsAt] = (copy[flagsAt] as number) & ~untimed;

@@ -42,7 +42,6 @@ export const maxRowsPerPayload = 16 * 1024;
 export const maxValuesPerPayload = 64 * 1024;
 export const maxColumns = 32_767;
 
-/** The most columns in a primary key. */
 export const maxKeyColumns = 64;
 
 /** The longest canonical key: the longest value plus its escapes. */

@@ -1,4 +1,8 @@
-/** The messages by which nodes agree on which PostgreSQL session may hold a lock (`core/locks`). */
+/**
+ * The messages by which nodes agree on which PostgreSQL session may hold a lock (`core/locks`). As in Ricart and Agrawala's mutual
+ * exclusion, a node sends `ask` to every member, and takes the lock once no `answer` objects. A member that has objected later
+ * sends `freed`. Members that are absent are not waited for.
+ */
 import type { Address } from "../base/ids.ts";
 import type { Reader } from "./reader.ts";
 import { type Head, readHeads, readNames, writeHeads, writeNames } from "./migration-messages.ts";
@@ -17,15 +21,18 @@ export interface LockAsk {
   readonly kind: "ask";
   /** Identifies the request among those of its node. */
   readonly request: number;
-  /** Identifies the question. It stays the same only if the question is repeated. */
+  /** Matches an answer to this `ask`. A request may ask a member several times; only a retransmission keeps the number. */
   readonly question: number;
   /** A Lamport time. Of two requests, the one with the lower rank goes first. */
   readonly rank: number;
   readonly stance: Stance;
   readonly locks: readonly string[];
-  /** As in `MigrationAsk`. */
+  /** A digest of the asker's versions of absent members, so that the receiver can tell if it has more; 0 if not needed. */
   readonly digest: number;
-  /** Null unless a holder has been paused since the member last agreed: then `takeovers` of that answer, or 0. */
+  /**
+   * Lets a holder whose process was paused check that the member did not take the locks over meanwhile (LK10). It is `takeovers`
+   * from the member's last agreement, or 0, and asks about any later takeover. Null in an ordinary request.
+   */
   readonly since: number | null;
 }
 
@@ -33,13 +40,13 @@ export interface LockAnswer extends Pick<LockAsk, "request" | "question"> {
   readonly kind: "answer";
   /** The member's locks that are in the way, and others of the same tables. Empty if it does not object. */
   readonly taken: readonly string[];
-  /** If it does not object: the versions that the asker must hold. */
+  /** If it does not object: a version vector that the asker must reach first, so that it sees earlier holders' writes. */
   readonly heads: readonly Head[];
-  /** The number of the last grant that the member got while another was absent; 0 if there was none. */
+  /** The serial number of the member's latest takeover (a lock taken without asking an absent member); 0 if none. See `since`. */
   readonly takeovers: number;
 }
 
-/** What was in the way has gone, so the request should ask again. */
+/** The locks that made the sender object are free now, so the receiver should ask again. */
 export interface LockFreed extends Pick<LockAsk, "request" | "question"> {
   readonly kind: "freed";
 }

@@ -1,19 +1,20 @@
-/** The messages by which nodes pass the migration lock (`core/migration-lock`). */
+/**
+ * The messages of the migration lock, which lets one node at a time change the schema (`core/migration-lock`). A node asks every
+ * member for a lease (`ask`, `answer`), and then gives it back (`release`). `inquiry` and `outcome` settle whether a holder has
+ * committed. `offer` and `receipt` change the set of voting members, as in Raft's joint consensus.
+ */
 import type { ActorId, Address } from "../base/ids.ts";
 import type { Writer } from "./writer.ts";
 import type { Reader } from "./reader.ts";
 import { WireError } from "./wire-error.ts";
 
-/** An actor's versions up to this one. */
+/** One entry of a version vector: an actor's versions up to this one. */
 export interface Head {
   readonly actor: ActorId;
   readonly version: number;
 }
 
-/**
- * A roll lists the members (electors) among which a migration needs a majority, each as a hash of its identity, in ascending
- * order.
- */
+/** A configuration: the voting members, of which a migration needs a majority. Each is a hash of its identity, in ascending order. */
 export interface Roll {
   readonly term: number;
   readonly electors: readonly number[];
@@ -40,7 +41,7 @@ export interface MigrationAsk {
   readonly names: readonly string[];
   /** The versions that the member must hold before its fence changes. */
   readonly after: readonly Head[];
-  /** A digest of what the asker holds of absent actors; 0 if it has compared that already. */
+  /** A digest of the asker's versions of absent actors, so that the member can tell if it has more; 0 if already compared. */
   readonly digest: number;
   /** Whether the asker will commit a migration as soon as this is granted. */
   readonly commits: boolean;
@@ -48,7 +49,7 @@ export interface MigrationAsk {
   readonly rollsDigest: number;
 }
 
-/** `pending`: the member is catching up. `busy` and `yield`: it has granted the migration lock to a junior or a senior asker. */
+/** `pending`: the member is catching up. It has granted the lock to an asker of higher (`busy`) or lower (`yield`) rank. */
 const answerStates = ["granted", "pending", "busy", "yield"] as const;
 
 export interface MigrationAnswer extends Pick<MigrationAsk, "id" | "round" | "sentMs"> {
@@ -56,7 +57,7 @@ export interface MigrationAnswer extends Pick<MigrationAsk, "id" | "round" | "se
   readonly state: (typeof answerStates)[number];
   /** With `granted`: the versions that the asker must hold. */
   readonly heads: readonly Head[];
-  /** With `granted`: the nodes whose announced commits have an unknown outcome. */
+  /** With `granted`: earlier holders that announced a commit, and may or may not have made it. The asker must find out. */
   readonly doubts: readonly Address[];
   /** With `granted`: the member's rolls, unless the asker has the same. */
   readonly rolls: Rolls | null;

@@ -1,6 +1,8 @@
 /**
- * Messages of the rounds in which all members agree on the tombstones that may be purged (`core/purge`). They
- * decide what a node deletes, so each carries a checksum, and damaged messages are rejected.
+ * Messages of the rounds in which all members agree on the tombstones that may be purged (`core/purge`). They decide what a node
+ * deletes, so each carries a checksum, and damaged messages are rejected. The leader of a round sends four orders. `close`: report
+ * the versions that you hold. `agree`: fetch all that any member held, and store the *stable* versions, which all held. `begin`:
+ * all have agreed, so a new era (count of purges) starts. `free`: the tombstones may be dropped.
  */
 import type { ActorId, Address, NodeId } from "../base/ids.ts";
 import type { Interval } from "../base/interval-set.ts";
@@ -45,7 +47,10 @@ export interface RegionOrder {
   readonly all: readonly VersionRange[];
 }
 
-/** What a round was about, for a node that missed it (`core/purge/seniority.ts`). */
+/**
+ * Describes a round to a node that missed it, so that the two can decide whose history prevails (`core/purge/seniority.ts`). The
+ * older one does: `beganMs`, here and below, is when the oldest of the databases concerned was last empty.
+ */
 export interface RoundHistory {
   /** See `PurgeState`. */
   readonly beganMs: number;
@@ -70,7 +75,7 @@ export interface Standing {
   readonly about: number;
   /** The history of the latest round that the sender has agreed to. It is added for a node that is behind the sender. */
   readonly history?: RoundHistory;
-  /** A round of the receiver's that does not count, since the sender has an older history. */
+  /** A round that the receiver must disregard, because the sender's data goes back further than that of the round's members. */
   readonly overrules?: number;
 }
 

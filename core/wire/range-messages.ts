@@ -37,9 +37,9 @@ const fieldsOf = {
     vacated: "addresses",
   },
   won: { id: "number", hash: "number", term: "number" },
-  /** Asks the leader to renew the witnesses. */
+  /** Asks the leader to claim an empty range, which makes the running nodes the witnesses. */
   renew: {},
-  /** `id` is the last claim that the sender has voted for without hearing the outcome, or 0. */
+  /** The sender is stopping, and is no witness any more. `id` is its last vote whose outcome it has not heard, or 0. */
   resign: { term: "number", pending: "addresses", granted: "ranges", id: "number" },
 } as const;
 

@@ -21,7 +21,7 @@ export interface RecordMessage {
   readonly step: (typeof steps)[number];
   /** Digests of the sender's ends, one for each group (hash bucket). Their number is 0 or a power of two. */
   readonly digests?: readonly number[];
-  /** In a round: the sender has absences to hand on. In a question: it needs none. */
+  /** With `round`: the sender has records of absent members to share. With `ask`: it needs no such records. */
   readonly hasAbsent?: boolean;
   readonly absent?: readonly HandedAbsence[];
 }

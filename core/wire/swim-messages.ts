@@ -1,10 +1,10 @@
 /**
- * The messages of membership. All but the rare ones are small: an idle ping is 18 bytes and its ack 14. Headers name an
- * identity by the low half of its tag. Together with the sender's address, that is enough to notice that the identity
+ * The messages of membership. All but the rare ones are small: an idle ping is 18 bytes and its ack 14. Headers name an identity
+ * by the low 32 bits of its tag (a 48-bit hash). Together with the sender's address, that is enough to notice that the identity
  * has changed.
  *
- * All messages are decoded into one reused object, so copy whatever you keep. `core/swim` writes the
- * same layouts through the functions here.
+ * All messages are decoded into one reused object, so copy whatever you keep. `core/swim` writes the same layouts through the
+ * functions here.
  */
 import {
   beginMessage,
@@ -60,7 +60,7 @@ export class SwimMessage {
   size = 0;
   /** log2 of the number of groups. */
   depth = 0;
-  /** Digest of each group. */
+  /** The digest of each group (hash bucket of members). */
   readonly digests = new Uint32Array(1 << maxDepth);
   /** 1 for each group that is listed. */
   readonly listed = new Uint8Array(1 << maxDepth);

@@ -43,7 +43,7 @@ export interface HoldingsEntry {
     readonly count: number;
     readonly have: readonly Interval[];
   }[];
-  /** Staged versions that no member seems to hold (OR06). */
+  /** Versions that the peer has but cannot apply, because they wait for a write that no member seems to hold (OR06). */
   readonly stranded?: readonly Interval[];
 }
 
@@ -81,7 +81,7 @@ export type SyncMessage =
       readonly overwritten: readonly VersionRange[];
       /** Versions that the peer holds but that did not fit in `maxBytes`. They must be requested again. */
       readonly rest: readonly Want[];
-      /** Hashes of the dropped regional tables and columns on which the markers may depend (RG12). Absent if there are none. */
+      /** Hashes of the regional tables and columns that the receiver must have dropped to accept `overwritten` (RG12). */
       readonly drops?: readonly number[];
     }
   | RepairMessage;

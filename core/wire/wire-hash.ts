@@ -2,7 +2,7 @@
 import type { Reader } from "./reader.ts";
 import type { Writer } from "./writer.ts";
 
-/** The two halves, as signed 32-bit integers. */
+/** Both halves are signed. */
 export interface WireHash {
   readonly hi: number;
   readonly lo: number;

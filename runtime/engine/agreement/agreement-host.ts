@@ -35,7 +35,7 @@ export interface HostOptions extends Owner {
   readonly members?: () => readonly Address[];
   /** The last version of an actor that the replica holds. */
   readonly headOf?: (actor: ActorId) => number;
-  /** Sends the versions that wait for a batch. */
+  /** Broadcasts at once the versions that are being held back for a batch. */
   readonly hurry?: () => void;
   send(to: Address, isReliable: boolean, bytes: Uint8Array): void;
   report(output: HostOutput): void;
@@ -49,7 +49,7 @@ const reopenMs = 5000;
 export class AgreementHost {
   readonly #options: HostOptions;
   #machine: Agreement;
-  /** Null while it cannot be used. The machine then has no vote, and only forwards. */
+  /** Null while the voter's file cannot be used. The state machine then has no vote, and only forwards requests. */
   #file: VoterFile | null = null;
   #writes: Write[] = [];
   #writing: Promise<void> | null = null;

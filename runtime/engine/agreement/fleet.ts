@@ -90,7 +90,10 @@ export class Fleet {
     return found;
   }
 
-  /** Unless forced, requires all members to answer: one that is cut off, or restarts so, would accept writes under a new prefix. */
+  /**
+   * Asks all members for their status. Unless forced, all must answer: one that is cut off would accept writes under a new prefix,
+   * which the voters would later undo.
+   */
   async inspectAll(force: boolean): Promise<Map<string, VoterStatus>> {
     const members = this.node.members().filter(({ state }) => state !== "left");
     const found = await this.inspect(
@@ -111,6 +114,7 @@ export class Fleet {
     );
   }
 
+  /** Prepares the named members to become voters, and returns their voter ids and addresses. */
   async enlist(names: readonly string[]): Promise<VoterName[]> {
     const { running } = this;
     const addresses = names.map((given) => {

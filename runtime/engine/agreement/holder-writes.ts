@@ -64,7 +64,10 @@ export class HolderWrites {
     if (version > (this.#own.get(actor) ?? 0)) this.#own.set(actor, version);
   }
 
-  /** Runs a command that may begin, renew or end a hold. A grant that must wait too long fails, without effect. */
+  /**
+   * Runs a command that may take, renew or release a lock. If the voters answer `owed`, this node applies the earlier holders'
+   * writes that they list, and asks again. If that takes too long, the command fails without effect.
+   */
   async run(command: HolderCommand, { signal, holder }: AskOptions = {}): Promise<Result> {
     const { wrote = [], waitMs = usualWaitMs } = holder ?? {};
     const endMs = performance.now() + Math.min(waitMs, usualWaitMs);

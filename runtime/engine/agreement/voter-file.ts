@@ -61,8 +61,8 @@ export class VoterFile {
   #last: Omit<Stored, "changes"> | null = null;
   #maxLength = 0;
   /**
-   * The highest index found on opening. Files that are set aside keep it in their names. A later group of voters must begin above
-   * it.
+   * The highest log index found on opening, even in files that were set aside as unusable, which keep it in their names. A later
+   * group of voters must begin above it, or fencing tokens could go backwards.
    */
   voidIndex = 0;
 
@@ -210,7 +210,9 @@ export class VoterFile {
   }
 }
 
-/** Inode numbers are reused, so the identity needs the birth time, which counts only once the file has changed in a later tick. */
+/**
+ * Tells a file from a copy. Inodes are reused, so it needs the birth time, which is trusted only after a later change of the file.
+ */
 async function identityOf(path: string): Promise<string> {
   await sleep(11);
   await utimes(path, new Date(), new Date());

@@ -60,7 +60,6 @@ export interface MakeOptions {
 export interface Made {
   readonly name: string;
   readonly madeMs: number;
-  /** The size of the database. */
   readonly bytes: number;
   /** Bytes of the database that were read; the rest had not changed. */
   readonly readBytes: number;

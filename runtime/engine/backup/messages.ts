@@ -7,7 +7,6 @@ export interface BackupCalls {
 }
 
 export interface BackupCommand {
-  /** The path of the database file. */
   readonly path: string;
   /** Where backups are kept, as in `backup.target`. */
   readonly target: string;

@@ -40,7 +40,7 @@ export function dueAt(backups: readonly KeptBackup[], atMs: number): readonly Ke
   );
   return [...clusters.values()].flatMap((all) => {
     const past = all.filter(({ name }) => timeOf(name) <= atMs);
-    // `atMs` lies `graceMs` in the past, and the backups since then have no wrong dates.
+    // `atMs` is `graceMs` before now, so only a date more than twice that after `atMs` is clearly in the future.
     const misdated = all.filter(({ name }) => timeOf(name) > atMs + 2 * graceMs);
     return [...dueByAge(past, atMs), ...misdated.filter((one) => isDueByCount(one, past))];
   });

@@ -58,12 +58,12 @@ export interface CatalogOptions {
     | "awaitReadable"
   >;
   /**
-   * Notes carry rows that a stalled node has not stored yet, and the overlay shows them to SQL. Without both, only stored rows
-   * show.
+   * Notes are messages with catalog rows that a stalled node has not stored yet (`core/stall`). The overlay shows those rows to
+   * SQL queries. Without them, only stored rows are visible.
    */
   readonly notes?: Notes;
   readonly overlay?: CurrentOverlay;
-  /** The database. */
+  /** The path of the database file. */
   readonly path: string;
   /** This node: its id in hex, and the address that peers dial. */
   readonly self: Pick<MemberInfo, "name" | "addr" | "region"> & { readonly nodeId: string };
@@ -269,7 +269,7 @@ export class Catalog {
     });
   }
 
-  /** Just after the node has become ready: resolves when `state` has what it has received. Null from then on. */
+  /** Resolves when `state` shows the rows that the node received before it became ready. Returns null once that is so. */
   completing(): Promise<void> | null {
     return this.#isComplete ? null : this.#catchUp();
   }

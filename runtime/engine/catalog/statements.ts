@@ -83,7 +83,7 @@ export function primaryKeyOf(
   return key === nodeKey ? ["catalog_nodes", node] : [`catalog_${kind}s`, node, id];
 }
 
-/** Writes a row as its owner does. @param record null deletes it, without leaving a removal */
+/** Writes a row as its own node does. @param record null deletes the row, without an entry in `catalog_removals` */
 export function writeRow(node: string, key: string, record: AnyRecord | null): Statement[] {
   const [kind, id] = splitKey(key);
   if (record === null) return (kind === "check" ? dropCheck : dropInstance)(node, id);
@@ -186,7 +186,7 @@ export function dropInstance(node: string, id: string): Statement[] {
   return [unregister(checkRowsOf(node, id)), ...drop(instanceRow(node, id))];
 }
 
-/** Maintenance that another node has written in place of the owner's stays (CA14). */
+/** Deletes a check without recording a removal, unless another node has replaced it with a maintenance check (CA14). */
 function dropCheck(node: string, id: string): Statement[] {
   const row = checkRow(node, id);
   return drop({ ...row, where: `${row.where} AND NOT (${isRemoteMaintenance})` });
@@ -196,7 +196,7 @@ export function dropNode(node: string): Statement[] {
   return [...rowsOfNode(node).flatMap(drop), deleteNodeRow(node)];
 }
 
-/** Deletes what the node registered, and keeps what SQL wrote. The removals that the triggers leave are deleted again. */
+/** Deletes what a long-dead node registered, and keeps what SQL wrote. The removals that the triggers leave are deleted again. */
 export function reapNode(node: string): Statement[] {
   const ofInstances = `WHERE node = ? AND instance <> '' AND ${isRemoteMaintenance}`;
   return [

@@ -39,6 +39,7 @@ export function isDelay(error: unknown): boolean {
 
 type Keys = readonly string[];
 
+/** The callbacks through which the owner of the entries supplies their SQL and learns the outcome. A key names one entry. */
 export interface Entries {
   /** Called when the write begins, so it writes the entries as they are by then. */
   statements(keys: Keys): readonly Statement[];
@@ -158,7 +159,7 @@ export class WriteBehind {
     }
   }
 
-  /** Halves a refused write until the entries at fault are alone. */
+  /** Writes the entries. If the schema refuses them, it bisects the list until the entries at fault are isolated. */
   async #writeApart(keys: Keys, startByMs?: number): Promise<void> {
     const { refusal, version } = await this.#commit(this.#entries.statements(keys), startByMs);
     if (refusal === null) {

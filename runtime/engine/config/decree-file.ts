@@ -44,7 +44,7 @@ export function writeDecrees(dbPath: string, decrees: readonly Decree[]): void {
 }
 
 export interface ClusterToken extends TokenConfig {
-  /** What `--expires` was, such as "90d". A rotation gives the new token as long. */
+  /** The value of `--expires`, such as "90d". A rotation gives the new token the same lifetime. */
   readonly lifetime?: string;
   /** Present once a rotation has replaced the token. See `tokenReplaced`. */
   readonly replaced?: number;

@@ -16,7 +16,7 @@ import { pinOf } from "./token.ts";
 export interface Search {
   /** Where members may be. */
   readonly addresses: readonly string[];
-  /** The authorities to trust, by `pinOf`. */
+  /** The certificate authorities to trust, each identified by its pin: the hash that `pinOf` computes. */
   readonly pins: readonly string[];
   /** The certificates of those authorities, if the host has them. From a member, only later reissues of them are accepted. */
   readonly known?: readonly X509Certificate[];
@@ -37,7 +37,7 @@ interface Found {
 const maxVisits = 64;
 const maxPerName = 8;
 
-/** If an issuer fails, asks the next. @throws JoinError */
+/** Sends the request to an issuer and returns its answer. If an issuer fails, asks the next. @throws JoinError */
 export async function askIssuer<T>(
   search: Search,
   { cert, key }: Omit<TransportTls, "ca">,

@@ -22,7 +22,7 @@ import type { Ruling } from "../../../core/wire/decree-messages.ts";
 import { isReplaced, nameGiven, replacedReason } from "../security/rulings.ts";
 import { leftReason } from "../security/void-keys.ts";
 
-/** What the node knows of a name; the first that applies. */
+/** The status of a node name; the first that applies. `living`: a running member has it. `used`: some member has had it. */
 export type Standing = "revoked" | "living" | "issuer" | "used" | "unused";
 
 export interface IssuerOptions {
@@ -37,7 +37,7 @@ export interface IssuerOptions {
   readonly keyRuling: (name: string) => Ruling | undefined;
   /** Whether the holder of the certificate has left the cluster. */
   readonly hasVoidKey: (certificate: X509Certificate) => boolean;
-  /** Signs the ruling, stores it, and spreads it. */
+  /** Signs the ruling (the content of a decree), stores it, and spreads it to the members. */
   readonly decree: (ruling: Ruling) => Promise<void>;
   readonly standing: (name: string) => Promise<Standing>;
   /** How many actors the cluster has had. */
@@ -57,7 +57,7 @@ type Renew = Extract<Request, { type: "renew" }>;
 type Keyed = Pick<X509Certificate, "publicKey">;
 type Visitor = Omit<Visit, "request">;
 
-/** Requests of one source address. Hosts behind one NAT get through by repeating theirs. */
+/** The rate limit for each source address. Hosts behind one NAT get through by repeating theirs. */
 const attemptBurst = 30;
 const attemptsPerSecond = 5;
 /** The longest queue of requests. Further ones could not be answered before their connections time out. */
@@ -113,7 +113,7 @@ export class Issuer {
     return await this.#issue(own, { name, role: token.role, hosts: [] }, token.id, !isRepeated);
   }
 
-  /** A name carries rights: it signs for its earlier versions, and may be a voter's. So only an operator reassigns one. */
+  /** Chooses the host's name. Only an operator may reassign one, since its holder can sign its past versions and may be a voter. */
   async #nameFor(own: X509Certificate, request: Join, token: TokenRecord): Promise<string> {
     const name = request.isChosen ? request.name : (token.name ?? request.name);
     checkNodeName(name);
@@ -183,7 +183,7 @@ export class Issuer {
     return token.id;
   }
 
-  /** The former authority's key may have leaked, so only a known member moves, and each name once. @returns its new key */
+  /** Moves a member to the new CA. The old CA's key may have leaked, so only known members move, each once. @returns its new key */
   async #move(own: X509Certificate, nextKey: string | undefined): Promise<Keyed> {
     const { records, standing, keyRuling } = this.#options;
     const { name } = describeCertificate(own);

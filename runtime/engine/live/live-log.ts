@@ -28,9 +28,9 @@ export const minKept = 500;
 const busyMs = 5000;
 
 /**
- * Large writes take several transactions. So a subscription's pages are those of its `at_change`, and a null there
- * marks one that is still being stored or already being deleted. Tables with long values keep their rowids: without
- * them, SQLite would read whole values to compare keys.
+ * A snapshot of rows is stored as pages, in several transactions. So only the pages that match the subscription's `at_change` are
+ * valid; null there means that it is being stored or deleted. `n` is its number. Tables with long values keep their rowids:
+ * without them, SQLite would read whole values to compare keys.
  */
 const tables = `
 CREATE TABLE life (boot TEXT NOT NULL, clean INTEGER NOT NULL);
@@ -50,7 +50,7 @@ export interface KeptLive extends KeptRows {
   readonly n: number;
   readonly id: string;
   readonly request: LiveRequest;
-  /** See `Subscription.shown`. Absent if it equals the tables that the request reads. */
+  /** All tables that it has ever read, for checking clients' rights. Absent if these are the tables that the request reads. */
   readonly shown?: readonly string[] | undefined;
   readonly columns: readonly string[];
   /** When the subscription last had a listener, by the wall clock. */

@@ -50,7 +50,7 @@ export interface LiveCalls {
   follow(listener: number, asked: LiveRequest | string, start: LiveStart): Promise<Following>;
   find(id: string): LiveRequest | null;
   list(): readonly LiveInfo[];
-  /** The two steps of `erase-log.ts`. */
+  /** The two steps that remove purged values from the log (`erase-log.ts`): store the current rows, then delete older changes. */
   renewRows(): Promise<Renewed>;
   eraseChanges(renewed: Renewed): Promise<void>;
   ping(): void;
@@ -71,7 +71,7 @@ export type LiveCommand =
       readonly changes: readonly TableChange[] | null;
       /** For each actor that has advanced, the version up to which all its writes are in the database. */
       readonly versions: ActorVersions;
-      /** See `NodeService.onChange`. */
+      /** The number of the last commit that this report covers, if known (`NodeService.onChange`). */
       readonly commit: number | null;
     }
   /** The memory guard is killing this reader process, which may be one of the engine's. */
@@ -83,7 +83,7 @@ export type LiveAnswer =
   | {
       readonly type: "page";
       readonly listeners: readonly number[];
-      /** See `Subscription.shown`. */
+      /** All tables that the subscription has ever read, for checking the listeners' rights. */
       readonly shown: readonly string[];
       readonly events: readonly LiveEvent[];
       readonly joined: number | null;
@@ -111,7 +111,7 @@ export type LiveAnswer =
       readonly type: "tables";
       /** The tables to watch for changes, in lower case; null for all. */
       readonly tables: readonly string[] | null;
-      /** See `ChangeFilter.former`. */
+      /** For each table, the columns whose values before a write must be reported too. */
       readonly former: readonly (readonly [table: string, columns: readonly string[]])[];
     }
   /** The process is starting this subscription's query, which may take long. */

@@ -15,7 +15,7 @@ export type ReaderCommand =
       readonly type: "query";
       readonly id: number;
       readonly sql: string;
-      /** See `Statement`. */
+      /** The client's text, if variables were renamed in `sql`. Column names come from this text. */
       readonly original?: string | undefined;
       readonly parameters: Parameters;
       /** If set, the query resumes after these rows, provided that it still returns the same ones. */

@@ -184,7 +184,7 @@ export type NetReport =
       readonly why: string | null;
       readonly state: LifeCycleState;
       readonly isComplete: boolean;
-      /** See `MissedReseed.why`. */
+      /** Why the node must not serve, if the cluster was reset to a backup without it; otherwise null. */
       readonly missedReseed: string | null;
     }
   /** Asks for a copy of the database in this new file. */
@@ -198,7 +198,7 @@ export type NetReport =
   | { readonly type: "storing"; readonly failing: string | null }
   /** A command has waited for the store for a while. */
   | { readonly type: "slowStore" }
-  /** All values of a member's rows that the file may lack. */
+  /** The catalog rows that a member has announced (`core/stall`) and that this node's file may lack, by key. */
   | { readonly type: "notes"; readonly about: string; readonly values: ReadonlyMap<string, string> }
   /** How far this machine's clock is ahead of most peers' clocks (negative: behind); null if it is close. */
   | { readonly type: "clock"; readonly offSeconds: number | null; readonly isOutvoted: boolean }

@@ -36,9 +36,12 @@ export interface Told {
   /** Why the answer is incomplete, as a phrase to follow the member's name ("keeps no history"); null if it is complete. */
   readonly lacks: string | null;
   readonly hasAnswered: boolean;
+  /** When the member's history begins, and from when on it is complete; null if there is no such time. */
   readonly fromMs: number | null;
   readonly completeFromMs: number | null;
+  /** The actors under which the member has written in the searched period. */
   readonly actors: readonly string[];
+  /** How many transactions are left out, because their rows must not leave their region. */
   readonly elsewhere: number;
 }
 
@@ -47,6 +50,7 @@ export interface Selection {
   readonly named: readonly Told[];
   /** `named`, plus the original transactions behind those of them that are themselves reverts. */
   readonly told: readonly Told[];
+  /** The versions to undo, and those to bring back because the revert that undid them is itself being reverted. */
   readonly asked: RevertedRanges;
   readonly notes: readonly string[];
 }
@@ -103,7 +107,7 @@ export async function accountedFor(
 ): Promise<AccountedPeriod | null> {
   if (target.type !== "period" || allowsIncomplete) return null;
   const { node, sinceMs } = target;
-  // One node can have had another disk in the period only if its history is younger.
+  // If the one node's history reaches back before the period, it has not lost a disk since, so none of its writes is missing.
   if (node !== null && named.every(({ fromMs }) => fromMs !== null && fromMs <= sinceMs))
     return null;
   const members = node === null ? named : await ask("revertProbe", null);

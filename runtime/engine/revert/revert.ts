@@ -66,7 +66,7 @@ export class Revert {
     });
     this.#reports.push(report);
     await this.#takeBack(report, told, [...headsOf(told), ...headsOf(around, true)]);
-    // Other updates are merged with the revert whenever they arrive.
+    // Updates by members that did not answer merge with the revert later, unless it has deleted or reinserted their rows.
     const endsGenerations = report.tables.some(({ inserted, deleted }) => inserted + deleted > 0);
     const unseen = around.flatMap(({ member, lacks, hasAnswered }) =>
       hasAnswered || !endsGenerations
@@ -111,7 +111,7 @@ export class Revert {
     });
   }
 
-  /** @param known the versions that an actor must have first, besides those of this revert */
+  /** Has each actor undo its own increments. @param known the versions that it must have first, besides those of this revert */
   async #takeBack(
     { others, written }: NamedReport,
     told: readonly Told[],

@@ -6,9 +6,12 @@ import type { InspectorCalls } from "./inspector-messages.ts";
 import { namesOwn } from "./own-tables.ts";
 import { type Inspection, SqlInspector } from "./sql-inspector.ts";
 
-/** A statement that is prepared within this much CPU time counts as `prompt`. */
+/** A statement that is prepared within this much CPU time is `prompt`: safe to prepare on a thread that serves others. */
 const promptMs = 3;
-/** The limit for counting as `moderate`. A join with the view `catalog_health` takes about `promptMs`. */
+/**
+ * Up to this it is `moderate`: quick enough for the live query process. A join with the view `catalog_health` takes about
+ * `promptMs`.
+ */
 const moderateMs = 30;
 
 let statements: readonly string[] = [];

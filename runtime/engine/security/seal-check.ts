@@ -25,7 +25,7 @@ interface Signed {
   readonly bytes: Uint8Array;
 }
 
-/** A chunk with such a seal. */
+/** A chunk whose seal has a known key. `why` is set if its signature turns out to be invalid. */
 interface Entry extends Omit<Signed, "bytes"> {
   readonly digest: Buffer;
   readonly mark: string;

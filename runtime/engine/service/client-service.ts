@@ -698,7 +698,7 @@ export class ClientService {
     }
   }
 
-  /** See `NodeService.forgetMember`. */
+  /** Tells the cluster that an absent member is gone for good. @returns its addresses */
   async forgetMember(caller: Caller, name: string, force = false): Promise<readonly string[]> {
     this.permissions.access(caller, "admin");
     const addresses = await this.node.forgetMember(name, force);
@@ -716,7 +716,7 @@ export class ClientService {
     return revertAnswerOf(await this.node.askMembers("revert", { ...request, token }, options));
   }
 
-  /** See `NodeService.purge`. */
+  /** Has the cluster purge all that its members hold now, and waits until they have erased it. */
   async purge(caller: Caller, timeoutMs: number): Promise<PurgeReport> {
     this.permissions.access(caller, "admin");
     return await this.node.purge(timeoutMs);

@@ -34,7 +34,7 @@ import type { HeldMigrationLock } from "../../../core/migration-lock/port.ts";
 /** The text of the statement whose parameters are the cluster's next schema. It is valid only in a migration. */
 export const changeSchemaSql = "CHANGE SCHEMA";
 
-/** Rewriting one large table can take all the time that a transaction has for running again. */
+/** How many re-runs of the log are always allowed. Otherwise one rewrite of a large table could use up the time for re-runs. */
 const minReplays = 10;
 
 /** Keeps a commit from starting once the migration lock is lost. No client sees it. */
@@ -53,7 +53,7 @@ interface Start {
 }
 
 export class Migration {
-  /** Truncating it rolls back. */
+  /** The statements run since the migration began. Truncating the log rolls them back. */
   readonly log: TransactionLog;
   readonly #host: TransactionHost;
   readonly #caller: Caller;
@@ -77,7 +77,7 @@ export class Migration {
     this.log = new TransactionLog(host.room);
   }
 
-  /** See `MigratingClient`. */
+  /** Whether it has changed the schema but written no row, so that the migration tool has yet to record it in its history table. */
   get owesRecord(): boolean {
     return this.#uses?.hasChangedSchema === true && this.#uses.written.length === 0;
   }
@@ -87,11 +87,11 @@ export class Migration {
     this.log.truncate(0);
     if (!this.#mayBeOpen) return;
     this.#mayBeOpen = false;
-    // Any other request ends the wait of the writes that are queued behind it.
+    // This empty request makes the writer roll back the open transaction, which unblocks the writes queued behind it.
     this.#send([], { timeoutMs: null }, false, "").catch(() => {});
   }
 
-  /** As `OpenTransaction.run` and `commit`. */
+  /** Runs statements, and commits if `commits` is set. If one fails, those before it remain part of the migration. */
   async run(given: readonly Statement[], options: RunOptions, commits: boolean): Promise<Ran> {
     if (given.length === 0 && !commits) return { results: [], error: null };
     try {
@@ -136,8 +136,8 @@ export class Migration {
   }
 
   /**
-   * The writer tells which tables the statements use, and the members then fence those. If that brings writes, the writer rolls
-   * back to merge them, and everything runs again. So results count only if the transaction has stayed open.
+   * Runs the statements to learn which tables they use, and has the members fence those. If fencing brings in writes, the writer
+   * rolls back to merge them, and everything runs again. So results count only if the transaction has stayed open.
    */
   async #runUntilSettled(
     statements: readonly Statement[],
@@ -217,7 +217,7 @@ export class Migration {
     const limitMs = Math.min(lockTimeoutMs ?? Infinity, timeoutMs ?? Infinity);
     this.#held = await this.#migrationLock.hold(claim, limitMs, signal);
     this.#lossesWhenHeld = claim.losses;
-    // The client's list of the migrations that have run may be outdated.
+    // If another migration has run meanwhile, the client may be about to repeat it, so it must start over.
     const [now, before] = [this.#migrationLock.history, this.#atStart.history];
     if (now.foreign !== before.foreign || (this.#hasLostLock && !isDeepStrictEqual(now, before)))
       throw conflict("schema change");

@@ -166,18 +166,18 @@ export interface TransactRequest {
 
 /** What it takes to run a statement again as it ran before, and to tell whether it did. */
 export interface StatementRecord {
-  /** Determines its random values. */
+  /** The seed of its random values, so that a re-run gets the same ones. */
   readonly seed: string;
   readonly keys: GeneratedKeys;
   /** A digest of its result. */
   readonly digest: string;
   /** The locks that it took. Absent if a reader ran it, or after a rollback to a savepoint before it. */
   readonly locks?: readonly string[];
-  /** If present, it does not run again, and `digest` covers the transaction's locked rows in these tables. */
+  /** If set, the statement is not re-run. `digest` instead checks that the rows locked in these tables are unchanged. */
   readonly reads?: readonly string[];
   /** A digest of the changes that it made. */
   readonly effects?: string;
-  /** The changes themselves, if another run may make others. */
+  /** The changes themselves, kept if running the statement again might make different ones. */
   readonly kept?:
     | {
         readonly changes: readonly (readonly [table: string, kind: string, ...values: Value[]])[];
@@ -190,7 +190,10 @@ export interface StatementRecord {
         readonly bytes: number;
       }
     | undefined;
-  /** Set if it was rolled back: how many savepoints begin before it and are rolled back after it, and its former locks. */
+  /**
+   * Set if the statement was rolled back. It is still re-run to check its result, inside savepoints: `opens` of them begin before
+   * it, and `closes` are rolled back after it. `locks` are the locks that it held.
+   */
   readonly undone?: {
     readonly opens: number;
     readonly closes: number;
@@ -234,7 +237,7 @@ export interface Replay {
   };
   /** Absent if the request neither takes locks nor can meet any. */
   readonly locking?: {
-    /** The numbers of the transaction and of the request. */
+    /** `id` identifies the transaction, and `request` is the request's sequence number. */
     readonly id: number;
     readonly request: number;
     /** How many statements `log` leaves out at its start, because the writer has them. */
@@ -245,7 +248,7 @@ export interface Replay {
       readonly length: number;
       readonly isRunning: boolean;
       readonly locks: readonly (readonly string[])[] | null;
-      /** See `Holder.foreign`. */
+      /** Set on a placeholder for the sessions of other nodes: the locks that they hold. */
       readonly foreign?: readonly string[];
     }[];
     readonly isReadCommitted: boolean;
@@ -277,9 +280,9 @@ export interface ReplayReport {
     | undefined;
   /** Nothing ran, because the writer lacks logs or locks. */
   readonly isIncomplete?: boolean;
-  /** For a migration. */
+  /** The tables that a migration has used so far. Absent for other transactions. */
   readonly uses?: {
-    /** The ids of the earlier tables that it has used. */
+    /** The ids of the used tables that existed before the migration. */
     readonly tables: readonly string[];
     /** The names of the tables that it converts or copies. */
     readonly converted: readonly string[];

@@ -65,7 +65,7 @@ export interface RunOptions {
   readonly lockTimeoutMs?: number | null;
   /** The schema for whose types a front end has translated them. */
   readonly translatedFor?: readonly string[];
-  /** For a migration that writes rows. Default: none. */
+  /** How many members may be absent while a migration writes rows (`patina.allow_absent`). Default: none. */
   readonly allowedAbsence?: AllowedAbsence;
 }
 
@@ -77,7 +77,7 @@ export interface Ran {
   readonly committed?: Committed | undefined;
 }
 
-/** What a wait for peers must cover. */
+/** The committed version and the tables written, for a client that then waits for peers to apply them. */
 export interface Committed
   extends Pick<Extract<TransactResult, { type: "committed" }>, "version" | "author"> {
   readonly tables: ReadonlySet<string>;
@@ -284,7 +284,7 @@ export class OpenTransaction {
     }
   }
 
-  /** As `#sendUntilFree`, with the locks that the call needs of the other members. */
+  /** Sends a call whose locks must hold on all nodes: rehearses it until the members have granted them, then commits if asked. */
   async #sendAmongMembers(call: Call, locks: TransactionLocks): Promise<Ran> {
     const tables = this.#replicated(call.options.locks ?? []);
     const limits = limitsOf(call);
@@ -311,7 +311,7 @@ export class OpenTransaction {
     }
   }
 
-  /** A commit at SERIALIZABLE first locks its tables. */
+  /** Sends the call. A SERIALIZABLE commit first locks its tables on all nodes, which orders it among other nodes' commits. */
   async #sendInOrder(call: Call, locks: TransactionLocks, limits: WaitLimits): Promise<Ran> {
     if (call.commits && this.#options.isolation === "serializable") {
       // This finds the tables of its last statements.
@@ -360,6 +360,7 @@ export class OpenTransaction {
     return folded.filter((name) => tables.has(name));
   }
 
+  /** Sends the call, and resends it after each wait for a local lock, a migration or sequence numbers, until it has a result. */
   async #sendUntilFree(call: Call): Promise<Ran> {
     const { node, slots, holders, migrationLock } = this.#host;
     const { options, withdrawal } = call;
@@ -397,7 +398,7 @@ export class OpenTransaction {
     }
   }
 
-  /** @throws ServiceError if the log itself may no longer run */
+  /** Binds the new statements and checks the caller's rights. @throws ServiceError if the logged ones may no longer run */
   async #permit({ statements, commits, options }: Call): Promise<Batch> {
     const { node, permissions, binder, permit } = this.#host;
     const { entries } = this.#log;
@@ -509,7 +510,7 @@ export class OpenTransaction {
     return { ...replay, locking: { ...own, ...holders.next() } };
   }
 
-  /** See `Locking.reads`. The writer does not see which rows of a local table change, so what uses those must repeat. */
+  /** The tables that each statement uses, or null if it must always be re-run, as when it uses a locked local (untracked) table. */
   #readsOf(permitted: Batch["permitted"], locked: readonly string[]): (string[] | null)[] {
     const replicated = this.#host.node.schema().tables.map(foldCase);
     const local = locked.filter((table) => !replicated.includes(table));
@@ -522,7 +523,7 @@ export class OpenTransaction {
     });
   }
 
-  /** Takes the result of a request that did not commit. */
+  /** Handles the result of a request that did not commit: logs its statements, or asks for a retry if it was blocked. */
   #rehearsed(call: Call, batch: Batch, { locking }: Replay, result: Failed): Ran | Retry {
     const { replay: report } = result;
     if (call.withdrawal.why !== null) throw call.withdrawal.why;
@@ -563,7 +564,7 @@ export class OpenTransaction {
     });
   }
 
-  /** An error is a result too: a duplicate key shows that a row exists. */
+  /** Logs a failed statement, which must fail alike at the commit: an error such as a duplicate key tells the client of a row. */
   #recordFailure(permitted: Batch["permitted"], report: ReplayReport, isInWriter: boolean): void {
     if (report.failed === undefined || this.#options.isolation === "read committed") return;
     const { statement } = permitted[report.records.length] as Batch["permitted"][number];

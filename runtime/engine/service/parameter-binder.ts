@@ -25,7 +25,6 @@ const maxUses = 1_000_000;
 const maxCached = 1_024;
 const maxCachedLength = 16_384;
 
-/** How the parameters are given. */
 type Form = "list" | "object";
 
 interface Variables {

@@ -32,7 +32,7 @@ export interface Permitted {
   readonly inspection: Extract<Inspection, { readonly type: "statement" | "opaque" }>;
   /** Whether the statement is quick enough to prepare on a thread that serves other requests. */
   readonly prompt: boolean;
-  /** See `Inspected.moderate`. */
+  /** Like `prompt`, but by the more generous limit that applies to live queries. */
   readonly moderate?: boolean | undefined;
 }
 

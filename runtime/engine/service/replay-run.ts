@@ -27,7 +27,7 @@ const differs = new OpError("DIFFERS", "a logged statement gave another result")
 export interface StatementRunner {
   readonly locks: {
     readonly blocked: ReplayReport["blocked"];
-    /** Covers the transaction's locked rows in these tables. */
+    /** Returns a digest of the rows that the transaction has locked in these tables. */
     digestOf(tables: readonly string[]): string;
   };
   /** @param again runs the statement, and tells whether its result is the same. @returns false for a conflict */
@@ -64,7 +64,7 @@ export class ReplayRun {
   }
 
   /**
-   * @param functions null if nothing has to repeat
+   * @param functions makes SQL's time and random functions repeatable; null if that is not needed
    * @param execute runs a statement, and then lets the functions vary again
    * @returns the results of the new statements
    * @throws if one fails, or the log does not repeat
@@ -157,7 +157,7 @@ export class ReplayRun {
 
 const digestOfError = ({ message }: Error): string => hash("sha256", message, "base64");
 
-/** Covers all that a client learns from a result. */
+/** Hashes all that a client learns from a result, so that a re-run can be checked against it. */
 function digestOf({ rowsAffected, answer }: StatementResult): string {
   if (answer === undefined) return String(rowsAffected);
   const hash = createHash("sha256").update(String(rowsAffected));

@@ -25,7 +25,7 @@ export type TransactionLimits = Readonly<typeof transactionLimits>;
 export interface LogRoom {
   readonly limits: TransactionLimits;
   bytes: number;
-  /** The size of all kept changes. Those beyond `logBytes` are dropped. */
+  /** The size of the row changes saved with log entries (`StatementRecord.kept`). Beyond `logBytes`, no more are saved. */
   keptBytes: number;
 }
 
@@ -93,7 +93,7 @@ export class TransactionLog {
     }
   }
 
-  /** @param minRuns so many runs are allowed, however long each takes */
+  /** Charges a re-run of the log against `allReplaysMs`. At least `minRuns` re-runs are allowed, however long each takes. */
   replayed(ms: number, minRuns = 0): void {
     this.#replayedMs += minRuns === 0 ? ms : Math.min(ms, this.#room.limits.allReplaysMs / minRuns);
   }
@@ -114,7 +114,7 @@ export class TransactionLog {
     return removed;
   }
 
-  /** Rolls back to a savepoint, but keeps the statements since: the client may act on their results. */
+  /** Rolls back to a savepoint. Later statements stay logged as undone, because the client may have acted on their results. */
   undoFrom(position: number): void {
     const from = this.entries.findIndex(({ logged }, i) => i >= position && logged.locks);
     if (from >= 0) this.addUndone(this.truncate(from));
@@ -136,7 +136,10 @@ export class TransactionLog {
     });
   }
 
-  /** Rolls back to a savepoint at READ COMMITTED. Reads of rows that stay locked remain, until one has seen undone work. */
+  /**
+   * Rolls back to a savepoint at READ COMMITTED. Later reads of rows that are still locked stay in the log to be checked, up to
+   * the first read of a table that a rolled-back statement had locked.
+   */
   dropFrom(position: number): void {
     const undone = new Set<string>();
     for (const entry of this.truncate(position)) {

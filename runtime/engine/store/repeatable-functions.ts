@@ -35,7 +35,7 @@ export class RepeatableFunctions {
   readonly #pool = Buffer.alloc(poolBytes);
   #pooled = 0;
   readonly #replaced = new Set<string>();
-  /** See `#readSchema`. */
+  /** The cached result of `#readSchema`, with the schema version that it is valid for (-1 for none). */
   #schema = { version: -1, varying: new Set<string>(), pure: new Set<string>() };
   #fixed: Fixed | null = null;
   #drawn = 0;

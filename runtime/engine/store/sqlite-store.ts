@@ -351,7 +351,7 @@ export class SqliteStore implements Store {
     return this.#engine.summary();
   }
 
-  /** @param also runs in the same transaction; its writes are not replicated. */
+  /** Runs `ops` as one local transaction. @param also runs in the same transaction; its writes are not replicated. */
   commit(wallMs: number, ops: readonly Op[], also?: () => void): CommitOutcome {
     const body = (): void => {
       this.#session.expectOperations();
@@ -405,7 +405,7 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => this.#writer.rehearse(() => body(() => this.#session.open())));
   }
 
-  /** Turns a rehearsal within `OwnVersions.enclose` into a version. */
+  /** Keeps the writes of `rehearse` as a version, instead of rolling them back. Call within `OwnVersions.enclose`. */
   keepRehearsal(wallMs: number): CommitOutcome {
     return this.#work.guard(() => this.#writer.keepRehearsal(wallMs));
   }
@@ -501,7 +501,7 @@ export class SqliteStore implements Store {
     return { changed, summary: this.summary() };
   }
 
-  /** @param upTo versions later in the log keep their content, even if they are overwritten */
+  /** Syncs the file, and drops the content of overwritten versions. @param upTo a log id; later versions keep their content */
   checkpoint(upTo = Infinity): void {
     this.#work.guard(() => this.#engine.checkpoint(upTo));
   }
@@ -596,7 +596,7 @@ export class SqliteStore implements Store {
     return this.#work.guard(() => this.#dead.purgeSome(maxRows));
   }
 
-  /** @param options the same as at startup. */
+  /** Applies schema files to this node alone; compare `changeSchema`. @param options the same as at startup. */
   migrate(
     wallMs: number,
     schema: readonly (string | SchemaSource)[],

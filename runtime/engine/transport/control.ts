@@ -73,7 +73,7 @@ export function clusterIdsIn(text: string): readonly [refused: number, refusing:
   return match === null ? null : [Number(match[1]), Number(match[2])];
 }
 
-/** Also part of the wire format. */
+/** The reason for refusing a peer of another cluster (`core/lineage`). Peers match this text, so it must not change. */
 export const strangerReason = "it belongs to a cluster with another history";
 export const isStrangerReason = (text: string): boolean => text.includes(strangerReason);
 /** Recognizes the TLS alert `unknown_ca`. The QUIC and TCP carriers both use these words, whichever side has sent it. */

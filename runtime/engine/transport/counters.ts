@@ -60,7 +60,6 @@ export class TransportCounters {
   }
 }
 
-/** @param carriers the carriers, most preferred first */
 export function transportStats(
   peers: Iterable<PeerState>,
   carriers: readonly Carrier[],

@@ -389,7 +389,7 @@ export class NodeTransport implements Transport, CarrierOwner, DialOwner, Arbitr
   welcome(session: Session, who: Introduction): void {
     this.#noteIssuer(session, who);
     this.#arbitration.welcome(session, who);
-    // This node has entered a cluster since its hello, and the peer must learn that before any data.
+    // If this node has entered a cluster since its hello, reconnect, so that the peer learns of that before it gets any data.
     if (session.isProvisional && this.introduction(session).greeting?.marks.length) session.end();
   }
 

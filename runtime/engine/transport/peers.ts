@@ -21,9 +21,11 @@ export interface PeerState {
   movesFailed: number;
   /** Whether we have reported that UDP does not reach this peer. */
   isTcpReported: boolean;
+  /** The earliest time for the next `move`. */
   moveAtMs: number;
   /** The peer's dial that crossed ours. It is answered once our own dial succeeds or fails. */
   held: { readonly session: Session; readonly who: Introduction } | null;
+  /** The number of failed dials in a row. Until `retryAtMs`, sends fail at once with the last dial's `why` and `cause`. */
   failures: number;
   retryAtMs: number;
   why: string;

@@ -1,6 +1,7 @@
 /**
  * A session is the protocol that two nodes run on a pipe (one QUIC or TCP connection): identification, framed messages, and a
  * graceful close that loses no message. The side that dialled sends one hello, and the other answers with a welcome or a refusal.
+ * To close, each side sends `bye` with the number of frames that it has sent, and `done` once it has received all of the other's.
  */
 import { Buffer } from "node:buffer";
 import { performance } from "node:perf_hooks";
@@ -80,7 +81,7 @@ export class Session implements PipeEvents {
   readonly #backlogs = channels.map(() => new LaneBacklog());
   /** The order in which the channels may write: membership, then the one that has waited longest. */
   #turns = channels;
-  /** Frames that arrived before the welcome, which can happen because lanes overtake each other. */
+  /** Frames that arrived before the welcome, since a pipe's lanes (byte streams) can overtake each other. Null afterwards. */
   #early: (readonly [Channel, Uint8Array])[] | null = [];
   #earlyBytes = 0;
   #framesReceived = 0;

@@ -35,11 +35,11 @@ export interface TransportEvents {
   refusesRelease?(who: Introduction): string | null;
   /** Whether an authenticated peer is of this node's cluster. Default: true. */
   admit?(from: Address, greeting: Greeting | null): boolean;
-  /** Whether the last handshake with an admitted peer still holds. Default: true. */
+  /** Whether a peer's admission is still valid. If not, `greetAgain` forces a new handshake. Default: true. */
   hears?(peer: Address): boolean;
   /** Answers a host that wants a certificate. */
   visited?(visit: Visit): Promise<string>;
-  /** A peer's certificate marks it as an issuer. */
+  /** A peer's certificate marks it as an issuer: a node that can sign certificates for new hosts. */
   metIssuer?(name: string, address: Address): void;
   /** A peer has shown an ordinary member's certificate. It may have been an issuer before. */
   metMember?(name: string): void;

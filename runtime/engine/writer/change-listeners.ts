@@ -12,14 +12,17 @@ export type TableChanges = readonly TableChange[] | null;
 /** For each actor, the version up to which all its writes are applied here. A listener always gets all actors. */
 export type Versions = Readonly<Record<string, number>>;
 
-/** The tables whose changes the store must report. */
+/**
+ * An "order" to the store: report these tables (null for all), every row of the `exact` ones, and the `former` columns' old
+ * values.
+ */
 export interface ListenOrder {
   readonly tables: ReadonlySet<string> | null;
   readonly exact: ReadonlySet<string>;
   readonly former?: FormerColumns;
 }
 
-/** See `NodeService.onChange`. */
+/** Receives changed rows, with the node's version vector and the commit's number (see `NodeService.onChange`). */
 export type ReportChanges = (
   changes: TableChanges,
   versions: Versions,

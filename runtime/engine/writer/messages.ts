@@ -45,12 +45,11 @@ export const restartExitCode = 75;
 
 export interface OpenStore {
   readonly path: string;
-  /** The node's name. */
   readonly name: string;
   readonly synchronous: "full" | "normal";
   /** The size of the page cache. */
   readonly pagesKiB: number;
-  /** See `fitPeerBuffers`. Default: Infinity. */
+  /** The size of each buffer for the versions of peers (see `fitPeerBuffers`). Default: Infinity. */
   readonly bufferBytes?: number | undefined;
   /** Time between scans of the log for damage; 0 disables them. */
   readonly scrubHours: number;
@@ -74,7 +73,7 @@ export interface OpenStore {
   readonly progressPath: string;
   /** How long to wait for an exiting process to release the file lock. */
   readonly lockWaitMs: number;
-  /** See `SqliteStoreOptions`. */
+  /** Whether to retry the versions that a failed merge has put in quarantine. */
   readonly retriesFailed?: boolean;
   /** Whether the node is starting, and so knows no keys yet. False for a writer that is started again. */
   readonly isFirst?: boolean;
@@ -87,7 +86,7 @@ export interface StoredSchema {
   readonly hash: string;
   readonly tables: readonly string[];
   readonly history?: ChangeHistory;
-  /** The result of `regionalDropsIn`. */
+  /** A 32-bit hash of each dropped regional table, and of each dropped column of one, in ascending order. */
   readonly regionalDrops?: readonly number[];
 }
 
@@ -96,7 +95,7 @@ export interface GroupTransaction {
   readonly statements: readonly PlainStatement[];
   /** The transaction must not start at or after this `machineMs` time; null for no deadline. */
   readonly deadlineMs: number | null;
-  /** See `TransactRequest`. */
+  /** Like `deadlineMs`, but a transaction that has already started is not stopped. */
   readonly startByMs?: number | undefined;
   readonly key: string | null;
   /** If set, the transaction runs only with this schema version. */
@@ -117,7 +116,7 @@ export type StoreCommand =
   | (AllocatorInput & { readonly type: "ranges" })
   | { readonly type: "saveRevocation"; readonly revocation: Revocation }
   | { readonly type: "saveLineage"; readonly lineage: SavedLineage }
-  /** See `LineageHost.yieldTo`. */
+  /** Give up this node's cluster, and its sequence numbers, to join the cluster of `peer` (LN07). */
   | { readonly type: "yield"; readonly peer: Address; readonly lineage: SavedLineage }
   | { readonly type: "markRestored" }
   | { readonly type: "saveEpoch"; readonly epoch: number }
@@ -139,7 +138,7 @@ export type StoreCommand =
       readonly command: OperatorCommand;
       /** `return`: a schema change that needs large backfills only returns them. Run them, and repeat it with `done`. */
       readonly backfills?: "return" | "done";
-      /** See `HeldMigrationLock`. */
+      /** Whether other nodes may have changed the schema meanwhile, unknown to this one. This change then loses to theirs (TU07). */
       readonly isCutOff?: boolean;
     }
   | { readonly type: "tablesOf"; readonly command: OperatorCommand }
@@ -201,7 +200,7 @@ export type TransactCommand =
 
 export interface Fenced {
   readonly heads: OwnHeads;
-  /** `TableWrites.mergedMs`, by the case-folded names of the replicated tables. */
+  /** For each replicated table, by case-folded name, a `machineMs` time since which no other node's write has changed it. */
   readonly mergedMs: readonly (readonly [table: string, atMs: number])[];
 }
 
@@ -220,7 +219,7 @@ export type TransactAnswer =
       readonly type: "changed";
       readonly changes: TableChanges;
       readonly versions: Versions;
-      /** See `ChangeListener`. */
+      /** The commit's number; null if more changes of the same commit follow. */
       readonly commit: number | null;
     }
   | FailedAnswer;
@@ -337,7 +336,7 @@ export type StoreAnswer =
       readonly onlyAdded: boolean;
       /** The rows that this change put aside or brought back: one line per table. */
       readonly aside: readonly string[];
-      /** See `StoreInfo`. */
+      /** How the node's schema files differ from the cluster's schema, and which parts this node cannot apply. */
       readonly schemaTrouble: readonly string[];
       /** Why the merge modules would refuse writes that the node has already applied. */
       readonly unacceptedWrites?: readonly string[];

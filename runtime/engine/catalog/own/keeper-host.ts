@@ -36,10 +36,10 @@ export class KeeperHost {
   readonly #name: string;
   readonly #keeper: Keeper;
   readonly #departures: Departures;
-  /** The key of each local registration, and the reverse. */
+  /** Maps the random id of each local registration to its key, "KIND:ID". `#registrations` is the reverse. */
   readonly #keys = new Map<string, string>();
   readonly #registrations = new Map<string, string>();
-  /** The machines that are known to have no registered row. Finding that out takes reading all their rows. */
+  /** Caches the nodes none of whose rows was registered by a Patina node, since finding that out reads all their rows. */
   readonly #unregistered = new Set<string>();
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #unsubscribe: readonly (() => void)[];

@@ -63,7 +63,7 @@ export class OwnRows {
   readonly #writes: WriteBehind;
   /** Nobody waits for these: if one is lost, the check only expires sooner after a restart. */
   readonly #heartbeats: WriteBehind;
-  /** While this node may not write under its name: the rows to write when it may. */
+  /** Rows held back until this node knows that no other member uses its name. Null once it may write under that name. */
   #held: Set<string> | null = new Set([nodeKey]);
 
   constructor({ self, node, state, log, tell, wrote }: OwnOptions, own: Registrations) {
@@ -207,7 +207,7 @@ export class OwnRows {
     return key === nodeKey ? this.#self : (this.#record(...splitKey(key)) ?? null);
   }
 
-  /** Peers list this node's rows as soon as they see it alive, so a failure cannot wait until it is ready. */
+  /** The check's row, if its status got worse. That cannot be held back: peers use this node's rows once they see it alive. */
   #worsened(key: string): CheckRecord | undefined {
     const [kind, id] = splitKey(key);
     if (kind !== "check" || this.#shownNode?.member !== this.#self.member) return undefined;

@@ -30,7 +30,7 @@ export class CatalogFile {
   readonly #indexes: RowIndexes;
   readonly #hosts: ReadonlyMap<string, Host>;
   readonly #index: () => number;
-  /** The last commit whose changed rows have all got their indexes. */
+  /** The last commit whose changed rows all have change indexes (the numbers on which Consul's blocking queries wait). */
   reportedCommit = -1;
   /** The last commit whose changes have all been published; -1 while any change waits. */
   publishedCommit = -1;
@@ -54,7 +54,7 @@ export class CatalogFile {
     return this.publishedCommit < 0 || reader.snapshot(() => reader.commit) > this.publishedCommit;
   }
 
-  /** Call before the row is read for the next publication. */
+  /** Gives a changed row the next change index. Call before the row is read to be published to the listeners. */
   reported(kind: RowKind, name: string, id: string, isNew: boolean): void {
     this.#indexes.reported(keyOf(kind, name, id), this.#index() + 1, isNew);
   }

@@ -124,12 +124,12 @@ export class CatalogState {
     this.#substitutes = new Substitutes(this.file, this.#members);
   }
 
-  /** Rises with every change. */
+  /** The change index, on which Consul's blocking queries wait. It rises with every change. */
   get index(): number {
     return this.#index;
   }
 
-  /** An index for what has just been read from the file. Nothing older has been shown under it. */
+  /** A change index for data just read from the file. The index is advanced if older data may have been shown under it. */
   indexOfRead(above: number): number {
     return this.#index <= above || this.file.isAhead ? ++this.#index : this.#index;
   }
@@ -235,7 +235,7 @@ export class CatalogState {
     if (nodes.size > 0) this.#publish(noUpdate(), nodes);
   }
 
-  /** Puts in all of the update at once, and tells the listeners. */
+  /** Applies the whole update at once, and publishes it to the listeners. */
   apply(update: Update): void {
     const { isWhole, hosts, groupText, reservedKeys } = update;
     if (isWhole) {

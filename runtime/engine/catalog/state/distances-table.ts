@@ -1,4 +1,4 @@
-/** Keeps the local table `catalog_distances`: the round trips of `distances.ts`, damped so that jitter changes no row. */
+/** Maintains the local table `catalog_distances`: the round-trip time to each node (`distances.ts`), smoothed to ignore jitter. */
 import { isDeepStrictEqual } from "node:util";
 import { yieldsName } from "../../../../core/schema/schema-source.ts";
 import type { Logger } from "../../observe/logger.ts";

@@ -25,7 +25,7 @@ export interface HeldService {
   reading: Promise<void> | null;
   /** The spellings of the name whose instances on silent nodes are left out, because healthy ones exist elsewhere (CA10). */
   substituted: ReadonlySet<string> | null;
-  /** Null after a change, until it is asked for. */
+  /** The cached list of its instances with their health. A change resets it to null, and the next request rebuilds it. */
   listed: readonly Listed[] | null;
   usedAtMs: number;
   bytes: number;
@@ -46,7 +46,6 @@ export class HeldServices {
     this.#maxBytes = maxBytes;
   }
 
-  /** An estimate. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -118,7 +117,7 @@ export class HeldServices {
   }
 
   /**
-   * Drops services until those that need not stay fit. The others do not count, or one huge service would leave no room.
+   * Evicts services until the evictable ones fit in `maxBytes`. The others do not count, or one huge service would leave no room.
    * @returns their names
    */
   trim(isNeeded: (service: HeldService) => boolean, maxBytes = this.#maxBytes): string[] {

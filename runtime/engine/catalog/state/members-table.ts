@@ -8,7 +8,7 @@ import { WriteBehind } from "../write-behind.ts";
 import type { TableReader } from "./table-reader.ts";
 
 const tables = new Set(["catalog_members"]);
-/** In place of an address: the table may have members of the last run, or what SQL wrote. */
+/** Passed to `mark` instead of an address to compare the whole table, which may hold rows of the last run or rows that SQL wrote. */
 const anyRow = "*";
 /** The node's own writes are reported too, so comparing at once would read the table for each of them. */
 const compareAfterMs = 1000;

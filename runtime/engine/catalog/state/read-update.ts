@@ -18,7 +18,7 @@ export function* readChanged(state: CatalogState, stale: StaleRows, update: Upda
   }
 }
 
-/** Reads all that is always in memory. */
+/** Reads the rows that are always kept in memory: all nodes, this node's own instances, and the record of the voters' group. */
 export function* readWhole(state: CatalogState, update: Update): Steps {
   const { file, self, nodes, own } = state;
   for (const name of new Set([...nodes.keys(), ...file.reader.nodeNames()])) {
@@ -48,7 +48,7 @@ function* readNode(state: CatalogState, node: string, stale: StaleNode, update: 
   if (ids.delete("") || stale.hasRow) update.hosts.set(node, file.host(node));
   if (stale.checks.size > 0) update.checks.set(node, new Set(stale.checks.keys()));
   if (ids.size + stale.checks.size > 0) update.instances.set(node, ids);
-  // Answers show a node's row with each of its instances. Those that are held get it without being read.
+  // Answers show a node's row with each of its instances. Cached (held) instances get the new row without being read again.
   const isWanted = state.wantsInstancesOn(node);
   const unchanged = isWanted && stale.hasRow ? file.reader.instanceIds(node) : [];
   for (const id of new Set([...ids, ...unchanged])) {

@@ -33,7 +33,7 @@ export class RowIndexes {
     this.#generationRows = generationRows;
   }
 
-  /** @param index at which the change shows */
+  /** Records that the store has reported a change of the row. @param index the index at which clients will see the change */
   reported(key: string, index: number, isNew: boolean): void {
     const stamp = (isNew ? undefined : this.#find(key)) ?? {
       createIndex: isNew ? index : this.#floor,
@@ -47,7 +47,7 @@ export class RowIndexes {
     if (this.#young.size >= this.#generationRows) this.#age();
   }
 
-  /** Any row may have changed. */
+  /** Records that any row may have changed. */
   reportedAll(index: number): void {
     this.#floor = index;
   }
@@ -71,7 +71,7 @@ export class RowIndexes {
     const floor = this.#floor;
     if (stamp === undefined) {
       const indexes = { createIndex: floor, modifyIndex: floor };
-      // Reading alone displaces nothing, or a large answer would raise the indexes of all others.
+      // A mere read evicts no entry. Eviction raises the shared index, so one large answer would make all other rows look changed.
       if (isReported && this.#old.size < this.#generationRows)
         this.#old.set(key, { ...indexes, reportedIndex: floor, checksum: checksumOf(row) });
       return Object.assign(row, indexes);

@@ -29,10 +29,10 @@ export class TableFollower {
   #reported = 0;
   /** Set while a turn waits for reports. */
   #awaited: { readonly commit: number; readonly go: () => void } | null = null;
-  /** The last turn, and whether it has yet to begin. */
+  /** Resolves when the most recently scheduled turn ends. `#isDue` is true until that turn begins. */
   #reading: Promise<void> = Promise.resolve();
   #isDue = false;
-  /** Whether all that was reported has been published. */
+  /** Whether every reported change has been applied to the state. */
   #isIdle = false;
   #retry: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -123,6 +123,7 @@ export class TableFollower {
     }
   }
 
+  /** Reads the stale rows from the snapshot at `commit`. It first waits to learn which rows the commits up to that one changed. */
   async #read(commit: number): Promise<Update> {
     const rows = this.#stale;
     let isWhole = this.#isAllStale;
@@ -145,7 +146,7 @@ export class TableFollower {
     return update;
   }
 
-  /** @param reportedCommit the last commit of which `rows` has all changes */
+  /** @param reportedCommit the last commit of which `rows` has all changes, or -1 if the snapshot is ahead of the reports */
   *#steps(rows: StaleRows, update: Update, reportedCommit: number): Generator<void> {
     const state = this.#state;
     for (const row of rows.rows()) yield state.file.reported(...row);

@@ -35,7 +35,7 @@ export class Deputy {
     });
   }
 
-  /** Call when a node's lacking rows have changed, or its stall. */
+  /** Schedules or cancels the write for a node. Call it when the node's unstored rows change, or its stall begins or ends. */
   review(name: string): void {
     const delayMs = this.#delayMs(name);
     if (delayMs === Infinity) {
@@ -50,6 +50,7 @@ export class Deputy {
     this.#writes.close();
   }
 
+  /** How long this node waits before it writes for the stalled node; Infinity if it must not write. */
   #delayMs(name: string): number {
     const { node, self, members, lacking } = this.#options;
     const owner = members.get(lacking.get(name)?.addr ?? "");

@@ -33,7 +33,10 @@ export function noteOf(key: string, record: AnyRecord | null, version: number | 
   return { key, value, version, rank: rankOf(key, record) };
 }
 
-/** A note's priority. Changes that take an instance out of service come first; an instance follows its checks, or it would pass. */
+/**
+ * A note's priority, 0 first. Changes that take an instance out of service come first. A new instance comes after its checks,
+ * since without them it would count as healthy.
+ */
 function rankOf(key: string, record: AnyRecord | null): number {
   if (record === null) return splitKey(key)[0] === "instance" ? 0 : 1;
   if ("status" in record) return record.status === "critical" ? 0 : 1;

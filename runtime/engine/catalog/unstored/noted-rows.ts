@@ -37,7 +37,7 @@ const tables = new Set([
 const gatherMs = 100;
 
 export class NotedRows {
-  /** By the node's name. */
+  /** The result: the announced rows that the file lacks, by the name of their node. */
   readonly lacking = new Map<string, { readonly addr: string; readonly rows: Rows }>();
   readonly #options: NotedRowsOptions;
   readonly #unsubscribe: () => void;
@@ -152,7 +152,7 @@ export class NotedRows {
     return rows;
   }
 
-  /** The row that a note describes, unless the file has it or an operator has removed it. */
+  /** The row that a note describes (null if deleted); undefined if the file already has it or an operator has removed it. */
   #ifLacking(node: string, key: string, value: string): AnyRecord | null | undefined {
     const { reader } = this.#options;
     const record = recordIn(node, key, value);

@@ -108,7 +108,7 @@ export class HostSubscriber {
     if (this.#missed && !this.#over) this.#read();
   }
 
-  /** @returns false if it was already cut off and is about to rejoin. */
+  /** Records that the live query process has exited. @returns false if the subscriber was already waiting to rejoin. */
   cutOff(): boolean {
     const isNews = !this.#isCutOff;
     this.#isCutOff = true;

@@ -31,7 +31,7 @@ import { WriteReports } from "./write-reports.ts";
 import { Calls } from "../../../base/process/rpc.ts";
 import type { CurrentOverlay } from "../../readers/overlay.ts";
 
-/** Where the engine runs: in a child process or on this thread. */
+/** A handle on the live query engine, which runs in a child process or on this thread. */
 export interface LiveHost {
   /** Absent if the engine has no process of its own. */
   readonly pid?: number;
@@ -461,7 +461,7 @@ export class LiveProcess implements LiveQueries {
     }
   }
 
-  /** Kills the process when one query keeps it busy; that query is run in a reader process from then on. */
+  /** Pings the process, and kills it when one query keeps it busy; that query is run in a reader process from then on. */
   #checkStuck(): void {
     const host = this.#host;
     if (host === null || !this.#hasAnswered) return;

@@ -23,7 +23,10 @@ export class WriteReports {
     this.#versions = {};
   }
 
-  /** Sets the tables to watch. The engine re-runs the queries that read a newly added table. */
+  /**
+   * Sets the tables to watch (null for all), and the columns whose old values are needed. The engine re-runs the queries that read
+   * a newly added table.
+   */
   watch(tables: ReadonlySet<string> | null, former: ChangeFilter["former"] = new Map()): void {
     const before = this.#unwatch;
     const known = this.#tables;

@@ -9,6 +9,7 @@ import type { SubscribedQuery } from "./queries/live-query.ts";
 import type { ActorVersions } from "../messages.ts";
 
 export interface Subscription {
+  /** The subscription's number in the log and in messages to the main thread. Clients know it by `id`. */
   readonly n: number;
   readonly id: string;
   readonly hash: string;
@@ -42,7 +43,7 @@ export interface Subscription {
   busy: boolean;
   /** The run in progress, and since when the writes that it covers have waited. */
   running: { readonly staleMs: number | null } | null;
-  /** Settles when the query's first run has finished. */
+  /** Settles when the query's first run has finished; null from then on. */
   opening: Promise<void> | null;
   /** Called once it is up to date again (with null), or with the reason why it ended. */
   readonly waiting: ((whyOver: string | null) => void)[];

@@ -54,7 +54,7 @@ export class LockHost {
     });
   }
 
-  /** @param committed see `LockView.ownHeads` @returns the names of the members for which the request was waiting */
+  /** @param committed the versions that clients know to be committed @returns the names of the members that the request awaited */
   release(id: number, committed: readonly Head[]): string[] {
     const awaited = this.#machine.awaitedBy(id).map((member) => this.#nameOf(member));
     this.#answer(id, null);
@@ -81,6 +81,7 @@ export class LockHost {
     this.#carryOut(this.#machine.message(readClocks(), from, message));
   }
 
+  /** Call when versions have been applied here, since a waiting request may need them. */
   moved(): void {
     if (this.#waiting.size > 0) this.#carryOut(this.#machine.moved(readClocks()));
   }

@@ -1,4 +1,4 @@
-/** Runs the state machine for the migration lock (`core/migration-lock`) with real timers and the transport. */
+/** Runs `core/migration-lock`, the cluster-wide lock that lets one node at a time migrate, with real timers and the transport. */
 import type { HeldMigrationLock, MigrationEffect } from "../../../../core/migration-lock/port.ts";
 import { MigrationLock, lockTickMs } from "../../../../core/migration-lock/migration-lock.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -101,12 +101,14 @@ export class MigrationLockHost {
     if (!this.#isStopped && dueMs < this.#alarm.dueMs) this.#alarm.set(dueMs);
   }
 
+  /** Stores the rolls (the sets of members among which the lock counts a majority) before the machine acknowledges them. */
   async #save(effect: Extract<MigrationEffect, { type: "save" }>): Promise<void> {
     if (!(await this.#known.saveRolls())) return;
     const migrations = await this.#main.call("migrations");
     this.#carryOut(this.#machine.saved(readClocks(), effect, migrations));
   }
 
+  /** Has the main thread hold back local writes to `names` for the lock's holder. A null `holder` lets them through again. */
   async #fence({
     token,
     holder,

@@ -172,7 +172,7 @@ export class NetNode {
     const identity: Identity = { address, nodeId, epoch, actor, name, region };
     if (movesTo !== null) this.#reports.log("warn", movingMessage, { from: region, to: movesTo });
     const doubt = doubtOf(opened, address);
-    // On another machine and at another address, the database may come from a disk image of any age (RD12).
+    // If both the machine and the address have changed, the database may come from a disk image of any age (RD12).
     const isImage = doubt === "moved" && opened.isComplete;
     if (isImage) void this.#parts.store?.call({ type: "markRestored" });
     this.#parts.host = this.#makeHost(identity, opened, doubt, transport);

@@ -86,7 +86,7 @@ export interface NodeParts {
   revocations?: RevocationHost;
   /** Absent without TLS. */
   decrees?: DecreeHost;
-  /** See `NetOptions.admitsPeers`. A reload may change it. */
+  /** False if the node has no TLS and must therefore refuse all peers. A reload may change it. */
   admitsPeers?: boolean | undefined;
 }
 
@@ -356,7 +356,7 @@ export class NetRequests {
       (this.#parts.host?.replica.booksOf(actor)?.held.hasAll(1, version) !== true ||
         this.quarantined.hasAny(actor, 1, version));
     const waits = heads.filter(lacks).map(async (head) => {
-      // That wait does not cover earlier versions that are quarantined.
+      // The wait above succeeds even while earlier versions are quarantined, so give those time to be applied.
       if ((await this.waitApplied(head.actor, head.version, timeoutMs)) && lacks(head))
         await sleep(timeoutMs);
     });
@@ -372,7 +372,7 @@ export class NetRequests {
     );
   }
 
-  /** See `NodeService.waitPeers`. */
+  /** Waits until enough peers have applied the version. Version 0 means this node's latest under the actor that writes `tables`. */
   async waitPeers(
     version: number,
     peers: PeersWanted,
@@ -502,7 +502,7 @@ export class NetRequests {
     return { row: answer.row, hasVoidWrites };
   }
 
-  /** See `NodeService.actorNames`. */
+  /** The names of the nodes that write or wrote as these actors. Without signatures, only present actors have one. */
   actorNames(actors: readonly string[]): Record<string, string> {
     const { host, sealing } = this.#parts;
     const members = host?.replica.membership.members() ?? [];
@@ -519,7 +519,7 @@ export class NetRequests {
     return this.#parts.host?.replica.awaitedMembers(readClocks()) ?? [];
   }
 
-  /** See `NodeService.purge`. @returns null if purges are turned off */
+  /** Has the cluster purge now, and reports each member's progress. @returns null if purges are turned off */
   async purge(timeoutMs: number): Promise<MemberErasure[] | null> {
     const { purges } = this.#parts;
     if (purges === undefined || purges.isOff) return null;

@@ -19,9 +19,9 @@ const askEvery = { leastMs: 125, mostMs: 1000 };
 export interface PurgeHostOptions {
   readonly host: ReplicaHost;
   readonly db: NetOptions["db"];
-  /** See `ReplicaOptions`. */
+  /** When the database, or the one that it is a copy of, was last empty, by the wall clock. */
   readonly beganMs: number;
-  /** See `ScheduleOptions`. */
+  /** Has the store check again which copies of old rows are left, and report. */
   readonly review: () => void;
   readonly eraseHistory: () => void;
   send(to: Address, bytes: Uint8Array): void;

@@ -49,7 +49,7 @@ export interface ReplicaHostOptions {
   notice(notice: Notice): void;
   /** Called when the node may start writing. @param fresh if set, it must switch to a fresh actor first */
   actor(fresh: FreshAuthor | null): void;
-  /** The node may move to another region, unless it has written to its current one after this version. */
+  /** Peers hold this node's regional versions up to `upTo`. It may now change region, unless it has written a later one. */
   handedOver(upTo: number): void;
   /** The node must be rebuilt from a peer's snapshot. Called repeatedly until it is. */
   needsSnapshot(need: SnapshotNeed): void;

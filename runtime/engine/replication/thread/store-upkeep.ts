@@ -14,7 +14,7 @@ const idleBeforePurgeMs = 10_000;
 
 export interface StoreUpkeepOptions {
   store(): StoreClient | null;
-  /** See `core/revoke/retention.ts`. Undefined if no member can be revoked. */
+  /** Whether this node may hold versions that a revocation cancels (`core/revoke/retention.ts`). Undefined if none can be revoked. */
   isCutOff?(): boolean | undefined;
   /** Whether this machine's clock differs from those of most peers. */
   isClockOff?(): boolean;

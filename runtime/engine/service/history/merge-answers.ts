@@ -33,7 +33,7 @@ export function mergeAnswers(
   options: MergeOptions,
 ): HistoryAnswer {
   const answers = replies.flatMap(({ answer }) => answer ?? []);
-  // A member may have more transactions just behind its last, so the list must not go past that.
+  // If a member's answer was cut short, the list must end at its last transaction, or the member's older ones would be skipped.
   const [end] = answers
     .flatMap(({ hasMore, transactions }) => (hasMore ? transactions.slice(-1) : []))
     .sort(newestFirst);

@@ -15,17 +15,17 @@ export interface HistoryQuestion {
   readonly unrecorded: readonly string[];
   /** The name of the client's API token. A client may see the statements that it sent itself. */
   readonly reader: string | null;
-  /** The table with this id, if any, and the dropped ones that had this name. */
+  /** Finds only writes to the table with this id, if there is one, and to dropped tables that had this name. */
   readonly table?: { readonly id: string | null; readonly name: string } | undefined;
   readonly key?: readonly Value[] | undefined;
   readonly token?: string | undefined;
   readonly id?: TransactionId | undefined;
   readonly sinceMs?: number | undefined;
   readonly untilMs?: number | undefined;
-  /** Only transactions that are listed after this one. */
+  /** For paging: finds only transactions that are older than this one, in the order of `newestFirst`. */
   readonly before?: Position | undefined;
   readonly limit: number;
-  /** The most rows of each transaction. */
+  /** The maximum number of changed rows to return for each transaction. */
   readonly rows: number;
 }
 
@@ -50,9 +50,9 @@ export interface Position {
 }
 
 export interface FoundTransaction extends Position {
-  /** The name under which it was recorded. */
+  /** The name that the writing node had when it recorded the transaction. */
   readonly node: string;
-  /** See `TransactionId`. */
+  /** The part of the `TransactionId` that tells apart the actors that one node has had. */
   readonly mark: string | null;
   readonly token: string | null;
   readonly statements: readonly HistoryStatement[] | null;

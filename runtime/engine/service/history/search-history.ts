@@ -39,7 +39,7 @@ const answerBytes = 1024 * 1024;
 const maxValueLength = 64 * 1024;
 /** What a value takes besides its content. */
 const valueBytes = 4;
-/** Looking at the clock costs more than reading a row. */
+/** The time is checked only once in this many rows, because reading the clock costs more than reading a row. */
 const rowsPerStep = 256;
 
 /** @throws ServiceError */
@@ -134,7 +134,9 @@ class Search {
     return !this.#present.has(table.id) && foldCase(table.name) === foldCase(wanted.name);
   }
 
-  /** @returns null if it has not changed the row in question */
+  /**
+   * Returns what the client may see of a transaction, or null if the search is for a key whose row the transaction did not change.
+   */
   async #examine(transaction: RecordedTransaction): Promise<FoundTransaction | null> {
     const { key, unrecorded } = this.#question;
     const isShown = ({ id }: RecordedTable): boolean =>
@@ -163,7 +165,7 @@ class Search {
     return { ms, hlc, actor, version, node, mark, token, statements, tables };
   }
 
-  /** A statement may have values of any table, even of one that it did not change. */
+  /** SQL text may reveal values of any table, so only its sender, or a client that may read all tables, is allowed to see it. */
   #maySeeStatements(
     { token, tables }: RecordedTransaction,
     isShown: (table: RecordedTable) => boolean,

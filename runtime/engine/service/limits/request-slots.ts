@@ -52,7 +52,7 @@ export class Slot {
     this.moveTo(place);
   }
 
-  /** @param bytes the size of a request that may wait there for long @throws ServiceError, and then it has not moved */
+  /** Counts the request under another limit. `bytes` is its size, if it may wait long. @throws ServiceError, leaving it in place */
   moveTo(place: Place, bytes = 0): void {
     if (place === this.#place) return;
     const slots = this.#slots;

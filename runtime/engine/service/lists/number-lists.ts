@@ -1,6 +1,6 @@
 /**
- * JSON has no bytes, so a parameter such as `[1,2]` may be a BLOB or an array. Its place in the statement decides, never
- * its numbers. Where the place does not show which is meant, the list is refused.
+ * Decides whether a parameter such as `[1,2]` is a BLOB or a JSON array; JSON has no other way to send bytes. The decision depends
+ * only on where the statement uses the parameter, never on the numbers. If the use does not show which is meant, it is refused.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import { ServiceError, type Statement } from "../node-service.ts";

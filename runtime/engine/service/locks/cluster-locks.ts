@@ -8,7 +8,7 @@ import type { LockOwner } from "./lock-owner.ts";
 import { ServiceError } from "../node-service.ts";
 import { deadlock, lockTimeout, TransactionError } from "../transaction-error.ts";
 
-/** How often a waiting request reports whom it holds up on this node, for the search for deadlocks. */
+/** How often a waiting request reports which local sessions wait for its session, so that deadlocks across nodes can be detected. */
 const reportMs = 500;
 /** The least time allowed for asking the members. A shorter timeout must not fail a free lock that merely takes a round trip. */
 const askingMs = 1000;
@@ -35,7 +35,7 @@ export interface ClusterWish extends Pick<LockWish, "locks" | "waits"> {
   readonly signal: AbortSignal | undefined;
   /** Called if the member of this name has taken one of the locks too, and this holder must yield. */
   readonly lost: (member: string) => void;
-  /** Called if the locks keep out this member while the node has long been stalled. */
+  /** Called if the named member is blocked by these locks while this node's database has made no progress for a long time. */
   readonly stalled?: (member: string) => void;
   /** Called now and then while the request waits. */
   readonly waiting?: () => void;
@@ -53,7 +53,10 @@ export class ClusterLocks {
   readonly #network: Network;
   readonly #wishes = new Map<number, ClusterWish>();
   readonly #grants = new WeakMap<LockOwner, Set<number>>();
-  /** The last version of each actor that a client has been told of. */
+  /**
+   * Each actor's last version whose commit was reported to a client. It is sent with each release, so the next holder waits for
+   * it.
+   */
   readonly #committed = new Map<ActorId, number>();
   #ids = 0;
 
@@ -67,8 +70,8 @@ export class ClusterLocks {
   }
 
   /**
-   * A grant comes when the writes of the locks' last holders are here. Only a request that does not wait is refused.
-   * The caller keeps the node's own sessions apart. @throws ServiceError
+   * Acquires the locks, and resolves once this node has the writes of their previous holders. Only a request that does not wait
+   * can be refused. Conflicts between this node's own sessions are left to the caller. @throws ServiceError
    */
   async take(wish: ClusterWish): Promise<Grant | Refusal> {
     if (wish.timeoutMs >= askingMs) return await this.#ask(wish);

@@ -12,11 +12,11 @@ export interface Holder {
   readonly id: number;
   readonly owner: LockOwner;
   readonly log: Pick<TransactionLog, "entries" | "lockedLength">;
-  /** Set if it stands in for sessions of other nodes: their locks. */
+  /** The locks held by sessions of other nodes. Set only on a placeholder that represents those sessions (see `standIn`). */
   readonly foreign?: readonly string[];
   /** Whether a request is under way, which may take locks that the log does not have yet. */
   isRunning: boolean;
-  /** The number of the last request before it released a lock. */
+  /** The number of the last request sent before this holder released a lock. Requests up to that one saw outdated locks. */
   releasedAt: number;
   /** Its entry in the last request. Requests that share an entry serialize it once for their whole group. */
   listed?: Locking["holders"][number];
@@ -26,14 +26,16 @@ export class LockHolders {
   readonly #holders = new Map<number, Holder>();
   #ids = 0;
   #requests = 0;
-  /** The number of the request that carries all locks, or will. */
+  /** The number of the request that resends every lock to a writer that has lost its copy. Other requests send only log lengths. */
   #restoresAt = 0;
 
   create(owner: LockOwner, log: Holder["log"]): Holder {
     return { id: ++this.#ids, owner, log, isRunning: false, releasedAt: 0 };
   }
 
-  /** Shows the writer what sessions of other nodes hold, until `released`. */
+  /**
+   * Adds a placeholder that holds the locks of other nodes' sessions, so that the writer respects them until `released` is called.
+   */
   standIn(foreign: readonly string[]): Holder {
     const holder = { ...this.create(new LockOwner(), { entries: [], lockedLength: 1 }), foreign };
     this.#holders.set(holder.id, holder);
@@ -50,14 +52,14 @@ export class LockHolders {
     holder.isRunning = true;
   }
 
-  /** Call when its log has become shorter, or a request's locks have not entered it. */
+  /** Wakes those who wait for the holder. Call when its log was truncated, or when a request took locks that the log did not keep. */
   released(holder: Holder): void {
     if (holder.log.entries.length === 0) this.#holders.delete(holder.id);
     holder.releasedAt = this.#requests;
     holder.owner.released();
   }
 
-  /** What the next request tells the writer. */
+  /** Numbers the next request to the writer, and lists the current holders for it. */
   next(): Pick<Locking, "request" | "holders"> {
     const request = ++this.#requests;
     const holders = [...this.#holders.values()].map((holder) => {
@@ -72,7 +74,7 @@ export class LockHolders {
     return { request, holders };
   }
 
-  /** Call if the writer lacked locks at this request. */
+  /** Makes the next request resend all locks. Call if the writer's copy was incomplete at the given request, as after a restart. */
   restore(request: number): void {
     if (request >= this.#restoresAt) this.#restoresAt = this.#requests + 1;
   }

@@ -1,7 +1,8 @@
 /**
  * Takes the locks that a transaction holds across the cluster: the rows of FOR UPDATE and its relatives, and, while it commits at
- * SERIALIZABLE, its tables. Only running a statement shows which rows it locks. So it runs, the members are asked for those rows,
- * and it runs again if their writes have arrived meanwhile. Its client sees only the last run.
+ * SERIALIZABLE, its tables. Only running a statement shows which rows it locks. The statement therefore runs first, and the other
+ * members are then asked for those locks. If their writes have arrived meanwhile, it is undone and run again. Its client sees only
+ * the last run.
  */
 import { tableOf } from "../../../../core/locks/lock-table.ts";
 import { maxLocksAtOnce } from "../../../../core/locks/port.ts";
@@ -18,7 +19,7 @@ const statementTimeout = "canceling statement due to statement timeout";
 
 /** Statements that can be run and undone before their client sees a result. */
 export interface Rehearsal<Result> {
-  /** @param taken what other nodes hold @returns null if a statement must wait for one of those */
+  /** Runs the statements. `taken` lists the locks that other nodes hold. Returns null if a statement must wait for one of them. */
   run(taken: readonly string[]): Promise<Result | null>;
   /** The locks that the last run has taken on this node. */
   locks(): readonly string[];
@@ -68,7 +69,7 @@ export class TransactionLocks {
     throw conflict("update");
   }
 
-  /** Runs the statements until they lock no rows of these tables but those that the members have granted. @throws ServiceError */
+  /** Reruns the statements until the members have granted every row lock that they take in these tables. @throws ServiceError */
   async lockRows<Result>(
     tables: readonly string[],
     rehearsal: Rehearsal<Result>,
@@ -168,7 +169,10 @@ export class TransactionLocks {
   }
 }
 
-/** Whether it is the weakest lock of a whole table, which each lock of a row includes. */
+/**
+ * Whether this is the weak table-level lock (an intention lock) that accompanies each row lock: its mode is "k", and it has no
+ * key.
+ */
 function comesWithRows(lock: string): boolean {
   return lock.startsWith("k") && !lock.includes("\0");
 }

@@ -20,7 +20,7 @@ export interface ClaimSession {
 export class Claim {
   /** The ids of the tables for which other clients must wait during the migration. */
   readonly tables = new Set<string>();
-  /** From before a migration that needs a majority commits, until the outcome is known (TU11). */
+  /** True from just before the commit of a migration that needs a majority, until the commit's outcome is known (TU11). */
   isCommitting = false;
   readonly session: ClaimSession | null;
   /** How often it has lost the migration lock, and why it did last. Others may have written and migrated meanwhile (TU08). */
@@ -40,7 +40,7 @@ export class Claim {
     return this.#working === 0 && performance.now() - this.#workedMs >= limitMs;
   }
 
-  /** The claim does not idle while `work` lasts. */
+  /** Runs `work`. The time that it takes does not count towards the session's idle limit. */
   async during<T>(work: () => Promise<T>): Promise<T> {
     this.#working++;
     try {

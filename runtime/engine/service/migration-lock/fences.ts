@@ -53,7 +53,7 @@ interface FencedWriter {
 export class Fences {
   /** The name of the other node that holds the migration lock; null if none has. */
   holder: string | null = null;
-  /** Rises with each change. */
+  /** Counts the changes of the fence, so that a blocked transaction can wait for the next one (see `changed`). */
   generation = 0;
   readonly #writer: FencedWriter;
   readonly #ownName: string;
@@ -67,6 +67,7 @@ export class Fences {
     this.#ownName = ownName;
   }
 
+  /** Replaces the fence with `names` (see `fenceNames`). Resolves with this node's last versions once the writer enforces it. */
   async set(holder: string | null, names: readonly string[]): Promise<OwnHeads> {
     const earlier = holder === this.holder && this.#names.size > 0 ? this.#sinceMs : undefined;
     this.holder = holder;
@@ -76,7 +77,7 @@ export class Fences {
     this.#sinceMs = new Map(
       [...sessions, this.#blockingSession()].map((id) => [id, earlier?.get(id) ?? machineMs()]),
     );
-    // A migration here has lost its migration lock, and its versions must not be reported.
+    // Another node holds the migration lock, so interrupt any migration that still runs here. Its versions must not be reported.
     if (holder !== null) this.catchUp();
     const fenced = this.confirm();
     for (const wake of this.#waiting) wake();
@@ -109,8 +110,9 @@ export class Fences {
   }
 
   /**
-   * A node's sessions share its migration lock, and some only wait or hold an advisory lock. The one to name has fenced tables, or
-   * else came first. `fenceNames` lists each session after its tables.
+   * Chooses the session that messages name as the blocker: the first that has fenced tables, or else the first of all. (A node's
+   * sessions share its migration lock, and some only wait or hold an advisory lock.) `fenceNames` lists each session after its
+   * tables.
    */
   #blockingSession(): number | null {
     const names = [...this.#names];

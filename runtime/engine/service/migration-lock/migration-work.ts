@@ -1,5 +1,6 @@
 /**
- * Finds the tables for which a migration needs other members (the tool's own history table needs none), and words refusals (TU10).
+ * Finds the tables that a migration cannot safely change while members are absent, and builds the errors that refuse it (TU10).
+ * The history table, in which a migration tool records the migrations that it has run, does not count.
  */
 import { unreachable } from "../../../../core/base/assert.ts";
 import type { Obstacle } from "../../../../core/migration-lock/majority.ts";
@@ -11,10 +12,13 @@ import { describeAbsent } from "./node-migration-lock.ts";
 
 /** What the session did before its transaction became a migration. Names are in lower case. */
 export interface MigratingClient {
-  /** The tables that it has read at any time, and those that it has read in this transaction. */
+  /** `read` lists the tables that the session has ever read, and `shown` those that it has read in this transaction. */
   readonly read: readonly string[];
   readonly shown: readonly string[];
-  /** Whether its last migration has changed the schema and has not recorded that. */
+  /**
+   * Whether the session's last migration changed the schema without writing to the tool's history table, so that write is still
+   * due.
+   */
   readonly owesRecord: boolean;
 }
 
@@ -37,7 +41,7 @@ function isOnlyRecord(
   return rows === 1 && read.includes(table) && (hasChangedSchema || owesRecord);
 }
 
-/** Many tools show no hints, so each message has the setting too. */
+/** Builds the error for absent members. Many tools do not show hints, so the message itself names the setting that overrides it. */
 export function refusalFor(
   { kind, members }: Obstacle,
   { converted, written }: TablesAtStake,

@@ -49,7 +49,7 @@ export class NodeMigrationLock {
   readonly #network: Network;
   readonly #actor: () => ActorId;
   readonly #claims = new Set<Claim>();
-  /** The last version that the node has committed while it held the migration lock, and the last that the members must have. */
+  /** `#written` is the last version committed under the lock. Members must apply `#published` before they lift a fence. */
   #written: Head | null = null;
   #published: Head | null = null;
   /** Why the node has last lost the migration lock. */
@@ -67,7 +67,8 @@ export class NodeMigrationLock {
   }
 
   /**
-   * Resolves when the members have fenced the claim's tables, and their writes to those are here. `end` must follow.
+   * Acquires the lock for a claim. Resolves when the members have fenced its tables and their writes to those tables have arrived
+   * here. The caller must later call `end`.
    * @throws ServiceError
    */
   hold(
@@ -94,7 +95,7 @@ export class NodeMigrationLock {
     });
   }
 
-  /** Frees the claim's tables on each member as soon as it has what this node has committed. */
+  /** Call after a commit. Each member lifts the fence of the claim's tables once it has applied what this node committed. */
   async publish(claim: Claim): Promise<void> {
     claim.tables.clear();
     claim.isCommitting = false;
@@ -157,7 +158,7 @@ export class NodeMigrationLock {
     this.#stall = stall;
     for (const claim of this.#claims) claim.lose(`its node was stalled: ${stall.detail}`);
     this.#claims.clear();
-    // A further request may have been on its way.
+    // A `hold` may still be on its way to the network thread, and would otherwise acquire the lock for no claim.
     this.#network.release();
   }
 

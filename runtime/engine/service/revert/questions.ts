@@ -18,7 +18,7 @@ export interface RevertQuestions {
   revert: { request: RevertRequest; answer: RevertAnswer };
   revertProbe: { request: null; answer: null };
   revertSearch: { request: HistorySearch; answer: SearchResult };
-  /** The page that a result's `more` stands for. */
+  /** Fetches the next page of a search. The request is the `more` of the previous result. */
   revertPage: { request: number; answer: Pick<SearchResult, "page" | "more"> };
   /** Asks a member to undo its own increments of counters, once it has the versions in `after`. */
   revertIncrements: {
@@ -31,7 +31,7 @@ export interface RevertRequest {
   readonly target:
     | { readonly type: "named"; readonly ids: readonly string[] }
     | (PeriodSearch & { readonly node: string | null });
-  /** False for a plan. */
+  /** False to report what the revert would do, without doing it. */
   readonly applies: boolean;
   readonly allowsIncomplete: boolean;
   /** How many rows to list. */
@@ -67,7 +67,7 @@ export type HistorySearch =
       readonly type: "rows";
       readonly sinceMs: number;
       readonly lastMs: number;
-      /** A `KeyFilter`. */
+      /** The keys of the wanted rows, as the bytes of a `KeyFilter`. */
       readonly keys: Uint8Array;
       /** The ids of tables, each with the ids of the columns whose updates matter; null for all. */
       readonly tables: readonly (readonly [string, readonly string[] | null])[];
@@ -75,7 +75,7 @@ export type HistorySearch =
 
 export interface SearchResult {
   readonly page: HistoryPage | null;
-  /** Null after the last page. */
+  /** The cursor for `revertPage`; null after the last page. */
   readonly more: number | null;
   /** What the history lacks, in words that follow the member's name; null if nothing. */
   readonly lacks: string | null;
@@ -90,7 +90,7 @@ export interface SearchResult {
 }
 
 export interface NamedReport extends JobReport {
-  /** `written`, as operators name it. */
+  /** The versions in `written`, as the transaction ids that operators see. */
   readonly ids: readonly string[];
 }
 

@@ -24,7 +24,7 @@ import { lastKeysInTrigger } from "../tables/last-key.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
 import { asideNameOf, type TablePlan } from "../tables/table-plan.ts";
 
-/** @param plans the tables that have rows standing aside. @returns the names of the triggers created. */
+/** Creates the TEMP triggers, and returns their names. @param plans the descriptors of the tables that have rows standing aside */
 export function makeAsideTriggers(db: Db, plans: Iterable<TablePlan>): string[] {
   const objects = storedSchema(db);
   const triggers = objects.filter(({ kind }) => kind === "trigger");

@@ -1,6 +1,6 @@
 /**
- * Builds the SQL of the triggers that report changed rows to `capture.ts`, and of those that refuse writes from other
- * connections.
+ * Builds the SQL of the triggers that report changed rows to `capture.ts` (trigger-based change data capture), and of those that
+ * refuse writes from other connections. A `TablePlan` describes one replicated table, and `plan.n` is its number.
  */
 import { rowidNames } from "../../../base/sqlite/table-info.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
@@ -20,7 +20,6 @@ export function bringsTextKey({ schema }: TablePlan, kind: CapturedKind): boolea
   return !schema.rowidKey && (kind === "insert" || kind === "rekey");
 }
 
-/** The names of all triggers that the table itself may have. */
 export function triggerNames(plan: TablePlan): string[] {
   const updates = plan.dataNames.map((_, i) => `patina_capture_${plan.n}_update_${i}`);
   return ["insert", "delete", "rekey", "rowid", "whole", "was_update", "was_delete"]
@@ -187,6 +186,7 @@ function usesAggregate(plan: TablePlan, kind: CapturedKind, args: readonly Told[
   return args.every(({ affinity }) => affinity !== "blob");
 }
 
+/** Calls the capture function, which returns 0 when done, 1 if it needs exact integers, or 2 if the key's UTF-8 must be checked. */
 function callSql(plan: TablePlan, kind: CapturedKind, args: readonly Told[]): string {
   const list = args.map(({ sql }) => sql).join(", ");
   const exact = `${functionName(plan, kind, "exact")}(${list})`;
@@ -205,6 +205,7 @@ function keySql(plan: TablePlan, then: string): string {
   return `CASE ${functionName(plan, "insert", "key")}(${bytes.join(", ")}) WHEN 1 THEN ${then} END`;
 }
 
+/** Reports the change through an aggregate, using its bigint variant if a value may be outside JavaScript's safe integer range. */
 function collectSql(plan: TablePlan, kind: CapturedKind, args: readonly Told[]): string {
   const list = args.map(({ sql }) => sql).join(", ");
   const usual = `${functionName(plan, kind, "collect")}(${list})`;

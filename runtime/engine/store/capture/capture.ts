@@ -49,7 +49,7 @@ export type CapturedKind =
   | "assigned"
   | "moved";
 
-/** Changes of one kind to one table. */
+/** What all captured changes of one kind to one table have in common. `plan` is the table's descriptor. */
 export interface CapturedStream {
   readonly plan: TablePlan;
   readonly kind: CapturedKind;
@@ -93,7 +93,7 @@ export class Capture {
   firesTriggers = true;
   /** Whether the current statement asks that unique indexes ignore the case of all letters (`case-triggers.ts`). */
   foldsCase = false;
-  /** The table of the running operation, which gives a counter's new value and cannot say that it is a reset. */
+  /** The table that a non-SQL operation is writing. It has no syntax for a counter's reset, so that is inferred from the value. */
   operatesOn: string | null = null;
   /** The table in which the current statement writes whole rows, whatever the table's policy. */
   #wholeIn: TablePlan | null = null;
@@ -192,7 +192,6 @@ export class Capture {
     return changes;
   }
 
-  /** Discards all recorded changes. */
   discard(): void {
     this.#streams = none;
     this.#args = none;
@@ -204,7 +203,7 @@ export class Capture {
     this.#expectedPlan = null;
   }
 
-  /** Discards the captured changes of a transaction that is rolled back. */
+  /** Call when the transaction is rolled back. */
   fail(): void {
     this.discard();
   }
@@ -318,7 +317,7 @@ export class Capture {
     });
   }
 
-  /** Adds what the running statement means for the table's counters. */
+  /** Annotates a change with how to treat counter columns: the upsert that inserted the row, or a test for a reset. */
   #counted(stream: CapturedStream, args: readonly unknown[]): CapturedStream {
     const { kind, plan, told } = stream;
     const by = this.frames.countingIn(plan);

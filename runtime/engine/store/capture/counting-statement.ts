@@ -107,7 +107,7 @@ export class CountingStatement {
     return { select, parameters };
   }
 
-  /** The expression with no qualifier but `excluded`, and with `?` for all else. */
+  /** Rewrites an expression to run on one row: drops all qualifiers but `excluded`, and turns parameters, OLD and NEW into `?`. */
   #ofOneRow(value: readonly Token[]): { readonly sql: string } & Pick<Probe, "parameters"> {
     const ofTrigger = triggerValues(this.#assignments);
     const positional = this.#tokens.filter((token) => isPunctuation(token, "?"));

@@ -9,7 +9,7 @@ import type { TablePlan } from "../tables/table-plan.ts";
 import { triggerNames, triggersOf } from "./capture-triggers.ts";
 import { caseTriggerNames, caseTriggersOf } from "./case-triggers.ts";
 
-/** A row of `sqlite_temp_schema`. */
+/** A trigger's row in `sqlite_temp_schema`. While that row exists, no rollback has undone the creation of its table's triggers. */
 type Witness = readonly [rowid: number, name: string];
 
 const isOwn = "name GLOB 'patina_capture_*' OR name GLOB 'patina_aside_*'";
@@ -20,7 +20,7 @@ const maxDroppedSingly = 200;
 export class InstalledTriggers {
   readonly #db: Db;
   readonly #defineFunctions: (plan: TablePlan) => void;
-  /** By the table's number: the plan for which the functions of that number are defined. */
+  /** By table number: the table descriptor (plan) for which the SQL functions with that number were last defined. */
   readonly #defined = new Map<number, TablePlan>();
   readonly #committed = new Set<TablePlan>();
   /** The tables whose triggers a rollback may have dropped, each with the trigger that was created last. */

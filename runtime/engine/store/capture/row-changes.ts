@@ -122,7 +122,7 @@ export class RowChange {
     this.updates = 0;
   }
 
-  /** Whether the row has the values that it had. Call before the merge, which overwrites `before`. */
+  /** Whether the transaction left all values unchanged. Call before the merge, which overwrites `before`. */
   get looksTheSame(): boolean {
     if (!this.aliveBefore || !this.alive || this.born) return false;
     return this.values.every((value, i) => {
@@ -383,7 +383,6 @@ function integerKeyOf(raw: unknown): number | bigint {
   return typeof raw === "bigint" ? (fromSqlExact(raw) as number | bigint) : (raw as number);
 }
 
-/** Applies one captured change to `row`. */
 function applyChange(
   stream: CapturedStream,
   row: RowChange,

@@ -50,10 +50,7 @@ export function checkTail(engine: Engine): Problem[] {
   return problems;
 }
 
-/**
- * Checks that the rows of unflushed spans (key ranges that share metadata) exist. @param deleted keys of rows deleted since,
- * ascending.
- */
+/** Checks that the rows of buffered spans (key ranges that share metadata) exist, except the `deleted` keys (ascending). */
 function checkSpans(
   engine: Engine,
   plan: TablePlan,

@@ -2,10 +2,10 @@
  * Encodes a row's clock (its merge metadata, see `clock-cell.ts`) as a blob, for a row with counters or with several slots. A row
  * has a slot, living or deleted, for each actor that has inserted its key. Versions are named by their log row.
  *
- * A slot is its causal length and the log row of the change without cells. A living one goes on with runs of (length, log row or
- * 0) over the columns in the order they were added. Then for each counter come its column's rank + 1, its base, and (log row,
- * total) for each actor. A 0 ends the counters. The siblings (concurrent writes) of a cell with a custom policy have the same
- * form, with a NULL base.
+ * A slot begins with its causal length and its sentinel: the log row of a change that wrote no column, such as a delete. A living
+ * slot continues with each column's last writer (a log row, or 0), run-length encoded by rank: the order in which the columns were
+ * added. Each counter follows as its rank + 1, its base value, and (log row, total) for each actor. A 0 ends the counters. The
+ * siblings (concurrent writes) of a cell with a custom policy have the same form, with a NULL base.
  *
  * A row with only the common slot (for inserts that name no actor) is just that slot. Any other row begins with a 0, the number of
  * living slots and that of dead ones. Each slot then comes after its inserter. If several are alive, the table has only what they
@@ -27,7 +27,7 @@ export interface StoredSlot extends PlainClock {
   readonly values: StoredValues | null;
 }
 
-/** By rank, for the written cells. */
+/** A generation's values by column rank; undefined for a column that it never wrote. */
 type StoredValues = readonly (Value | undefined)[];
 
 export interface StoredCounter {
@@ -72,7 +72,7 @@ export function countSlots(blob: Uint8Array): { readonly alive: number; readonly
   return { alive: first % 2, dead: 1 - (first % 2) };
 }
 
-/** @param main null unless several slots are alive */
+/** Encodes a row's slots. @param main which slot takes updates, and whose writes the row shows; null unless several are alive */
 export function clockBlob(
   slots: readonly StoredSlot[],
   main: Pick<MainGeneration, "shown" | "at"> | null,
@@ -93,7 +93,7 @@ export function clockBlob(
 }
 
 /**
- * Leaves to the table the values that all of a row's generations share.
+ * Shrinks a blob by replacing each value that all generations share with `inTable`, since the table stores that value anyway.
  * @param ranks the columns that show the latest write
  * @returns null if there are none to leave out
  */

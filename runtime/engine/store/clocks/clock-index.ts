@@ -29,7 +29,6 @@ export class ClockIndex {
     return this.#list.length + this.#spans.length;
   }
 
-  /** The buffered spans, sorted by key. */
   get spans(): readonly ClockRange[] {
     return this.#spans;
   }

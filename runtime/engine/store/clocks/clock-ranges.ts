@@ -1,8 +1,8 @@
 /**
- * Saves space by storing the clocks (merge metadata) of consecutive rows as one "span", a row of `patina_span`. The rows have
- * consecutive INTEGER keys, and their clocks are numbers with a constant step: 0 if one version wrote them all, 1 if consecutive
- * versions wrote one each, −1 if those deleted them. A table's spans do not overlap. A clock in the clock table overrides the span
- * for its row, so changing one row splits no span.
+ * Run-length encodes the clocks (merge metadata) of consecutive rows as one range, or "span", a row of `patina_span`. The rows
+ * have consecutive INTEGER keys, and their clocks are numbers with a constant step: 0 if one version wrote them all, 1 if
+ * consecutive versions wrote one each, −1 if those deleted them. A table's spans do not overlap. A clock in the clock table
+ * overrides the span for its row, so changing one row splits no span.
  */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import type { Affinity } from "../../../../core/crdt/schema.ts";

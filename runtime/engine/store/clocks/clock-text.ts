@@ -8,7 +8,7 @@ import { emptyList } from "../../../../core/base/arrays.ts";
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { commonOffset } from "../log/generation-names.ts";
 
-/** The log row that a clock refers to if it is a number. */
+/** The log row (the version's id in `patina_log`) that an integer clock names, without its sign and the flag `commonOffset`. */
 export function logIdOf(cell: number): number {
   const id = Math.abs(cell);
   return id > commonOffset ? id - commonOffset : id;
@@ -34,7 +34,7 @@ const markedSlots = 8;
 export interface PlainClock {
   /** In the short form, the row's integer clock from before the update, which names the generation. Otherwise 0. */
   whole: number;
-  /** See `GenerationNames.codeOf`. */
+  /** The inserting actor as a number (`GenerationNames.codeOf`); 0 if the generation is not named after an insert. */
   inserter: number;
   causalLength: number;
   sentinel: number;
@@ -44,6 +44,7 @@ export interface PlainClock {
 
 const codes: number[] = [];
 
+/** Appends a number in base 63, low digits first. The last digit is a character from 1 to 63, and the others are from 64 to 126. */
 function putVarint(value: number): void {
   let rest = value;
   while (rest >= base) {

@@ -1,6 +1,7 @@
 /**
- * A fast path for merging updates into a row that many hosts have inserted, and which therefore has many generations. Updates go
- * to the main generation (CR38), so the others need not be decoded. The result equals that of `mergeChange` on the whole row.
+ * A fast path for merging updates into a row that many hosts have inserted, and which therefore has one generation per insert.
+ * Updates go to just one, the main generation (CR38), so the others are not decoded. The result equals that of `mergeChange` on
+ * the whole row.
  */
 import { isSameGeneration } from "../../../../core/crdt/generation.ts";
 import { isOlder, oldestWriteOf } from "../../../../core/crdt/main-generation.ts";

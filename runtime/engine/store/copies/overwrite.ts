@@ -89,7 +89,7 @@ async function attempt(
   prepare();
   using from = closing(new Database(source, { fileMustExist: true }));
   matchPageSize(from, target);
-  // Otherwise the node would take its own file for a copy.
+  // Record the target file's identity in the new contents, or the node would take its own file for a copy and change its actor.
   writePlace(from, fileIdentity(path));
   // The backup interface has a connection of its own, which needs the lock.
   target.exec("ROLLBACK");

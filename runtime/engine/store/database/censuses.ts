@@ -1,8 +1,8 @@
 /**
- * Stores the censuses that are in force (CT25). A census is a version in which a rebuilt node lists which of the rows that it
- * knows to have been inserted are still alive, so that peers delete the rest. Its payloads are copied here, since the log may drop
- * those of a stable version (one that all members hold) while the census still applies. A census also keeps its log row from being
- * dropped.
+ * Stores the censuses that are in force (CT25). A census is a version in which a rebuilt node lists the rows that are still alive,
+ * among those that certain versions inserted. Peers delete the rest, whose tombstones may have been purged. Its payloads are
+ * copied here, since the log may drop those of a stable version (one that all members hold) while the census still applies. A
+ * census also keeps its log row from being dropped.
  *
  * A merge only records a census. The generations that it ends are looked for afterwards (`merge/apply-census.ts`), since that
  * reads all clocks, and is done again after a crash.

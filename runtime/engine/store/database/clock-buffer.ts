@@ -164,8 +164,8 @@ export class ClockBuffer {
   }
 
   /**
-   * Like `put`, for a table with clocks stored by rowid. `rowid`, `discards`: as in `ClockEntry`. `born`: the
-   * transaction inserts the row. Unless `rowid` is 0, `placeBorn` must be called later.
+   * Like `put`, for a table with clocks stored by rowid. Stores the clock under `rowid` (0: by key), and deletes that of rowid
+   * `discards` (0: none). `born` means that the transaction inserts the row. Unless `rowid` is 0, call `placeBorn` later.
    */
   place(
     plan: TablePlan,

@@ -1,6 +1,6 @@
 /**
- * `patina_complete`: whether the database has held all of the cluster's data (RD06). It is stored in the file, so that
- * neither a restart nor a copy makes a part of the data look like the whole.
+ * Records in `patina_complete` whether the database has ever held all of the cluster's data (RD06). The flag is in the file, so
+ * that a node that is restarted or copied halfway through catching up does not serve partial data as if it were complete.
  */
 import type { Db } from "../../../base/sqlite/db.ts";
 import { dropAgreement } from "./purge-record.ts";

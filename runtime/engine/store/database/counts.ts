@@ -12,7 +12,6 @@ export interface StoreCounts {
   readonly quarantined: number;
   /** Versions with missing chunks. */
   readonly partial: number;
-  /** The number of known actors. */
   readonly actors: number;
 }
 

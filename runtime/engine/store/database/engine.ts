@@ -114,7 +114,7 @@ export class Engine {
   /** Gets the clock of each row before a local commit changes it. */
   onReplacedClock: ((plan: TablePlan, key: readonly Value[], cell: ClockCell) => void) | null =
     null;
-  /** Whether the current local transaction is a client's, which may not write agreed keys or delete registered checks. */
+  /** True for a client's transaction, which may not write the table that mirrors agreed keys, or delete registered checks. */
   guardsMirror = false;
   /** Null if the store keeps no history. */
   history: HistoryRecorder | null = null;
@@ -122,7 +122,7 @@ export class Engine {
   source: WriteSource | null = null;
   readonly fence = new Fence();
   clock: HybridClock;
-  /** Replicated tables, sorted by name. */
+  /** The descriptors (plans) of the replicated tables, sorted by name. */
   plans: ReadonlyMap<string, TablePlan> = new Map();
   /** The same tables, keyed by the ids that versions use, like `rules`. */
   byId: ReadonlyMap<string, TablePlan> = new Map();
@@ -234,7 +234,7 @@ export class Engine {
     return this.#farSeen;
   }
 
-  /** Call before a timestamp is made, and before `knowsFarTimestamps` is asked for it. See `HybridClock.followWallClock`. */
+  /** Passes the wall time to `HybridClock.followWallClock`. Call before making a timestamp or reading `knowsFarTimestamps`. */
   followWallClock(wallMs: number): void {
     if (this.clock.followWallClock(wallMs)) this.#farSeen = true;
   }
@@ -270,7 +270,7 @@ export class Engine {
     return rows;
   }
 
-  /** Whether any row stands aside. */
+  /** Whether any row stands aside: is kept outside its table after a merge, as for a UNIQUE conflict. */
   get hasAsides(): boolean {
     for (const { asideCount } of this.#asides) if (asideCount > 0) return true;
     return false;
@@ -289,7 +289,7 @@ export class Engine {
     return this.#nextId++;
   }
 
-  /** Call in a transaction, before it stores a named generation. The clocks of all log rows so far keep their meaning. */
+  /** Call in a transaction before it stores a generation named after its insert (CR36). Older log rows' clocks stay unnamed. */
   beginNames(): void {
     const { names } = this.origins;
     if (names.hasAny) return;
@@ -302,7 +302,6 @@ export class Engine {
     return this.#flushed;
   }
 
-  /** The id of the last log row so far. */
   get lastId(): number {
     return this.#nextId - 1;
   }

@@ -14,7 +14,7 @@ export class Fence {
   /** This node's latest version numbers as `set` last returned them, and each table's count of written rows at that time. */
   #reported: { readonly heads: OwnHeads; readonly writes: Map<string, number> } | null = null;
 
-  /** Fences these tables, and returns this node's heads. Reads only memory, so a migration's transaction may be open meanwhile. */
+  /** Blocks these tables, and returns this node's last version numbers (heads). Reads only memory, so a migration may be open. */
   set(engine: Engine, tables: readonly string[]): OwnHeads {
     this.#tables = new Set(tables);
     const writesOf = (id: string): number => {

@@ -3,8 +3,9 @@ import { isTable } from "../tables/rowid-clocks.ts";
 import type { Engine } from "./engine.ts";
 
 /**
- * Any of the file's versions may have begun unnamed generations, so all go into its baseline, the set of such versions (CR39).
- * That replaces `patina_inserted`, except for its rows with `last <= 0`, which list the node's former actors.
+ * Those releases did not record which insert began a row. The versions that may have inserted such rows are the baseline (CR39),
+ * so all of the file's versions go into it. That replaces `patina_inserted`, except for its rows with `last <= 0`, which list the
+ * node's former actors.
  */
 export function convertReleasedFile(engine: Engine): void {
   const { db, actors, baseline } = engine;

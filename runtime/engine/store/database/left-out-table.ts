@@ -1,4 +1,7 @@
-/** `patina_left_out`: the writes that this node could not bring into the cluster when it was rebuilt or met a migration, or gave up waiting for. */
+/**
+ * Reads and writes `patina_left_out`, which lists for an operator the writes that this node could not safely apply: after a
+ * rebuild or a migration, or because it gave up waiting for the writes that they depend on.
+ */
 import { integerValue, realValue, type Value } from "../../../../core/crdt/value.ts";
 import type { LeftOut, NamedValues } from "../../../../core/node/left-out.ts";
 import type { Db, StatementCache } from "../../../base/sqlite/db.ts";

@@ -1,4 +1,7 @@
-/** Decides, on opening a file, which ids to write under, and whether other nodes may be running from copies of it. */
+/**
+ * Decides, on opening a file, which actor and node ids to write under, and whether other nodes may be running from copies of it.
+ * Two nodes that wrote as one actor would give different transactions the same version number.
+ */
 import { markCopied } from "./complete.ts";
 import type { Engine } from "./engine.ts";
 import { mayBeImage, type Renewal, type RenewalOptions, renew, renewalOf } from "./renewal.ts";

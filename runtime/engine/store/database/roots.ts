@@ -27,7 +27,7 @@ export class Roots {
     this.#engine = engine;
   }
 
-  /** Reads the origins of these rows of a table. */
+  /** Reads the rows' clocks (merge metadata), and returns a test for whether a row still has something that a version wrote. */
   read({ id }: TableRules, { keys, texts }: RowKeys): RowRoots {
     const { byId, statements } = this.#engine;
     const plan = byId.get(id);

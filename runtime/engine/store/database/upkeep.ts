@@ -66,7 +66,6 @@ export function walPagesLeftOf(db: Db): number {
   return log - checkpointed;
 }
 
-/** The number of pages in the write-ahead log. */
 export function walPagesOf(db: Db): number {
   return run(db, "NOOP").log;
 }
@@ -75,7 +74,6 @@ function run(db: Db, mode: "NOOP" | "PASSIVE" | "TRUNCATE"): PragmaRow {
   return (db.pragma(`wal_checkpoint(${mode})`) as PragmaRow[])[0] as PragmaRow;
 }
 
-/** The number of free pages. */
 export function freePagesOf(db: Db): number {
   return db.pragma("freelist_count", { simple: true }) as number;
 }

@@ -26,7 +26,7 @@ interface Recreated {
   readonly hasDropped: boolean;
 }
 
-/** Null if this part of the record was not recreated, or if nothing tells which row is which. */
+/** Matches the saved columns in `lost` to the table that replaced them. Null if none did, or if no key can match their rows. */
 export function recreatedFrom(
   engine: Engine,
   steps: readonly SchemaStep[],

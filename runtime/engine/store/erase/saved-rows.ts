@@ -51,7 +51,7 @@ export function* eraseSavedRows(engine: Engine, steps: readonly SchemaStep[]): E
   }
 }
 
-/** @param replace null keeps the row. Otherwise it is replaced by a row for each of the values returned. */
+/** Rewrites a table of saved rows in steps. `replace` returns null to keep a row, or the values of the rows that replace it. */
 function* rewrite(
   engine: Engine,
   table: string,

@@ -4,7 +4,6 @@ import { open } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { workingFileMode } from "./private-files.ts";
 
-/** Syncs the file's content to disk. */
 export function syncFile(path: string): void {
   // Windows syncs only files opened for writing.
   sync(path, "r+");

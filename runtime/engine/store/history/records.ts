@@ -56,9 +56,9 @@ export interface RecordedTransaction extends RecordedActor {
   /** The timestamp of the cells that it wrote. */
   readonly hlc: Hlc;
   readonly token: string | null;
-  /** See `WriteSource`. */
+  /** If a revert wrote the transaction: its `RevertNote`, as JSON. Otherwise null. */
   readonly reverts: string | null;
-  /** By name. */
+  /** The tables that it changed, sorted by name. */
   readonly tables: readonly (Readonly<RowCounts> & { readonly table: RecordedTable })[];
   statements(): HistoryStatement[];
   /**

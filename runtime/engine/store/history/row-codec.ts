@@ -22,7 +22,7 @@ export const maxSqlLength = 4000;
 const maxParameters = 32;
 const maxParameterLength = 100;
 
-/** As in `RowChange`. A value is undefined if the transaction has not touched its column. */
+/** A row's key, and its data columns before and after the transaction. A value is undefined if its column was not touched. */
 export interface ChangedRow extends Partial<Pick<RecordedRow, "resets" | "counted">> {
   readonly key: readonly Value[];
   readonly before: readonly (Value | undefined)[];

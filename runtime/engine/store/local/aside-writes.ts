@@ -151,6 +151,7 @@ interface Followed {
   readonly mark: number;
 }
 
+/** Follows one statement's captured changes: checks the aside rows that it changed, and runs their foreign-key actions. */
 class Following {
   readonly #engine: Engine;
   readonly #capture: Capture;
@@ -392,7 +393,6 @@ class Following {
     return found as Raw | undefined;
   }
 
-  /** @param into see `ExpectTriggers`. */
   #run(sql: string, values: Raw, into: string | null = null): void {
     this.#statement.expectTriggers(into);
     this.#engine.statements.get(sql).run([...values]);

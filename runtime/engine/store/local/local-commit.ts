@@ -1,7 +1,7 @@
 /**
- * Turns a local transaction's changes into a version, within that transaction: their net effect is timestamped, merged into
- * the rows' metadata, encoded and logged. It works row by row, so a large transaction needs little memory beyond its
- * captured changes. The simplest rows, which are the majority, take fast paths with the same result.
+ * Turns a local transaction's changes into a version, within that transaction: their net effect is timestamped, merged into each
+ * row's clock (its CRDT metadata, a `ClockCell`), encoded and logged. It works row by row, so a large transaction needs little
+ * memory beyond its captured changes. Most rows take fast paths with the same result. A "plan" is a table's descriptor.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { emptyList } from "../../../../core/base/arrays.ts";
@@ -282,7 +282,6 @@ class LocalCommit {
     return this.#namedIn(plan) === null ? firstGeneration : generationBornIn(this.#name);
   }
 
-  /** Commits a transaction's only row. */
   only(plan: TablePlan, pending: RowChange): void {
     const engine = this.#engine;
     const { aliveBefore, rowKey, key } = pending;
@@ -315,6 +314,7 @@ class LocalCommit {
     engine.placeClock(plan, key, rowKey, cell, at, discards, born);
   }
 
+  /** Adds one row's net change to the version, and updates its clock. `cell` is the old clock, or null if the row had none. */
   row(plan: TablePlan, pending: RowChange, cell: ClockCell | null): void {
     if (cell !== null) this.#engine.onReplacedClock?.(plan, pending.key, cell);
     if (pending.untouched) return;
@@ -431,7 +431,7 @@ class LocalCommit {
     return true;
   }
 
-  /** Sends and stores the tombstone of a row's only generation. */
+  /** Adds the delete of a row's only generation to the version, and stores the tombstone as the row's clock. */
   #end(plan: TablePlan, pending: RowChange, generation: Generation, origin: LogOrigin): void {
     const end = endOf(generation, origin);
     plan.dead++;

@@ -148,9 +148,8 @@ export class OpenTransaction implements LocalTransaction {
   readonly results = new ResultCollector();
   /** What the last call of `run` took from sequences. */
   currentValues: CurrentValues | undefined;
-  /** The statement that was run last. */
   #last: Prepared | null = null;
-  /** The statement whose changes are known to be captured: nothing has run or been rolled back since it was covered. */
+  /** The statement whose capture triggers are known to be installed: no other has run since, and nothing was rolled back. */
   #covered: Prepared | null = null;
   /** Whether the current statement runs in a savepoint of its own. */
   #wrapped = false;

@@ -40,7 +40,7 @@ export class LocalWriter {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** @throws non-SQL errors from `body`, and errors about a damaged file. */
+  /** Runs `body` as one transaction, and commits it. @throws non-SQL errors from `body`, and errors about a damaged file. */
   one(wallMs: number, body: () => void): CommitOutcome {
     const engine = this.#engine;
     const freed = engine.freed.length;

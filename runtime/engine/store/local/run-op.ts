@@ -1,4 +1,4 @@
-/** Carries out the operations of the Store port as SQL statements, which the capture then sees like any other. */
+/** Runs the row operations of the `Store` interface (insert, upsert, update, delete) as SQL, so that they are captured as usual. */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import {
   checkNames,

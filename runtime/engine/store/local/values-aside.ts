@@ -48,7 +48,7 @@ interface Taken {
   readonly isNew: boolean;
 }
 
-/** What a statement did to one table. */
+/** The rows that a statement wrote in one table, by the text of their keys. */
 class Writes {
   readonly rows = new Map<string, Written>();
   /** The keys of the aside rows that the statement changed. */

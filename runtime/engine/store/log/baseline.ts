@@ -1,4 +1,8 @@
-/** Stores the baseline (CR39): for each actor, the last version that may have begun a generation not named after its insert. */
+/**
+ * Stores the baseline (CR39). Earlier releases did not record which version inserted a row, so a rebuilt node cannot tell from
+ * such a row whether a peer has seen it. The baseline is a version vector that covers all of those inserts: a peer that has
+ * applied it has seen every such row.
+ */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { VersionRange } from "../../../../core/node/store.ts";
 import type { VersionName } from "../../../../core/wire/changes.ts";
@@ -6,7 +10,7 @@ import type { Purged } from "../../../../core/crdt/purged.ts";
 import type { StatementCache } from "../../../base/sqlite/db.ts";
 import type { ActorTable } from "./actor-table.ts";
 
-/** `id`: the last log row at the time when that version was added. */
+/** `head` is the actor's last version in the baseline, and `id` was the last log row when that version was added. */
 export const baselineTable = `CREATE TABLE IF NOT EXISTS patina_baseline (
   actor TEXT PRIMARY KEY, head INTEGER NOT NULL, id INTEGER NOT NULL) WITHOUT ROWID;`;
 

@@ -30,7 +30,7 @@ export class GenerationNames {
     return this.since !== Infinity;
   }
 
-  /** What the generations that a local version begins in this table are named by. Rows of the cluster's schema have no name. */
+  /** The name for rows that a local version inserts into this table: that version, or null in the table of the cluster's schema. */
   nameIn(table: string, version: VersionName): VersionName | null {
     return table === schemaTable ? null : version;
   }

@@ -1,6 +1,6 @@
 /**
- * Stores small versions many to a row in `patina_pack`. A version is first committed as a row of `patina_log`. It moves into a
- * pack with its neighbours once there are enough of them and its redo record is flushed.
+ * Saves space by compressing many small versions into one row of `patina_pack`, whose "head" lists them. A version is committed as
+ * a row of `patina_log`, and moves into a pack once it has enough neighbours and its redo record is flushed.
  */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";
@@ -323,7 +323,6 @@ function bytesOf(versions: readonly PackedVersion[]): number {
   return versions.reduce((sum, { size, sealSize }) => sum + size + sealSize, 0);
 }
 
-/** The name of a pack in error messages. */
 function nameOfPack(first: number): string {
   return `the versions packed from log row ${first} onward`;
 }

@@ -108,7 +108,6 @@ export class RefCounts {
     this.#codes[at] = code;
   }
 
-  /** Writes the block being updated. */
   #flushBlock(): void {
     if (this.#block >= 0) this.#write(this.#block, this.#codes);
     this.#block = -1;

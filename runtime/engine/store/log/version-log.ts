@@ -1,6 +1,6 @@
 /**
- * The log of versions, from which peers' requests are served. It is in `patina_log`, `patina_pack`, `patina_chunk` and
- * `patina_run`.
+ * The replication log, from which peers' requests are served. Versions are numbered by a local log id, and stored in `patina_log`,
+ * with small ones packed in `patina_pack` and large ones split in `patina_chunk`. `patina_run` maps versions to their log ids.
  */
 import { InconsistencyError } from "../../../base/sqlite/store-error.ts";
 import { assert } from "../../../../core/base/assert.ts";

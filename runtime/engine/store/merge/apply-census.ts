@@ -1,4 +1,7 @@
-/** Applies new censuses (CT25). In a census, a rebuilt node lists the surviving rows of some inserts; the others are deleted here. */
+/**
+ * Applies new censuses (CT25). In a census, a rebuilt node lists which of the rows inserted by certain versions are still alive.
+ * The others are deleted here: that node has purged their tombstones, so the rows could otherwise come back.
+ */
 import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 import type { KeptCensus } from "../database/censuses.ts";

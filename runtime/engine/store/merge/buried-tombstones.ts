@@ -17,8 +17,8 @@ import type { Engine } from "../database/engine.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 /**
- * @param isStable whether the tombstones of this log row may be dropped
- * @returns null if the clock stays as it is
+ * Returns the clock without the tombstones that may be purged, or null if it stays as it is. `isStable` tells whether all members
+ * hold the version with a given log id.
  */
 export function withoutBuried(
   { live, origins }: Engine,

@@ -1,7 +1,7 @@
 /**
- * Copies from another store's rows what cannot be replayed: the cells and tombstones of *stripped* versions, of which that store
- * has only the actor, the timestamp and the number. Timestamps that came by repair count as such. Only values are taken over,
- * through the checks of any merge, so the other file need not be trusted for anything else.
+ * Completes a store that is built by replaying another store's log. A purge has *stripped* the content of some versions from that
+ * log, so their cells and tombstones are copied from the other store's rows instead. Timestamps that came by repair count as such.
+ * Only values are taken over, through the checks of any merge, so the other file need not be trusted for anything else.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
@@ -28,7 +28,7 @@ function groupOf({ schema }: TablePlan): TableGroup {
   return schema.regional === true ? "regional" : "shared";
 }
 
-/** Decides by the log id, because a forged timestamp may bear the number of a version that the store has, with its signature. */
+/** Whether the log lacks the origin's content. This goes by log id, since a forged timestamp may reuse a signed version's number. */
 export function isStripped({ timestamps, statements }: Engine, origin: Origin): boolean {
   assert(origin instanceof LogOrigin, "the origins of a file's rows have log ids");
   const isTimestamp = statements.pluck("SELECT version = 0 FROM patina_log WHERE id = ?");

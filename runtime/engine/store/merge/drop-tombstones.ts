@@ -55,7 +55,7 @@ export function* dropTombstones(
   const table = new TableTombstones(engine, plan, scope, list);
   if (plan.byInteger && plan.dead > 0) yield* table.visitSpans();
   if (list.isComplete) yield* table.visitListed();
-  // The count is exact. It shows tombstones that were stored without being listed, as by a schema change.
+  // `plan.dead` counts all tombstones. If it exceeds the list, some were stored unlisted, as by a schema change, so scan for them.
   const isListed = list.isComplete && plan.tombstones === list && plan.dead <= list.keys.size;
   if (!isListed) yield* table.scan();
   if (plan.rowids !== null) dropEmptySpans(engine.db, plan);

@@ -171,6 +171,7 @@ function beyond(names: readonly string[], isAfter: boolean): string {
   return `(${names.join(", ")}) ${isAfter ? ">" : ">="} (${names.map(() => "?").join(", ")})`;
 }
 
+/** Splits a key range into at most `parts` ranges of equal size, and hashes each, so that peers can narrow down a difference. */
 export function rangeDigests(
   engine: Engine,
   plan: TablePlan,

@@ -126,7 +126,7 @@ export class VersionMerge {
   #tallies: Tally[] = [];
   /** The retries since the last flush, unless this is part of a long merge. */
   #retries: Retries | null = null;
-  /** Which of the gathered changes to merge, per table and in order; null means all. */
+  /** In a rebuild, tests whether the source's rows still reflect each change, so that purged rows do not return. Otherwise null. */
   #roots: Map<TableRules, { readonly has: RowRoots; at: number }> | null = null;
 
   constructor(engine: Engine) {

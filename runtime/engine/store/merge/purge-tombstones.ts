@@ -79,7 +79,8 @@ export class DeadRows {
     const { origins, actors } = this.#engine;
     const { actor, version } = origins.get(id);
     if (version > 0) return this.#stable.has(actor, version);
-    // Its number is unknown. Either the version is among those held, or it will arrive and bring the tombstone again.
+    // The tombstone came by repair, so its version is unknown. Wait until all that was held of its actor is stable. If the version
+    // is not among those, it will still arrive and bring the tombstone again.
     const to = this.#repairedAt.get(id) ?? actors.find(actor)?.head ?? 0;
     if (to > 0) this.#repairedAt.set(id, to);
     return to > 0 && this.#stable.hasAll({ actor, from: 1, to });

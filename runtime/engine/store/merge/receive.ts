@@ -113,7 +113,7 @@ class Receiving {
     this.#wallMs = wallMs;
   }
 
-  /** One transaction. */
+  /** Stores the chunks in one transaction. `overwritten` lists versions that peers sent without content, as it is superseded. */
   run(chunks: readonly Chunk[], overwritten: readonly VersionRange[]): ReceiveOutcome {
     if (overwritten.length === 0 && this.#allKnown(chunks)) return this.#outcome();
     this.#engine.begin("merge");

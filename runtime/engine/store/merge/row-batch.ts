@@ -163,7 +163,7 @@ export class RowBatch {
     return this.#rowOf(this.#held(key, keyText));
   }
 
-  /** Call before the state of a generation or tombstone is merged into an object that `row` returned. */
+  /** Call before merging a generation into an object from `row`. Clears any purgeable tombstone that would wrongly defeat it. */
   makeWay(row: Row, generation: Generation): void {
     const { purges } = this.#engine;
     if (generation.inserter !== undefined) this.#engine.beginNames();
@@ -193,7 +193,7 @@ export class RowBatch {
     return row;
   }
 
-  /** @returns how many pieces of the change won. */
+  /** Merges a change into its loaded row. @returns how many of its cells won; a change without cells counts as one */
   merge(change: PreparedChange, origin: LogOrigin): number {
     const held = this.#held(change.key, change.keyText);
     const { purges, baseline } = this.#engine;

@@ -19,7 +19,7 @@ import type { PurgeScope } from "./drop-tombstones.ts";
 /** Dropping a whole span takes as long as dropping this many clocks. */
 const spanWork = 8;
 
-/** As `dropTombstones`. A row's own clock overrides its span, so the span's version may be gone for such a row. */
+/** Drops the spans' stable tombstones, yielding each batch's work. Rows with a clock of their own no longer count as in a span. */
 export function* dropFromSpans(
   engine: Engine,
   plan: TablePlan,

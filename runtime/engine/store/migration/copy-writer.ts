@@ -116,7 +116,7 @@ export class CopyWriter {
 
   /**
    * Adds one version of inserts and updates to the cluster's schema, to be stored together with the copies.
-   * @param isCutOff see `ApplyOptions`
+   * @param isCutOff whether the rest of the cluster may be migrating without this node; the rows then lose to its changes
    */
   writeSchema(ops: readonly Op[], isCutOff = false): void {
     const plan = this.#engine.plans.get(schemaTable) as TablePlan;

@@ -37,15 +37,15 @@ import { hasHad } from "./late-generations.ts";
 import { strandedChanges } from "./stranded-rows.ts";
 
 /**
- * The table of rows that are still to be sent to the node that made a schema change. `life` is the causal length, negated for
- * `LateState.hadUnnamed`.
+ * The queue of late rows to send to the node that made a schema change. `change` is the change's id, and `id` the old table's.
+ * `life` is the row's causal length, negated if `LateState.hadUnnamed` is true.
  */
 export const lateTable =
   "CREATE TABLE IF NOT EXISTS patina_late (n INTEGER PRIMARY KEY, change TEXT NOT NULL, id TEXT NOT NULL, key BLOB NOT NULL, life INTEGER NOT NULL, cells BLOB NOT NULL)";
 
 /** A late row as it is sent. */
 export interface LateState extends RowState {
-  /** Whether the sender knows that the node which made the change has had the row's unnamed generation. */
+  /** For a row inserted by an earlier release, which recorded no inserting version: whether the changing node had received it. */
   readonly hadUnnamed: boolean;
 }
 
@@ -88,7 +88,7 @@ export class FormerTable {
     }
   }
 
-  /** Copies the former tables of the database that this node had before it was rebuilt. */
+  /** When the node's database is replaced by a peer's snapshot, copies the former tables from the old database into the new one. */
   static carry({ db: from }: Engine, { db }: Engine): void {
     if (!isTable(from, "patina_former")) return;
     const all = from.prepare<[], Entry & { readonly n: number }>("SELECT * FROM patina_former");
@@ -101,7 +101,7 @@ export class FormerTable {
     }
   }
 
-  /** Null if this node did not rebuild the table, or did so too long ago. */
+  /** Finds the saved copy of table `id`. Null if this node did not recreate that table in this change, or did so too long ago. */
   static find(engine: Engine, change: string, id: string): FormerTable | null {
     const { db } = engine;
     const n = isTable(db, "patina_former") ? numberOf(db, change, id) : null;
@@ -295,7 +295,7 @@ export class FormerTable {
       ?.anew.find(({ from }) => from === this.#rules.id);
   }
 
-  /** Other changes that rebuilt the same table, or one of the same columns. */
+  /** Finds the "rivals": concurrent schema changes that recreated the same table, or one of the same columns. */
   #rivalsIn(steps: readonly SchemaStep[]): SchemaStep[] {
     const own = new Map(this.#successorIn(steps)?.columns);
     const isRival = ({ from, columns }: Successor): boolean =>
@@ -343,7 +343,7 @@ export class FormerTable {
   }
 }
 
-/** The rows that the `actors` wrote and the step's actor lacked. Null if the step recreates nothing of this table. */
+/** The rows with writes by `actors` that the schema change did not see. Null if the change recreates nothing of this table. */
 export function lateRowsFor(
   { anew, held }: SchemaStep,
   rules: TableRules,

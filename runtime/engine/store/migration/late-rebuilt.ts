@@ -20,6 +20,7 @@ import { undoKeptMs, UndoRecords } from "./schema-undo.ts";
 import { formerDefinition } from "./stranded-rows.ts";
 
 /**
+ * Saves and queues the late rows of the former database in the new one. `entries` are the writes that the rebuild has left out.
  * @param engine a snapshot into which the versions of the `former` database have just been carried
  * @param former null if its rows must not be used
  * @returns what remains of the entries
@@ -132,8 +133,9 @@ class RebuiltLateRows {
   }
 
   /**
-   * A generation without a name might be one that the change's maker has deleted and purged. So the maker must be told that it has
-   * had the generation, which a node of 0.6.0 does not understand. No member runs that release in an era that erases.
+   * Whether the row can be sent to the node that made the change without reviving a deleted row. That node may have deleted and
+   * purged a generation that has no name (no recorded insert), so it must be told that it has had the generation. Release 0.6.0
+   * does not understand that flag, but once purges erase values, no member runs that release.
    */
   #maySend(row: Row, { held }: SchemaStep): boolean {
     const understands = this.#engine.purges.collection.erases === true;
@@ -144,7 +146,7 @@ class RebuiltLateRows {
     );
   }
 
-  /** The former database's table, if this node has written anything that the step's actor lacked. */
+  /** The former database's table, if this node has written anything that the node which made the schema change lacked. */
   #writtenSince({ held }: SchemaStep, table: string): TablePlan | undefined {
     return lateActors(this.#former, held).length > 0 ? this.#former.byId.get(table) : undefined;
   }

@@ -80,7 +80,7 @@ export class LateRestore {
     this.#mayRestore = false;
   }
 
-  /** @returns the tables of the parts that are restored; null if a copy could not be stored */
+  /** Copies back each saved part whose drop has been undone. @returns the saved tables to drop; null if a copy was not stored */
   *#copyLateRows(
     wallMs: number,
     parts: readonly LatePart[],
@@ -96,7 +96,7 @@ export class LateRestore {
       if (back === null || plan === undefined) continue;
       const undo = part.regional ? this.#choice.undoHere(steps, back.step.undoes) : back.step;
       if (undo === undefined) continue;
-      // A region's versions travel apart from the change. Until they are here, its rows would seem to be deleted.
+      // Restored regional rows replicate separately from the undo. Wait for them, or they would be mistaken for deleted rows.
       const inserts = (undo.inserts ?? []).filter(({ actor }) => engine.region.has(actor));
       if (part.regional && !this.#holds(inserts)) {
         this.#awaited.push(inserts);
@@ -118,7 +118,8 @@ export class LateRestore {
   }
 
   /**
-   * Call on a snapshot into which the versions of the `former` database have just been carried.
+   * Restores late writes during a rebuild. Call on the snapshot, just after the versions of the `former` database were added to
+   * it.
    * @param former null if its rows must not be used
    * @returns those of the entries that are still left out
    * @throws StoreError

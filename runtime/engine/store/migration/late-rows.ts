@@ -1,9 +1,9 @@
 /**
- * Carries late writes over to a rebuilt table. A table that gets a new key, or a column that gets a new merge policy,
- * is rebuilt and filled by the node that made the change: the maker. That copy lacks what other nodes wrote before they
- * received the change. So the maker keeps the old rows with their merge state. When another node applies the change, it
- * puts the rows that it wrote and the maker lacked into the cluster's schema table. The maker merges them into the rows
- * it kept, and copies the result to the new table, or to that table's successor.
+ * Carries late writes over to a recreated table. A table that gets a new key, or a column that gets a new merge policy, is
+ * recreated and filled by the node that made the change: the maker. That copy lacks the late writes: those that other nodes made
+ * before they received the change. So the maker keeps the old rows with their merge state. When another node applies the change,
+ * it puts the rows that it wrote and the maker lacked into the cluster's schema table. The maker merges them into the rows it
+ * kept, and copies the result to the new table, or to that table's successor.
  */
 import * as v from "valibot";
 import type { Row } from "../../../../core/crdt/row.ts";
@@ -75,7 +75,6 @@ export function withholdLateRows({ db }: Engine, rows: readonly RowChange[]): vo
 export class LateRows {
   readonly #engine: Engine;
   readonly #store: LateStore;
-  /** Whether there may be late rows to carry over. */
   #mayCarry = true;
   /** Log messages about what was carried over since the last `takeTold`. */
   #messages: string[] = [];
@@ -85,12 +84,12 @@ export class LateRows {
     this.#store = store;
   }
 
-  /** Call when rows of the cluster's schema have changed. */
+  /** Call when rows of the cluster's schema have changed, since late rows arrive as such rows. */
   wake(): void {
     this.#mayCarry = true;
   }
 
-  /** Whether `take` needs the rows of this table. */
+  /** Whether a schema change recreates this table or its columns, so that `take` needs its rows. */
   takes(steps: readonly SchemaStep[], { rules }: TablePlan): boolean {
     return steps.some((step) => lateRowsFor(step, rules, [], []) !== null);
   }
@@ -146,6 +145,7 @@ export class LateRows {
     }
   }
 
+  /** Sends the rows queued in `patina_late` to the maker, by writing each batch as one row of the replicated schema table. */
   *#handOver(wallMs: number, rows: () => readonly SchemaRow[]): Generator<CommitOutcome> {
     const { db, identity } = this.#engine;
     if (!isTable(db, "patina_late")) return;
@@ -188,6 +188,7 @@ export class LateRows {
     }
   }
 
+  /** On the maker: merges the batches that other nodes have sent into the kept old rows, and copies the result to the new table. */
   *#takeOver(wallMs: number, steps: readonly SchemaStep[]): Generator<CommitOutcome> {
     const waiting = waitingRows(this.#engine);
     const own = waiting.filter(({ id }) => id.startsWith(this.#engine.identity.actor));
@@ -306,6 +307,7 @@ export class LateRows {
   }
 }
 
+/** A batch of late rows in the schema table: `owner` is the change, `name` the old table, `sql` the rows, `place` their count. */
 interface WaitingRow {
   readonly owner: string;
   readonly id: string;

@@ -36,16 +36,16 @@ const hadUnnamed = -1;
 
 export interface LateRow {
   readonly author: string;
-  /** The actor's version that inserted or deleted the row, 0, or `hadUnnamed`. */
+  /** The late version of `author` that inserted or deleted the row; 0 if it only updated cells; or `hadUnnamed`. */
   readonly life: number;
-  /** JSON: for each cell of the row, the actor's version that wrote it, or 0. */
+  /** A JSON array with, for each saved cell, the late version of `author` that wrote it, or 0 if there is none. */
   readonly cells: string;
   /** The whole row as an encoded `RowChange`. */
   readonly row: Uint8Array;
 }
 
 /**
- * Call in the transaction that drops the rows.
+ * Saves late rows for a possible undo. Call in the transaction that drops them.
  * @param into the table that keeps them
  */
 export function keepLateRows(engine: Engine, into: string, late: readonly LateRow[]): void {
@@ -144,7 +144,7 @@ export interface UndoTarget extends Restored {
   readonly wallMs: number;
 }
 
-/** The copies that bring late rows back. */
+/** Returns the changes that write saved late rows into the restored table. Writes that the undo already included are skipped. */
 export function copiesOf(
   engine: Engine,
   rows: readonly LateRow[],
@@ -192,8 +192,8 @@ function isCopy(generation: Row, { steps, wallMs }: UndoTarget): boolean {
 }
 
 /**
- * Whether another absent node inserted the row and has already copied it back, so that a client has deleted it since.
- * That node has done so before it agreed to a purge that covers its insert and the undo.
+ * Whether the node that inserted the row has already copied it back. The row is then missing because a client has deleted it. A
+ * tombstone proves this. So does a purge that covers the insert and the undo, since that node copies before it agrees to one.
  */
 function wasCopiedByInserter(
   engine: Engine,

@@ -32,7 +32,7 @@ export interface Target {
   readonly isShared: boolean;
 }
 
-/** A row of the former table before and after late writes, by the target's columns; null: it is not alive. */
+/** A former table's row before and after the late writes, keyed by the target's column ids. Null means that the row is absent. */
 export interface LateChange {
   readonly before: Values | null;
   readonly after: Values | null;
@@ -50,7 +50,7 @@ interface TargetKey {
   readonly ended: Generation[];
   /** Whether the key had a generation or a tombstone. */
   readonly isUsed: boolean;
-  /** Null if no live row has this key. */
+  /** The row's values, including the changes applied so far; null if no live row has this key. */
   values: Values | null;
   /** The values to write under this key; null if there are none. */
   written: Values | null;
@@ -66,7 +66,7 @@ export class LateWriter {
     this.#target = target;
   }
 
-  /** @returns the changes that could not be written, because their key is taken or missing */
+  /** Applies the changes in memory; `changes` has the result. @returns those whose new key is taken by another row or is missing */
   writeAll<T extends LateChange>(changes: readonly T[]): readonly T[] {
     const left = changes.filter((change) => !this.#write(change));
     // Retries, because another change may have freed a key.
@@ -85,6 +85,7 @@ export class LateWriter {
     });
   }
 
+  /** Applies one late change: a delete, an update, or a move to another key. @returns false if the new key is taken or missing */
   #write({ before, after, isReborn, wasCopied }: LateChange): boolean {
     const { successors, isShared } = this.#target;
     const to = after === null ? null : this.#keyOf(after);

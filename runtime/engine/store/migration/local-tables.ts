@@ -51,7 +51,6 @@ export function droppedColumns(from: Declared, to: Declared): string[] {
   return [...declaredColumns(from).keys()].filter((id) => !kept.has(id));
 }
 
-/** The local tables, by `localKey`. */
 export function localTablesIn<T extends Declared>(objects: readonly T[]): Map<string, T> {
   return new Map(objects.filter(({ local }) => local).map((one) => [keyOfLocal(one), one]));
 }
@@ -64,7 +63,7 @@ export function idOfTable({ name, sql }: Declared): string {
   return takeApart(sql).was ?? name;
 }
 
-/** The table's columns, by id. */
+/** The table's columns, by id: the name that a column had before any rename. */
 export function declaredColumns({
   kind,
   sql,
@@ -87,7 +86,8 @@ export function copyLocalTable(db: Db, table: string, into: string): void {
 }
 
 /**
- * Call inside a transaction, before the schema is applied: that creates indexes and triggers, so none fires here.
+ * Drops, narrows and restores local tables to match `sources`. Call inside a transaction, before the schema is applied, so that no
+ * trigger exists yet to fire on the copied rows.
  * @param isUndo every new column is a restored one
  * @returns whether anything changed. @throws SchemaRefusedError
  */
@@ -142,7 +142,7 @@ function drop(db: Db, { name }: SchemaObject, shelf?: string): void {
   else db.exec(`ALTER TABLE ${quoteName(name)} RENAME TO ${shelf}`);
 }
 
-/** @param old the table as it is now, if it exists */
+/** Creates a local table anew, and fills it from its present rows and `saved`. @param old the table as it is now, if it exists */
 export function recreate(
   db: Db,
   object: SchemaObject,
@@ -173,7 +173,7 @@ export function recreate(
   return madeUp;
 }
 
-/** @param sources the first has the rows; the others have more columns for them, found by primary key or else by rowid */
+/** Fills a local table from saved copies. The first has the rows; the others add columns, joined by primary key or else by rowid. */
 export function fill(
   db: Db,
   object: Declared,

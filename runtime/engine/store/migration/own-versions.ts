@@ -63,7 +63,7 @@ export class OwnVersions {
     return this.followOwn(wallMs, this.#store.commit(wallMs, ops, also));
   }
 
-  /** Stores versions of this node that no statement has made. */
+  /** Stores versions that this node built directly, without SQL statements, by merging them as if a peer had sent them. */
   receive(wallMs: number, chunks: readonly Chunk[]): CommitOutcome {
     try {
       const { summary } = this.#store.merge(() =>
@@ -146,7 +146,7 @@ export class OwnVersions {
     return this.commit(wallMs, ops, also);
   }
 
-  /** @param ops results of `opOfCanary` */
+  /** Commits an operator's orders about canary tables to the cluster's schema. @param ops results of `opOfCanary` */
   orderCanaries(wallMs: number, ops: readonly Op[]): CommitOutcome {
     this.#follower.makeSchemaTable();
     return this.commit(wallMs, ops);

@@ -8,7 +8,7 @@ import type { Engine } from "../database/engine.ts";
 import type { SchemaSource } from "../../../../core/schema/schema-source.ts";
 import type { TableChanges } from "./table-changes.ts";
 
-/** Implements `Store.mayLeaveRegion` (`core/node/store.ts`). */
+/** Whether this node's regional versions end at `upTo`. If not, regional writes are refused for a while (`Store.mayLeaveRegion`). */
 export function mayLeaveRegion(engine: Engine, wallMs: number, upTo: number): boolean {
   const { region, actors } = engine;
   if ((actors.find(engine.regionalActor)?.head ?? 0) === upTo) return true;
@@ -47,7 +47,7 @@ export function enterRegion(engine: Engine, tables: TableChanges, name: string):
   tables.apply(storedSources(engine), { mayDrop: () => false, emptied });
 }
 
-/** Call in a transaction. No purge round has covered the new region's rows on this node. */
+/** Records the new region, and that no purge has covered its rows on this node yet. Call in a transaction. */
 function begin({ region, purges }: Engine, name: string): void {
   region.keep(name);
   const collection = withRegion(purges.collection);

@@ -67,7 +67,7 @@ export class RemadeTables {
   readonly #leaving: ApplyOptions["leaving"];
   readonly #transferable: Transferable;
 
-  /** Call inside a transaction, with everything flushed, before the schema is applied. */
+  /** Renames the old tables out of the way. Call inside a transaction, with everything flushed, before the schema is applied. */
   constructor(
     engine: Engine,
     sources: readonly SchemaSource[],
@@ -102,7 +102,7 @@ export class RemadeTables {
     return this.#tables.length > 0 || this.#emptied !== null;
   }
 
-  /** Call once the schema is applied. @param adopt reloads the plans of all tables. */
+  /** Fills the new tables and drops the old ones. Call once the schema is applied. @param adopt reloads all table descriptors */
   finish(adopt: () => void): void {
     const engine = this.#engine;
     const { db } = engine;
@@ -259,7 +259,7 @@ function dropPlainIndexes(db: Db, table: string): string[] {
   return indexes.map(({ sql }) => sql);
 }
 
-/** Surviving columns keep their `ColumnBirth`, so that the clocks of most rows remain plain numbers. */
+/** Keeps the record of when each surviving column was added, so that most rows' merge metadata can stay in its compact form. */
 function keepBirths({ db, lastId }: Engine, from: string, to: string): void {
   const read = db.prepare("SELECT since, sql FROM patina_object WHERE name = ?");
   const before = read.get(from) as { readonly since: string };

@@ -18,7 +18,7 @@ import { keyOf, readRows } from "./copy-writer.ts";
 
 type Entry = Pick<LeftOut, "key" | "action" | "values" | "reason" | "source">;
 
-/** @param column "" for the row as a whole */
+/** Finds the undo that restored a dropped column or its whole table; null if none did. @param column "" for the row as a whole */
 export function restoredCell(
   steps: readonly SchemaStep[],
   table: string,
@@ -40,7 +40,7 @@ export class RestoredWrites {
     this.#steps = steps;
   }
 
-  /** Call before this node's copies are merged. A copy loses to what a client has written since the undo. */
+  /** Notes which cells this node's copies restore: not those that a client has written since the undo. Call before merging them. */
   noteCopies(plan: TablePlan, copies: readonly RowChange[], wallMs: number): void {
     const keys = copies.map(({ key }) => key);
     const rows = readRows(this.#engine, plan, keys);
@@ -56,7 +56,7 @@ export class RestoredWrites {
     }
   }
 
-  /** Call inside a transaction. */
+  /** Removes the restored writes from the stored list of left-out writes. Call inside a transaction. */
   reduceList(): void {
     const { statements } = this.#engine;
     for (const { id, key, action, values, reason, source } of allLeftOut(statements)) {
@@ -69,7 +69,7 @@ export class RestoredWrites {
     }
   }
 
-  /** @returns null if all of the entry is restored */
+  /** Returns a left-out entry without its restored columns, or null if all of it is restored. */
   remaining<T extends Entry>(entry: T): T | null {
     const { source } = entry;
     if (source?.versions === undefined) return entry;
@@ -98,7 +98,7 @@ export class RestoredWrites {
     const writes = (source.versions ?? []).filter(([id]) => id === column);
     if (writes.length > 0 && writes.every(([, actor, version]) => version <= had(actor)))
       return "all";
-    // The amounts are those that the dropping node lacked. The undoing node may have had some of them.
+    // A counter's entry sums the increments that the dropping node lacked. If the undo included some, the remainder is unknown.
     const held = dropOf(this.#steps, source.table, column)?.held ?? {};
     const hadMore = writes.some(([, actor]) => had(actor) > (held[actor] ?? 0));
     return entry.action === "add" && hadMore ? "unknown" : "none";

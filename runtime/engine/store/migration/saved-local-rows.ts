@@ -12,7 +12,7 @@ import { quoteName } from "../../../../core/sql/quoting.ts";
 import { isTable } from "../tables/rowid-clocks.ts";
 import { counterOf, declaredColumns, idOfTable, type Pair, sameRow } from "./local-tables.ts";
 
-/** Call when the store opens, and after each schema change. @param was the table when it was copied */
+/** Creates the triggers. Call when the store opens, and after each schema change. @param was the table when `copy` was saved */
 export function followLocalRows(
   db: Db,
   steps: readonly SchemaStep[],

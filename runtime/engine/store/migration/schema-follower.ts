@@ -46,7 +46,7 @@ export class SchemaFollower {
   readonly #sources: UndoSources;
   readonly #late: Pick<LateRows, "take" | "takes">;
   readonly #wake: () => void;
-  /** Counts changes that came from the cluster. */
+  /** Rises whenever the cluster may have changed the schema or the quarantine, so that callers know to read them again. */
   followed = 0;
   /** The versions of copied rows that the last `apply` has merged when it created their tables. */
   #filled: readonly VersionOutcome[] = [];

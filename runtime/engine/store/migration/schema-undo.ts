@@ -55,15 +55,15 @@ import { changedParts } from "../../../../core/schema/changed-parts.ts";
 /** How long a change can be undone. */
 export const undoKeptMs = 7 * 86_400_000;
 
+/** One part of an undo record: a dropped table, or the dropped columns of one table. Its rows are saved in a table, the "copy". */
 export interface Lost {
   readonly table: string;
   readonly keys: readonly string[];
   readonly columns: readonly string[];
-  /** Whether the whole table is dropped. */
   readonly whole: boolean;
   /** Whether the copy holds the rows of one region only. */
   readonly regional: boolean;
-  /** Set if only columns are dropped: the id of their table. The copy then has `generationColumn`. Older records lack both. */
+  /** If only columns are dropped, the id of their table; the copy then has `generationColumn`. Absent in older records. */
   readonly rowsIn?: string;
   /** Set if the node has moved to another region since, which emptied the copy. */
   readonly isEmptied?: true;
@@ -85,7 +85,7 @@ export interface UndoRecord {
    * undo any.
    */
   readonly isShared?: boolean;
-  /** See `Saved.heads`. */
+  /** This node's version vector when it saved dropped columns. It tells the saved rows from later rows with the same key. */
   readonly heads?: Versions;
   /** What the change dropped of this node's writes, if the node has been rebuilt since (`late-rebuilt.ts`). */
   readonly carried?: readonly DroppedPart[];
@@ -290,7 +290,7 @@ export class UndoRecords {
     };
   }
 
-  /** @param tables their definitions after the undo */
+  /** Restores the values that a change of type converted. @param tables their definitions after the undo */
   convertBack(writer: CopyWriter, { id }: UndoRecord, tables: readonly TableSchema[]): void {
     restoreConverted(this.#engine, writer, this.#copyOf(id, "converted"), tables);
   }
@@ -323,6 +323,7 @@ export class UndoRecords {
     return [...this.withLostRows(), ...carried];
   }
 
+  /** Tells `local-tables.ts` where to keep a dropped virtual table, and which saved copies restore a local table or its columns. */
   localUndo(steps: readonly SchemaStep[]): LocalUndo {
     const newest = savedLocalTables(this.#db).toReversed();
     return {
@@ -358,15 +359,15 @@ export class UndoRecords {
     };
   }
 
-  /** Call when the store opens, and after each schema change. */
+  /** Keeps saved local values tied to their rows (`saved-local-rows.ts`). Call on opening, and after each schema change. */
   followLocalRows(steps: readonly SchemaStep[]): void {
     for (const { was, copy } of savedLocalTables(this.#db))
       followLocalRows(this.#db, steps, was, copy);
   }
 
   /**
-   * Call when markers for the region arrive. If they cover versions after those that this node held when it saved
-   * regional rows, the saved rows are incomplete.
+   * Call when markers (stand-ins for overwritten versions) arrive for the region. If they replace versions that this node lacked
+   * when it saved regional rows, it never saw those writes, so the record is flagged as possibly incomplete.
    */
   noteMarkers(ranges: readonly VersionRange[]): void {
     for (const record of this.withLostRows()) {
@@ -394,7 +395,6 @@ export class UndoRecords {
     return this.#where("true");
   }
 
-  /** The changes that have a record. */
   ids(): readonly string[] {
     if (!isTable(this.#db, "patina_undo")) return [];
     const select = "SELECT change FROM patina_undo WHERE record IS NOT NULL ORDER BY n";
@@ -451,7 +451,7 @@ export class UndoRecords {
     for (const saved of this.savedColumns()) discardDeleted(this.#engine, saved);
   }
 
-  /** Call before these tables are dropped; opens its own transaction. @param tables their ids */
+  /** Prepares columns saved earlier for the drop of their whole table. Opens its own transaction. @param tables the dropped ids */
   beforeDrop(tables: ReadonlySet<string>, steps: readonly SchemaStep[]): void {
     for (const saved of this.savedColumns()) {
       if (!tables.has(saved.plan.id)) continue;
@@ -570,7 +570,7 @@ export class UndoRecords {
   }
 }
 
-/** @param place gets the row of each change; null if the table does not exist yet */
+/** Fits each change to the stored row with its key. @param place gets that row, or null if the table does not exist yet */
 function placed(
   engine: Engine,
   table: TableSchema,

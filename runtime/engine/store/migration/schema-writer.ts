@@ -59,7 +59,7 @@ export class SchemaWriter {
   readonly #own: OwnVersions;
   /** Whether changes leave a record for the `LateWrites` of other nodes. The simulator's stores leave none. */
   recordsConversions = false;
-  /** What the last `change` has recreated. */
+  /** The tables and columns that the last `change` has recreated under new ids. */
   recreated: readonly Successor[] = [];
 
   constructor(parts: Parts) {
@@ -73,7 +73,7 @@ export class SchemaWriter {
   }
 
   /**
-   * Implements `SqliteStore.changeSchema`.
+   * Makes `files` the cluster's schema: saves undo data, then commits the difference together with any rows that must be copied.
    * @throws SchemaRefusedError
    */
   change(wallMs: number, files: readonly SchemaSource[], options: ApplyOptions): CommitOutcome {
@@ -229,7 +229,7 @@ export class SchemaWriter {
     return this.#own.followOwn(wallMs, this.#own.receive(wallMs, writer.chunks));
   }
 
-  /** @param undone the record whose rows the step restores @param undoes the change, if that is not the record's own */
+  /** Builds the change's entry in the schema's history. For an undo, `undone` has the saved rows and `undoes` names the change. */
   #nextStep(
     wallMs: number,
     undone: UndoRecord | null,

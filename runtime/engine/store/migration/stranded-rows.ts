@@ -37,7 +37,7 @@ export interface StrandedRow {
   readonly wasHad: boolean;
 }
 
-/** @param rules the former table's merge rules */
+/** Compares stranded rows with the new table. @param rules the former table's merge rules @param sender the sending node's actors */
 export function strandedChanges(
   engine: Engine,
   target: Target,

@@ -26,7 +26,7 @@ import { MissingAsideTableError } from "../tables/row-store.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
 
 export interface ChangedStore {
-  /** @param plain tables without triggers. @param fails whether some conflict clause is FAIL */
+  /** Called after a reload. @param plain tables without triggers. @param fails whether some conflict clause is FAIL */
   adopted(plain: readonly TablePlan[], fails: boolean): void;
   /** These tables have new CHECKs. Moves aside the rows for which SQLite cannot evaluate them. */
   putFailingAside(tables: readonly string[]): void;
@@ -49,7 +49,7 @@ export class TableChanges {
     this.#owner = owner;
   }
 
-  /** @returns whether anything changed. @throws SchemaRefusedError */
+  /** Makes the database match `sources` (null keeps the schema). @returns whether anything changed. @throws SchemaRefusedError */
   apply(
     sources: readonly SchemaSource[] | null,
     options: ApplyOptions,
@@ -106,7 +106,7 @@ export class TableChanges {
     return changed;
   }
 
-  /** @param change alters tables, all or nothing, and returns whether it did. @param fill see `ApplyOptions` */
+  /** Runs `change` in a transaction. If it returns true, reloads the in-memory state, and calls `fill` to add copied rows. */
   reshape(change: () => boolean, fill?: () => void): boolean {
     const engine = this.#engine;
     // Rows that violate a constraint must not make the change fail.
@@ -143,7 +143,9 @@ export class TableChanges {
     }
   }
 
-  /** Call before the outermost transaction commits. The view names every table, so it is made once for all its changes. */
+  /**
+   * Recreates the view `patina_conflicts`. It names every table, so call this only once, before the outermost transaction commits.
+   */
   renewView(): void {
     if (!this.#isViewStale) return;
     const { db, plans } = this.#engine;
@@ -197,7 +199,7 @@ export class TableChanges {
     }
   }
 
-  /** Call before the plans are reloaded for a change. */
+  /** Finds the large tables that SQLite can copy in bulk (`table-transfer.ts`). Call before the table descriptors are reloaded. */
   #transferable(needsRows: (plan: TablePlan) => boolean): Map<string, ReadonlySet<string>> {
     const { plans, normalised, thresholds } = this.#engine;
     const large = [...plans.values()].filter(

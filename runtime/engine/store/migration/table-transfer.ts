@@ -35,7 +35,7 @@ export function columnsWithNewPolicy(from: TableRules, to: TableRules): Readonly
 }
 
 /**
- * Call with everything flushed. `to` is empty, and has an aside table if rows of `from` stand aside.
+ * Copies `from` into the empty table `to`, which needs an aside table if rows of `from` stand aside. Flush everything first.
  * @throws MissingAsideTableError if SQLite rejects a row. The transaction must then be rolled back.
  */
 export function transferTable(

@@ -1,8 +1,9 @@
 /**
  * Ties the saved values of a dropped column (`schema-undo.ts`) to the rows they came from. The key is not enough, since the row
- * may be deleted and another inserted with it. A named generation had the value if this node held its insert when it saved the
- * values, or if an undo has restored the row's table since. For unnamed generations (the "common slot"), each saved row also
- * stores the causal length.
+ * may be deleted and another inserted with it. A generation (a row from its insert to its delete) is normally named after its
+ * insert. It owns the saved value if this node held that insert when it saved the values, or if an undo has restored the table
+ * since. Rows of earlier releases have no such name and share the "common slot", so each saved row also stores its causal length,
+ * which rises with each insert and delete.
  */
 import type { Value } from "../../../../core/crdt/value.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
@@ -33,7 +34,7 @@ export interface Saved {
   readonly heads: Versions;
 }
 
-/** Empty unless the file has named generations. */
+/** This node's version vector, for `Saved.heads`. It is empty unless the file has named generations. */
 export function headsOf({ actors, origins }: Engine): Versions {
   const logs = origins.names.hasAny ? [...actors.logs].filter(({ head }) => head > 0) : [];
   return Object.fromEntries(logs.map(({ actor, head }) => [actor, head]));
@@ -93,8 +94,8 @@ export function saveCausalLengths(engine: Engine, saved: Saved): void {
 }
 
 /**
- * Call before the table is dropped, since an undo gives all its rows new generations. A node of 0.6.0 gives them the causal
- * length 1 in the common slot.
+ * Deletes the saved values of rows that are gone, and sets the causal length of the rest to 1. Call before the table is dropped:
+ * an undo gives all its rows new generations, and on a node of 0.6.0 these are unnamed and have the causal length 1.
  */
 export function resetCausalLengths(
   engine: Engine,
@@ -106,7 +107,7 @@ export function resetCausalLengths(
   engine.db.exec(`UPDATE ${saved.copy} SET ${generationColumn} = 1 WHERE ${generationColumn} <> 1`);
 }
 
-/** Call before tombstones may be purged: afterwards a new row can have the causal length of the deleted one. */
+/** Deletes the saved values of deleted rows. Call before a purge, after which a new row can reuse the old causal length. */
 export function discardDeleted({ db }: Engine, { copy, keys, plan }: Saved): void {
   if (plan.dead === 0) return;
   const isSameKey = plan.rules.keyColumns

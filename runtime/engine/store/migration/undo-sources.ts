@@ -1,6 +1,7 @@
 /**
  * Records which versions this node holds when it saves undo data for a schema change, and uses that to decide whether it can undo
- * the change completely.
+ * the change completely. Version numbers alone are not enough: a peer that has dropped a table sends markers (versions without
+ * content) in place of its rows, so a node can hold a version and yet never have seen its rows.
  */
 import type { ActorId } from "../../../../core/base/ids.ts";
 import type { Dropped, SchemaStep } from "../../../../core/schema/schema-history.ts";
@@ -96,7 +97,7 @@ export class UndoSources {
     return found === undefined ? null : { table: found.table, ask: this.actorOf(step) };
   }
 
-  /** @param lost the parts of the record that would be restored */
+  /** Finds a table of which this node saved fewer rows than were dropped; null if none. @param lost the parts to be restored */
   lack(record: UndoRecord, lost: UndoRecord["lost"], steps: readonly SchemaStep[]): Lack | null {
     const { had } = record;
     // The record was saved by an earlier release.

@@ -100,14 +100,14 @@ export class Undoing {
     return tryLocalTables(this.#engine, sources, objects, undo);
   }
 
-  /** Call before markers are received in place of versions. */
+  /** Call before markers are received in place of versions. Their rows never arrive, so saved undo data may be incomplete. */
   beforeMarkers(wallMs: number, ranges: readonly VersionRange[]): void {
     const news = this.#sources.noteMarkers(wallMs, ranges);
     const regional = news.filter(({ actor }) => this.#engine.region.has(actor));
     if (regional.length > 0) this.#store.guard(() => this.#undo.noteMarkers(regional));
   }
 
-  /** Call inside the transaction that allows tombstones to be purged. */
+  /** Frees the saved values of deleted rows. Call inside the transaction that allows tombstones to be purged. */
   beforePurging(): void {
     this.#undo.discardDeleted();
   }

@@ -47,7 +47,7 @@ export interface NextTable {
   readonly copies?: UndoCopies | undefined;
 }
 
-/** @param next the objects of `sources`, with their ids. @throws SchemaRefusedError */
+/** The tables that need a row-by-row trial. @param next the objects of `sources`, with their ids. @throws SchemaRefusedError */
 export function affectedTables(
   engine: Engine,
   sources: readonly SchemaSource[],
@@ -150,7 +150,7 @@ function fitsInPlace(db: Db, old: SchemaObject, { object, newIndexes }: NextTabl
   }
 }
 
-/** A dropped column changes no other value. */
+/** The old definition without the columns that `next` drops. They can be ignored, since a drop changes no other value. */
 function withoutDropped(old: SchemaObject, next: SchemaObject): SchemaObject | undefined {
   const ids = new Set(takeApart(next.sql).parts.map(({ column, was }) => was ?? column));
   const text = takeApart(old.sql);

@@ -47,7 +47,7 @@ export interface TrialResult {
   readonly replaced: Map<string, Replaced>;
 }
 
-/** Decides which of two rows keeps a UNIQUE value, as in `row-places.ts`. */
+/** The timestamp and actor of a write. Of two rows that claim one UNIQUE value, the lower rank keeps it, as in `row-places.ts`. */
 type Rank = readonly [ms: number, counter: number, actor: string];
 
 interface Cell {
@@ -77,7 +77,7 @@ class RowTrial {
   readonly #table: NextTable;
   /** The columns that are generated before and after: their old and new names. */
   readonly #generated: readonly (readonly [string, string])[];
-  /** The positions of the columns that UNIQUE indexes depend on. */
+  /** The positions of the columns that UNIQUE indexes depend on; null if there is no such index. */
   readonly #unique: readonly number[] | null;
   readonly #result: TrialResult = { rows: 0, aside: 0, why: "", unchecked: 0, replaced: new Map() };
 

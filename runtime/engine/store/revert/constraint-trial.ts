@@ -21,7 +21,7 @@ const maxRounds = 64;
 interface ForeignKey {
   readonly child: string;
   readonly parent: string;
-  /** Quoted. */
+  /** The quoted names of the child's columns; `to` has those of the parent's. */
   readonly from: readonly string[];
   readonly to: readonly string[];
 }

@@ -31,7 +31,7 @@ export interface RevertedRanges {
   readonly redone: readonly VersionRange[];
 }
 
-/** Recorded with each version that a revert writes. See `EarlierRevert`. */
+/** Recorded with each version that a revert writes, so that it can be reverted in turn. `adds` marks a version of increments. */
 export interface RevertNote extends RevertedRanges {
   readonly adds: boolean;
 }
@@ -98,7 +98,7 @@ export interface JobReport extends Pick<RevertAnswer, "tables" | "changes"> {
   readonly written: readonly (VersionRange & { readonly head: number })[];
 }
 
-/** Nothing has been changed. */
+/** Thrown when a revert cannot be carried out. Nothing has been changed. */
 export class RevertRefusedError extends Error {
   override name = "RevertRefusedError";
   readonly hint: string;

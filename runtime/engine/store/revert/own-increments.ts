@@ -49,7 +49,7 @@ export class OwnIncrements {
     return [...this.#rows.values()];
   }
 
-  /** Does nothing if the increment is already as it should be. */
+  /** Plans to take back an increment, or to add it again. Does nothing if an earlier revert has already done so. */
   take(table: TablePlan, row: Row, column: number, increment: ActorsIncrement): void {
     const sql = `SELECT 1 FROM patina_reverted WHERE ${isMark}`;
     const isTakenBack =
@@ -66,7 +66,7 @@ export class OwnIncrements {
     counted.increments.push(increment);
   }
 
-  /** Call after the rows have been restored. @throws RevertRefusedError */
+  /** Adds the versions that correct the counters. Call after the rows have been restored. @throws RevertRefusedError */
   write(versions: RevertVersions): void {
     const replaced: Hlc[] = [];
     const parts = this.rows.flatMap(({ table, row, amounts, increments }): RowPart[] => {
@@ -93,7 +93,7 @@ export class OwnIncrements {
     versions.add(parts, timestampAfter(replaced));
   }
 
-  /** Call in the transaction that stores the versions. */
+  /** Updates the marks in `patina_reverted`, and deletes expired ones. Call in the transaction that stores the versions. */
   mark(wallMs: number, historyFromMs: number): void {
     if (this.#rows.size === 0) return;
     const { db, statements } = this.#engine;

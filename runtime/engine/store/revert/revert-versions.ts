@@ -101,7 +101,7 @@ export class RevertVersions {
     return this.#returned.get(row);
   }
 
-  /** @param replaced the latest timestamp of the running totals that they replace */
+  /** Writes the counter increments. @param replaced the latest timestamp of the running totals that they replace */
   add(parts: readonly RowPart[], replaced: Hlc): void {
     for (const some of Map.groupBy(parts, ({ table }) => this.#engine.actorOf(table)).values())
       this.#write(this.#writer.tick(replaced), some, true);
@@ -120,7 +120,7 @@ export class RevertVersions {
     return this.#writer.chunks;
   }
 
-  /** Call in the transaction that stores the versions. */
+  /** Records the revert's own versions in the history. Call in the transaction that stores them. */
   record({ undone, redone }: Reversal, { token, command }: JobOptions): void {
     const { history } = this.#engine;
     if (history === null) return;

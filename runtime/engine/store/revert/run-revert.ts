@@ -128,7 +128,7 @@ class Revert {
     // In a plan, the row may be one that the revert has yet to bring back.
     if (!row.alive && this.#job.applies)
       return this.#report.keep(table, row.key, null, "deleted since");
-    // The marks of an earlier actor may have been lost with its database.
+    // Skip the increments of this node's earlier actors: the record of which were taken back may be lost with the old database.
     const [own, former] = [true, false].map((is) =>
       increments.filter((one) => this.#engine.isOwn(one) === is),
     ) as [ActorsIncrement[], ActorsIncrement[]];

@@ -18,7 +18,7 @@ import { type Obstacle, type Redefined, tableDiff } from "./schema-diff.ts";
 import { attempt, refuseObject } from "./schema-refusal.ts";
 import { formatBirths, parseBirths, type StoredObject } from "./stored-objects.ts";
 
-/** Makes a change that existing rows may block. @param before the table's columns before the change. */
+/** Makes a change that existing rows may block, and moves those rows out of the table. @param before its former columns. */
 export type DespiteRows = (
   object: SchemaObject,
   schema: TableSchema,
@@ -38,7 +38,7 @@ export class TableAlterer {
     this.#despiteRows = despiteRows;
   }
 
-  /** @param schema null for a local table. @throws SchemaRefusedError */
+  /** Alters the table from `stored` to the definition `object`. @param schema null for a local table. @throws SchemaRefusedError */
   alter(object: SchemaObject, stored: StoredObject, schema: TableSchema | null): void {
     // The comment may have come before the statement, and so be missing from its stored text.
     const text = stored.local === 1 ? `/* patina: local */ ${stored.sql}` : stored.sql;

@@ -86,7 +86,7 @@ export class MovingRows {
   }
 }
 
-/** Moves all clocks from rowids to keys, because rows may now stand aside and lose their rowids. */
+/** Stores the table's clocks (per-row merge metadata) by key instead of by rowid, since a row that is moved aside loses its rowid. */
 export function leaveRowids(engine: Engine, schema: TableSchema): void {
   if (!hasRowids(engine.db, schema)) return;
   const plan = engine.plans.get(schema.name);

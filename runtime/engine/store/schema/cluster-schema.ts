@@ -120,7 +120,7 @@ export class ClusterSchema {
     );
   }
 
-  /** @param files the node's schema files; null to keep the previous ones. @returns whether anything changed */
+  /** Applies the cluster's schema and the node's own `files` (null keeps the previous ones). @returns whether anything changed */
   apply(files: readonly SchemaSource[] | null, options: ApplyOptions, applyAsIs: Apply): boolean {
     const former = [this.#files, this.#builtIn, this.#successors] as const;
     try {
@@ -189,7 +189,8 @@ export class ClusterSchema {
   }
 
   /**
-   * These schema files with each table and column tied to its identity, whatever its current name.
+   * Returns the files with each table and column tagged with its id, which survives renames. `isOld` is true for an undo. `anew`
+   * lists what is recreated and needs a new id.
    * @throws SchemaRefusedError
    */
   settleNames(

@@ -114,7 +114,8 @@ export interface SchemaDifference {
 }
 
 /**
- * @param stored what the database has.
+ * Combines the cluster's schema, the node's own objects, and existing tables that neither mentions. @param stored what the
+ * database has.
  * @param files what the node's schema files say; null: there are none.
  */
 export function clusterSources(

@@ -39,7 +39,7 @@ export function hasUnwritten(db: Db, plan: TablePlan, column: ColumnSchema): boo
   const isOlder = `BETWEEN 1 AND ${plan.since[i]}`;
   const rowids = hasRowids(db, plan.schema) ? plan.rowids : null;
   if (rowids === null && !plan.byInteger) return false;
-  // Clocks by rowid may belong to deleted rows, and a clock by key overrides them. Both override a span.
+  // Look for a span written before the column was added. Skip rows that are deleted, or whose own clock overrides the span.
   const counts = (at: string) =>
     rowids === null
       ? "1"

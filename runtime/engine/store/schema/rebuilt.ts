@@ -84,7 +84,7 @@ function keyForm(table: TableSchema): string {
   return JSON.stringify([columns, table.rowidKey]);
 }
 
-/** The rebuilt tables and columns, in the form that `withIdentities` takes. */
+/** Gives each rebuilt table or column a tag, derived from its new key or policy, from which `withIdentities` makes its new id. */
 export function tagsOf(rebuilt: readonly Rebuilt[]): ReadonlyMap<string, string> {
   const tags = new Map<string, string>();
   for (const { from, to, columns } of rebuilt) {
@@ -104,7 +104,7 @@ function keysOf({ columns, keyColumns }: TableSchema): readonly ColumnSchema[] {
   return keyColumns.map((i) => columns[i] as ColumnSchema);
 }
 
-/** @throws SchemaRefusedError if the rebuild would lose a row. @param object the table as requested */
+/** Checks that every row can be copied. @param object the table as requested @throws SchemaRefusedError if one would be lost */
 export function refuseRebuild(
   engine: Engine,
   { from, to, columns }: Rebuilt,

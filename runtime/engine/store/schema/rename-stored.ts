@@ -40,7 +40,7 @@ interface Renaming {
   readonly to: TableText;
 }
 
-/** Call in a transaction, after a flush. @returns whether the `TablePlan`s must be reloaded. @throws SchemaRefusedError */
+/** Does the renames. Call in a transaction, after a flush. @returns whether any were needed. @throws SchemaRefusedError */
 export function renameStored({ db }: Engine, sources: readonly SchemaSource[]): boolean {
   const split = splitSchema(sources);
   // The error is reported when the schema is applied.

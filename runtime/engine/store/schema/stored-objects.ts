@@ -17,7 +17,7 @@ import { withConstants } from "./expression-defaults.ts";
 import { tableShapes } from "./table-shapes.ts";
 import { memoize } from "../../../../core/base/memoize.ts";
 
-/** An object of an earlier schema, as stored in `patina_object`. */
+/** A row of `patina_object`. `n` is its number, and `since` is JSON that records when each column was added (`parseBirths`). */
 export interface StoredObject {
   readonly n: number;
   readonly kind: ObjectKind;

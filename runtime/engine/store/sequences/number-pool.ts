@@ -21,7 +21,7 @@ export interface NumberSource {
 }
 
 export class NumberPool {
-  /** By default the store is a cluster of its own. */
+  /** By default the store assumes that it has no peers, and so may claim any free range. */
   source: NumberSource = { claimAlone: (ranges, need) => ranges.free(need, 1) };
   /** Set when the reserve (the numbers that this node owns but has not used) may be too small. The source clears it. */
   mayBeLow = false;
@@ -82,7 +82,7 @@ export class NumberPool {
     return this.#ranges?.isUnsaved === true;
   }
 
-  /** Call at the end of a transaction's statements. It may yet roll back, so only a call outside a transaction is final. */
+  /** Writes the ranges to the file. Call after a transaction's statements, and again outside it, since it may yet roll back. */
   save(): void {
     this.#advanced = 0;
     if (!this.isUnsaved) return;
@@ -102,7 +102,7 @@ export class NumberPool {
     if (!db.inTransaction) this.ranges.isUnsaved = false;
   }
 
-  /** See `Ranges.yieldTo`. */
+  /** Gives up this node's numbers, because it joins the cluster of `peer`, which may have claimed the same ones (LN07). */
   yieldTo(peer: Address): void {
     this.#ranges = this.ranges.yieldTo(peer);
     this.mayBeLow = true;

@@ -3,7 +3,7 @@
  * lives in memory, and the file has a bound ahead of it.
  *
  * Setting a sequence back must be undone by a rollback, though. So that begins a new *era* with a position of its own, and the
- * transaction only records which era is current.
+ * transaction only records which era is current. (These eras are unrelated to those of purges.)
  */
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
 import type { StatementCache } from "../../../base/sqlite/db.ts";
@@ -16,7 +16,7 @@ export interface Position {
   readonly era: number;
   /** No lower number is given. */
   next: number;
-  /** The file's `next`; 0 if it must be written again. */
+  /** The bound saved in the file, from which counting resumes after a crash; 0 if it must be written again. */
   saved: number;
 }
 
@@ -31,7 +31,7 @@ export class Positions {
   readonly #known = new Map<string, Position>();
   /** The positions that the file may lack, each with how far ahead to save it. */
   readonly #unsaved = new Map<Position, number>();
-  /** Where the positions stood when a client could last have seen a number. */
+  /** Where the positions stood when a client could last have seen a number. `takeBack` rewinds to here, to reuse later ones. */
   readonly #shown = new Map<Position, number>();
   #lastEra = 0;
 
@@ -94,7 +94,7 @@ export class Positions {
     for (const [position, next] of this.#shown) position.next = next;
   }
 
-  /** Call inside a transaction, after its last statement. */
+  /** Writes a new bound for each position that has passed its saved one. Call inside a transaction, after its last statement. */
   save(): void {
     for (const [position, ahead] of this.#unsaved) {
       if (position.next <= position.saved) continue;

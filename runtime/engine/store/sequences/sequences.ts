@@ -22,7 +22,7 @@ import {
 } from "../../../base/sqlite/current-values.ts";
 import { type Interval, IntervalSet } from "../../../../core/base/interval-set.ts";
 
-/** A sequence as the running statement sees it. */
+/** A sequence during one statement. `stored` is its state at the start, and `taken` has the numbers already in use as keys. */
 interface Open {
   readonly name: string;
   readonly sequence: Sequence;
@@ -121,14 +121,14 @@ export class Sequences {
     this.#taken.ofTransaction = undefined;
   }
 
-  /** @param called see `sequencesCalled` */
+  /** Resets the state of the last statement. @param called the sequences that the new one names (`sequencesCalled`) */
   beginStatement(called?: readonly string[]): void {
     if (this.#open.size > 0) this.#open.clear();
     this.#called = called;
     this.#taken.ofStatement = undefined;
   }
 
-  /** Call before a statement that may use the sequence. @param count how many values it may take */
+  /** Loads a sequence before a statement that may use it, as SQL functions cannot query. @param count how many values it may take */
   open(name: string, count: number): void {
     const sequence = this.declared.get(name);
     if (sequence === undefined || this.#open.has(name)) return;
@@ -222,6 +222,7 @@ export class Sequences {
     this.positions.advance(position, next, ahead);
   }
 
+  /** Generates a value, or repeats the recorded one if the statement is being run again (`KeyTape`). */
   #taped(track: string, generate: () => number): number {
     return this.#keys.tape?.next(track, generate) ?? generate();
   }

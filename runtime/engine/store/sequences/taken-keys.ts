@@ -29,7 +29,7 @@ export function keyQuery(db: Db, sequence: Sequence): string | null {
     : null;
 }
 
-/** @param owned this node's numbers, ascending @param wanted how many free numbers are enough */
+/** Scans the keys from `from` on, until `wanted` free numbers are found. @param owned this node's ranges, ascending */
 export function takenKeys(
   query: Statement,
   owned: Iterable<readonly [number, number]>,

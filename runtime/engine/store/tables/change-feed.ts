@@ -62,7 +62,7 @@ export class ChangeFeed {
   #rows: ChangedRow[] = [];
   #localRows: { readonly table: string; readonly key: readonly Value[] }[] = [];
   #localRowsBefore = 0;
-  /** The count of `local-commits.ts`, and what it is once the open transaction commits. */
+  /** How many commits have changed a watched local table (`local-commits.ts`), now and once the open transaction commits. */
   #localCommits = 0;
   #nextLocalCommits: number | null = null;
   #formerColumns: FormerColumns = new Map();
@@ -284,7 +284,7 @@ export class ChangeFeed {
     this.#exact.clear();
   }
 
-  /** Call just before the commit. */
+  /** Reads the rows' former values while another connection can still see them. Call just before the commit. */
   committing(): void {
     this.#exact.committing();
     if (this.#hasLocalChanges()) this.#nextLocalCommits = countLocalCommit(this.#db);

@@ -87,8 +87,8 @@ export class RowStore {
   }
 
   /**
-   * @param why SQLite's reason for rejecting the row; null if it lost a UNIQUE conflict.
-   * @param rival the key of the row it waits for, if `plan.worksOut`.
+   * Inserts a row into the aside table. @param why SQLite's reason for rejecting the row; null if it lost a UNIQUE conflict.
+   * @param rival the key of the row that won the conflict, if only SQLite can detect such conflicts (`plan.worksOut`).
    */
   putAside(row: NewRow, why: string | null, rival: readonly Value[] | null = null): void {
     const { aside, plan } = this;

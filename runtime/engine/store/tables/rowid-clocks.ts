@@ -58,7 +58,7 @@ export function rowidClockTableSql(table: string): string {
   return `CREATE TABLE ${quoteName(rowidClockNameOf(table))} (k0 INTEGER PRIMARY KEY, c INTEGER)`;
 }
 
-/** @param columns names of all columns, generated ones included. */
+/** Whether the table's clocks can be stored by rowid. @param columns names of all columns, generated ones included. */
 export function mayHaveRowids(schema: TableSchema, columns: readonly string[]): boolean {
   if (schema.rowidKey || schema.withoutRowid) return false;
   return !columns.some((name) => rowidNames.includes(foldCase(name)));

@@ -46,6 +46,7 @@ export class TablePlan implements ClockShape, ClockTable {
   readonly rules: TableRules;
   readonly schema: TableSchema;
   readonly births: ColumnBirths;
+  /** For each data column, the `slot` and `since` of its `ColumnBirth`. `lastSince` is the largest `since`. */
   readonly slots: readonly number[];
   readonly since: readonly number[];
   readonly lastSince: number;
@@ -100,11 +101,11 @@ export class TablePlan implements ClockShape, ClockTable {
   /** Number of deleted rows in the clock table. If 0, an inserted key cannot have existed before. */
   dead = 0;
   /**
-   * About how many more tombstones the rows have gained since the last purge, in other slots. It only helps to decide when
-   * to purge, and starts from 0 when the file is opened.
+   * An estimate of the tombstones since the last purge that `dead` does not count, such as those of a row that was reinserted. It
+   * only helps to decide when to purge, and starts from 0 when the file is opened.
    */
   buried = 0;
-  /** Null while the rows with tombstones are not listed. */
+  /** The rows that may have tombstones, so that a purge need not scan the table. Null while no such list is kept. */
   tombstones: TombstoneKeys | null = null;
   /** Clocks that are newer than the clock table's and not yet flushed to it. */
   readonly overlay = new ClockIndex();

@@ -26,6 +26,7 @@ import type { Cause } from "../transport.ts";
 export interface QuicPipeOwner {
   /** CPU contention, which sets the acknowledgement delay. */
   readonly contention: Contention;
+  /** The pipe has something to read or send. The carrier then calls `process`, once it has read the waiting packets. */
   dirty(pipe: QuicPipe): void;
   /** The handshake is complete. For an accepted pipe, this call sets `events`. */
   established(pipe: QuicPipe): void;

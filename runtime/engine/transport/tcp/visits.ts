@@ -18,7 +18,7 @@ const maxAnswerBytes = 16 * 2 ** 20;
 /** Tolerated, since renewal mends them. Node.js reports only the last error, so the issuer repeats the earlier checks. */
 const dateErrors = ["CERT_HAS_EXPIRED", "CERT_NOT_YET_VALID"];
 
-/** The caller limits how long the socket stays open. */
+/** Reads a visitor's request and sends the answer. The caller limits how long the socket stays open. */
 export async function serveVisit(
   socket: TLSSocket,
   answer: (visit: Visit) => Promise<string>,
@@ -31,7 +31,7 @@ export async function serveVisit(
 }
 
 /**
- * @param tls without `ca`, any server is accepted
+ * Sends one request to a node, and returns its answer. @param tls without `ca`, any server is accepted
  * @param requestFor given the server's certificates, returns the request, or throws to send none
  * @throws Error with the reason
  */

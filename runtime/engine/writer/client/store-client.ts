@@ -52,7 +52,7 @@ export interface StoreClientOptions {
   ended(end: StoreEnd): void;
 }
 
-/** What the writer process does with the node's own commands. */
+/** What the writer process is working on for the network thread, and for how long it has not answered. */
 export interface WriterState {
   /** How long a command has gone without an answer; 0 if none waits. */
   readonly silentMs: number;
@@ -408,7 +408,9 @@ export class StoreClient {
     return merging !== null && merging.exits < maxExits && this.#interrupted !== before;
   }
 
-  /** If the new process dies too, this call never resolves and `#gone` starts another one. */
+  /**
+   * Starts a new process, fetches unreported versions, and resends commands. If it dies too, this never resolves; `#gone` retries.
+   */
   async #reopen(): Promise<void> {
     this.restarts++;
     const lost = this.#inFlight;

@@ -157,7 +157,7 @@ export class TransactionClient {
     this.#options.asked?.();
   }
 
-  /** Transactions that are queued together share a commit. */
+  /** Queues a transaction and resolves with its result. Those queued together become the "members" of a group with one commit. */
   transact(request: TransactRequest): Promise<TransactResult> {
     const { timeoutMs, idempotencyKey: key, schemaVersion, mustChange, limit } = request;
     const { withdrawal = null, replay, writesMirror, startByMs, token } = request;
@@ -367,7 +367,7 @@ export class TransactionClient {
     this.#ready = false;
   }
 
-  /** @param committed the last groups, as the database has them. */
+  /** Recovers the groups that were in flight when a new process connects. @param committed the last groups in the database. */
   #onHello(committed: readonly CommittedGroup[]): void {
     assert(!this.#ready, "a writer process says hello before it is sent a group");
     const found = recover(this.#inFlight.splice(0), committed, this.#killed, machineMs());

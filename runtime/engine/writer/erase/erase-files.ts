@@ -45,7 +45,7 @@ export class FileErasure {
   /** The era that the node's other processes are asked to erase from their files, and the last era that they have erased. */
   askedEra = 0;
   othersErasedEra = 0;
-  /** See `ErasureStatus`. */
+  /** Descriptions of the copies of old values that the node keeps on purpose, each with how long, for the operator. */
   kept: string[] = [];
 
   constructor(store: SqliteStore, outcomes: OutcomeTable) {
@@ -54,7 +54,7 @@ export class FileErasure {
     this.#outcomes = outcomes;
   }
 
-  /** @throws StoreError if the file is damaged */
+  /** Runs the next time slice of the erasure of this era. @throws StoreError if the file is damaged */
   step(era: number): EraseStep {
     const failure = this.#failure;
     if (failure !== null && machineMs() < failure.untilMs)
@@ -92,9 +92,9 @@ export class FileErasure {
     const store = this.#store;
     const { engine, file } = store;
     const { db } = engine;
-    // This also finds what the node keeps, so it runs again after a start.
+    // This also lists the values that must be kept, which is not stored, so it runs even if the era is already erased.
     yield* this.hiddenCells.erase();
-    // A snapshot or a restored backup has the record of another actor.
+    // The record must be this actor's: one that came with a snapshot or a backup says nothing about this node's files.
     const isErased = "SELECT 1 FROM patina_erased WHERE actor = ? AND era >= ?";
     if (isTable(db, "patina_erased") && db.prepare(isErased).get(store.actor, era)) return;
     this.askedEra = era;

@@ -1,6 +1,7 @@
 /**
- * Erases the losing values that a concurrently inserted row (one with several generations) stores but does not show (CR41). The
- * state hash covers them, so one member overwrites them by ordinary versions, and the others wait for those versions (CT46).
+ * Erases hidden cells: the losing values that a concurrently inserted row (one with several generations) stores but does not show
+ * (CR41). The state hash covers them, so a node that simply deleted them would diverge from its peers. Instead, one member
+ * overwrites them with the visible values in ordinary versions, and the others wait for those versions (CT46).
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { stemOf } from "../../../../core/base/ids.ts";
@@ -21,7 +22,7 @@ import type { SqliteStore } from "../../store/sqlite-store.ts";
 import type { Erasing } from "../../store/erase/free-space.ts";
 
 const batchRows = 256;
-/** The purge round's first member writes, but it may be gone. So after each wait of this length, twice as many members do. */
+/** The purge's first member writes the versions. In case it is gone, twice as many members may do so after each such wait. */
 const turnMs = 5000;
 const task = "overwrite the older values of concurrently inserted rows";
 
@@ -36,7 +37,7 @@ interface Batch {
 export class HiddenCells {
   readonly #store: SqliteStore;
   #due: Batch | null = null;
-  /** See `ErasureStatus`. */
+  /** Descriptions of the hidden cells that could not be overwritten, one for each table, for the operator. */
   kept: readonly string[] = [];
 
   constructor(store: SqliteStore) {

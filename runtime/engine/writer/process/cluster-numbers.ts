@@ -49,7 +49,7 @@ export class ClusterNumbers implements NumberSource {
     return { ...output, mandate: this.#allocator.mandate };
   }
 
-  /** Without sequences nothing would keep the allocator's member list current, so it is left empty. */
+  /** Gives up this node's numbers on joining a peer's cluster. Skipped without sequences: nothing would update the member list. */
   yieldTo(peer: Address): void {
     if (this.#sequences.windows().size > 0 || !this.#pool.ranges.granted.isEmpty)
       this.#pool.yieldTo(peer);
@@ -87,7 +87,7 @@ export class ClusterNumbers implements NumberSource {
     return new OpError(shortageCodes.awaited, `${what}, and is waiting for ${names}${more}`, hint);
   }
 
-  /** Null if the schema has no sequence. */
+  /** How many numbers this node has left for each sequence, for its status. Null if the schema has no sequence. */
   get reserve(): SequenceReserve | null {
     const allocator = this.#current;
     const windows = this.#sequences.windows();

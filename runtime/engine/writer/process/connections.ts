@@ -12,7 +12,7 @@ import {
 import { Scheduler } from "./scheduler.ts";
 import type { StoreServer } from "./store-server.ts";
 
-/** See `FramePipe`. */
+/** The sending end of a connection, as implemented by `FramePipe`. */
 interface Pipe<Out> {
   send(message: Out): void;
   flush(done: () => void): void;

@@ -1,6 +1,7 @@
 /**
  * Runs client transactions as the *members* of groups, with one commit per group. Each transaction's outcome is written in the
- * same commit, so a transaction that was running when the process was killed is neither lost nor run twice.
+ * same commit, so a transaction that was running when the process was killed is neither lost nor run twice. A transaction that
+ * spans several requests is *rehearsed*: each request runs its *log* (the earlier statements) and the new ones, without a commit.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import { OpError } from "../../../../core/crdt/op-values.ts";
@@ -50,7 +51,7 @@ interface Attempt {
   result: PlainResult | null;
   /** Whether the body did nothing: it was answered from an earlier run, or never started. */
   idle: boolean;
-  /** Set if the transaction has a log (statements of earlier requests to run again), or is rehearsed (run without a commit). */
+  /** Set if the transaction has a log to run again, or is rehearsed. */
   replay?: ReplayRun;
   locks?: RowLocks | undefined;
   uses?: ReplayReport["uses"];
@@ -87,7 +88,7 @@ export class GroupRunner {
   #kept: Kept | null = null;
   #migration: OpenMigration | null = null;
   #lastGroup = 0;
-  /** Null until a statement has to repeat. */
+  /** Makes time and random functions return the same values when a log runs again. Null until first needed. */
   #functions: RepeatableFunctions | null = null;
   /** Withdrawn members, by group. These groups are queued or about to arrive. */
   readonly #withdrawn = new Map<number, Set<number>>();
@@ -108,7 +109,7 @@ export class GroupRunner {
     return this.#outcomes.committed(this.#heads);
   }
 
-  /** See `RepeatableFunctions.isOutdated`. */
+  /** Whether the schema now needs a built-in SQL function that was replaced on this connection, so the process must restart. */
   get needsNewConnection(): boolean {
     return this.#functions?.isOutdated === true;
   }
@@ -280,7 +281,7 @@ export class GroupRunner {
     }
   }
 
-  /** @returns false if the transaction must not start, and has its result */
+  /** Checks a member's deadline, cancellation and schema version. @returns false if it must not start, and has its result */
   #begin(group: number, attempt: Attempt): boolean {
     const { member, index } = attempt;
     // Report progress before reading the clock. A parent that sees no such report after the deadline then knows that
@@ -393,7 +394,7 @@ export class GroupRunner {
     return attempt.replay.run(statements, functions, execute);
   }
 
-  /** Also gives the attempt its locks. */
+  /** Sets up the attempt's row locks, and returns the statements to run again: none if the open rehearsal is continued. */
   #logToRun(attempt: Attempt, replay: Replay, transaction: OpenTransaction): Replay["log"] {
     const { log, locking, commits } = replay;
     if (locking === undefined) return log;

@@ -1,7 +1,7 @@
 /**
  * Tracks what kind of data the database holds (its `History`), which decides whether the node may give up its cluster for another
- * (LN07). A row counts from its arrival: even a quarantined or staged one would be applied in the other cluster, and overwrite
- * keys.
+ * (LN07). This is unrelated to the history of writes. A row counts from its arrival: even a quarantined or staged one would be
+ * applied in the other cluster, and overwrite keys.
  */
 import { type History, historyWith } from "../../../../core/lineage/greeting.ts";
 import type { Chunk } from "../../../../core/node/store.ts";

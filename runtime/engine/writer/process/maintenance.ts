@@ -215,6 +215,7 @@ export class Maintenance {
     return hasMore;
   }
 
+  /** Keeps the content of recent overwritten versions, since it is needed again if the member that overwrote it is revoked. */
   #retain(atMs: number, isCutOff: boolean): void {
     const versions = this.#store.engine.lastId;
     if (this.#measured.versions !== versions || atMs - this.#measured.atMs >= saveEveryMs) {

@@ -1,4 +1,8 @@
-/** Tracks how a migration reads and changes the tables that existed before it, since other nodes may be writing to those. */
+/**
+ * Tracks how a migration reads and changes the tables that existed before it, since other nodes may be writing to those. The
+ * `report` tells the migration lock which tables to block on all members. The "steps" record how rows were converted, so that a
+ * node can later convert the writes that it made before it knew of the migration.
+ */
 import type { Engine } from "../../store/database/engine.ts";
 import {
   type ConversionStep,
@@ -41,7 +45,7 @@ interface Use {
   isRedefined: boolean;
   /** Whether its rows were read into other rows or a new table. */
   isCopied: boolean;
-  /** Whether the client has seen values of it. */
+  /** Whether the client has read values of the table, and so may have computed its later writes from them. */
   isShown: boolean;
   /** Whether a statement has updated or deleted its earlier values. */
   isChanged: boolean;
@@ -123,7 +127,7 @@ export class MigrationUses {
     }
   }
 
-  /** @param isRewrite whether it is part of a DDL statement, and so fires no triggers */
+  /** Records a statement that has run. @param isRewrite whether it is part of a DDL statement, and so fires no triggers */
   ran(statement: Statement, { rowsAffected, answer }: StatementResult, isRewrite: boolean): void {
     const { sql } = statement;
     const opened = this.#opened.get(sql) ?? this.#explain(statement);

@@ -82,7 +82,7 @@ type Operated = Omit<Extract<StoreAnswer, { type: "schemaChanged" }>, "type">;
 
 const maxFailedShown = 20;
 
-/** Refuses an index that would hide rows. */
+/** Refuses an index that SQLite cannot compute for some row, instead of moving that row out of its table. */
 const unfit = (why: Error): never => {
   throw why;
 };
@@ -275,7 +275,7 @@ export class NodeStore {
     }
   }
 
-  /** Changes the whole cluster to this schema. @param backfills see `StoreCommand` */
+  /** Changes the cluster to this schema. @param backfills `return` to only return large backfills; `done` once they have run */
   changeSchema(
     schema: readonly SchemaSource[],
     { state = null, destructive = false }: Partial<SchemaChangeOptions> = {},

@@ -33,10 +33,10 @@ export class OpenMigration implements KeptRehearsal {
   /** The random seed of its last statement, which shows whether a request continues this migration. */
   seed: string | undefined;
   readonly chunks: Chunk[] = [];
-  /** See `HeldMigrationLock`. */
+  /** Whether other nodes may have migrated unknown to this one (TU07), and whether some member was absent from the migration lock. */
   isCutOff = false;
   hasAbsentees = false;
-  /** See `TransactRequest`. */
+  /** The name of the client's API token, for the history of writes. */
   token: string | null = null;
   /** The statements that have run in `#rows`. */
   #statements: Statement[] = [];

@@ -4,7 +4,7 @@
  * answer because the process was killed. Answers under idempotency keys are kept separately.
  *
  * A transaction cannot know whether it will get a version, since that is decided after its last statement. So it records its
- * actor's head from before it ran, and a later reader compares heads.
+ * actor's head (last version number) from before it ran. If the next recorded head is higher, it got a version.
  */
 import { assert } from "../../../../core/base/assert.ts";
 import type { Db, Statement } from "../../../base/sqlite/db.ts";

@@ -1,6 +1,8 @@
 /**
- * Runs an open transaction's statements in the writer. Those of earlier requests run again, and must write what they wrote at
- * first. See "Writing the same again" in `writer/DESIGN.md`.
+ * Runs an open transaction's statements in the writer. Those of earlier requests were rolled back and run again, and must write
+ * what they wrote at first. If one does not, its first changes are *rewritten* (at READ COMMITTED), or else it is *recomputed*
+ * from the changed rows. If neither is safe, the transaction fails with a conflict. See "Writing the same again" in
+ * `writer/DESIGN.md`.
  */
 import type {
   LoggedStatement,
@@ -45,6 +47,7 @@ export class Repeater implements StatementRunner {
     return [result, { ...record, effects: sum.hex(), kept }];
   }
 
+  /** Runs a statement of an earlier request again. @returns false on a conflict */
   repeat(logged: LoggedStatement, again: () => boolean): boolean {
     const { undone } = logged;
     for (let i = 0; i < (undone?.opens ?? 0); i++) this.#transaction.mark();
@@ -89,7 +92,7 @@ export class Repeater implements StatementRunner {
     return !!kept && !!now.changes && isSameWrite(this.#engine, kept.changes, now.changes);
   }
 
-  /** @returns whether the statement's rows are then as they were after its first run */
+  /** Writes the changes of a statement's first run again. @returns whether its rows are then as they were after that run */
   #rewrite({ changes, rows }: Kept): boolean {
     if (rows === null) return false;
     this.#transaction.withoutTriggers(() => writeAgain(this.#engine, this.#transaction, changes));

@@ -1,6 +1,7 @@
 /**
- * Takes the row locks of one transaction while its statements run. A statement that needs another's lock fails at once,
- * and waits in the main thread. See "Locks" in `writer/DESIGN.md`.
+ * Takes the row locks of one transaction while its statements run. A statement that needs another's lock fails at once, and waits
+ * in the main thread. A lock's name is a mode, then a table or row. The modes are PostgreSQL's: `k` (KEY SHARE), `s` (SHARE), `n`
+ * (NO KEY UPDATE) and `x` (UPDATE). A `how` argument ending in "!" means NOWAIT. See "Locks" in `writer/DESIGN.md`.
  */
 import { hash } from "node:crypto";
 import { OpError } from "../../../../core/crdt/op-values.ts";
@@ -98,7 +99,7 @@ export class RowLocks implements RowLocker {
     return { keys, bytes, digest: hash("sha256", rows.join("\n"), "base64") };
   }
 
-  /** Makes these the running statement's rows. @returns whether they are unchanged */
+  /** Treats these as the rows that the running statement has locked or written. @returns whether they still match the digest */
   meet({ keys, digest }: NonNullable<Kept["rows"]>): boolean {
     this.#met = [...keys];
     return this.rowsMet()?.digest === digest;

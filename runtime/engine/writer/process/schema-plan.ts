@@ -220,7 +220,7 @@ function settled(store: SqliteStore, schema: readonly SchemaSource[], isOld = fa
   return { sources, before: storedSchema(store.engine.db), after: declaredIn(sources) };
 }
 
-/** Refuses changes that not even --allow-destructive permits. @param isOld whether the schema is one that an undo restores @throws SchemaRefusedError */
+/** Refuses changes that not even --allow-destructive permits. @param isOld true for an undo @throws SchemaRefusedError */
 export function refuseChange(
   store: SqliteStore,
   schema: readonly SchemaSource[],

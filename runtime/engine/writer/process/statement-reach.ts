@@ -21,7 +21,7 @@ export interface Reach {
   /** Whether it writes from a query of a table, whose rows it need not have locked. */
   readonly queries: boolean;
   readonly isRandom: boolean;
-  /** Whether only a change of its own rows can change what it writes. */
+  /** Whether what it writes depends only on the rows that it has locked: not on a query, a trigger or a random choice of rows. */
   readonly isClosed: boolean;
   /** Whether it may write a local table, which the store does not capture. */
   readonly writesLocal: boolean;

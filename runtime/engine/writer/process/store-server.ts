@@ -110,7 +110,7 @@ export class StoreServer {
     return followed === null ? null : { type: "followed", ...followed };
   }
 
-  /** Runs `NodeStore.carry` after a command. Returns the versions that this node wrote for it. */
+  /** After a command, carries over the writes that a schema change missed (`NodeStore.carry`). Returns the versions written. */
   carry(): readonly CommittedVersion[] {
     if (!this.#isAdmitted || !this.#store?.mayCarry) return [];
     try {

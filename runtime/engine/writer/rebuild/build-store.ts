@@ -30,7 +30,7 @@ export interface BuildOptions {
   };
 }
 
-/** Fills the empty store `into`. */
+/** Fills the empty store `into` from the snapshot `from`, and verifies the signature of each version with `check`. */
 export async function rebuild(
   from: SqliteStore,
   into: SqliteStore,
@@ -84,7 +84,7 @@ async function takeApplied(
   return why;
 }
 
-/** @param failure if given, the versions are quarantined for this reason */
+/** Verifies and merges versions; returns why one is invalid, or null. @param failure if given, a reason to quarantine them */
 async function take(
   from: SqliteStore,
   into: SqliteStore,

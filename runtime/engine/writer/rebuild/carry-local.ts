@@ -16,7 +16,7 @@ import { quoteName } from "../../../../core/sql/quoting.ts";
 import { SearchTables } from "../../store/tables/search-tables.ts";
 import type { FormerTables, Source } from "./former-tables.ts";
 
-/** @param db the snapshot, which is about to be closed. Its local tables hold another node's rows. */
+/** Replaces the rows of the snapshot's local tables with this node's. @param db the snapshot, which is about to be closed */
 export function carryLocal(formerPath: string, former: FormerTables, db: Db): void {
   const objects = storedSchema(db);
   db.pragma("foreign_keys = OFF");

@@ -20,10 +20,10 @@ interface FormerTable {
   readonly name: string;
   /** The id of the change that saved the rows; null for the table itself. */
   readonly savedBy: string | null;
-  /** An SQL expression. */
+  /** The SQL expression for a row's original rowid; "NULL" if the table has none. */
   readonly rowid: string;
   readonly columns: readonly string[];
-  /** Empty for saved rows. */
+  /** The columns of the primary key; empty for saved rows. */
   readonly key: readonly string[];
 }
 
@@ -83,7 +83,7 @@ export class FormerTables {
     return found;
   }
 
-  /** The table itself comes first, and then its saved rows, newest first. */
+  /** Where the former file has rows for this table of the snapshot: the table itself first, then its saved rows, newest first. */
   sourcesOf(table: Declared): Source[] {
     const own = this.#tables.filter(({ savedBy }) => savedBy === null);
     const had = new Map(own.map(({ was }) => [was.name, this.#idOf(was)]));

@@ -127,8 +127,8 @@ export async function installSnapshot(
   if (hasRegionalTables(into) && !readIsComplete(from.engine.db))
     writeIsComplete(into.engine.db, false);
   into.saveEpoch(from.epoch);
-  // A verified snapshot holds only versions. Without its cluster's origin (`core/lineage`), the node would make all members give
-  // up theirs (LN07).
+  // A verified snapshot lacks the record of its cluster's origin (`core/lineage`), so keep the former one. A node without it would
+  // make all members give up theirs (LN07).
   const lineage = readLineage(into.engine.db) ?? readLineage(from.engine.db);
   if (lineage !== null) writeLineage(into.engine.db, lineage);
   into.engine.numbers.inherit(from.engine.numbers);

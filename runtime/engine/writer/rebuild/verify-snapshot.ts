@@ -47,7 +47,7 @@ export interface Trust extends Expected {
 /** Why a snapshot is not used, or not yet. */
 export type Unused =
   | Extract<Proof, { type: "refused" }>
-  /** Its sender has to be rebuilt itself, and so cannot confirm these rows. */
+  /** The sender needs a rebuild itself, and so cannot confirm the rows of this scope (regional tables, or the shared others). */
   | { readonly type: "behind"; readonly scope: Scope }
   | {
       readonly type: "unconfirmed";

@@ -10,7 +10,7 @@ import { encodedConstants, type Links, linksTo, lookupBy, lookups, type Pair } f
 import type { Equality, QueryShape, TableUse } from "./query-shape.ts";
 import type { Source } from "./sources.ts";
 
-/** Plain data, so that queries which differ only in their constants share one. */
+/** A chain of joins from a written table to a key. It is plain data, so that queries which differ only in constants share one. */
 export interface KeyPath {
   /** The first is the written table. */
   readonly steps: readonly [Step, ...Step[]];
@@ -26,16 +26,16 @@ export interface KeyPath {
 export interface Step {
   /** In lower case. */
   readonly table: string;
-  /** How its rows are found from those of the step before. */
+  /** The join condition that finds this step's rows from those of the step before, as pairs of equal columns. */
   readonly pairs: readonly Pair[];
   /** The columns that are read. */
   readonly columns: readonly string[];
-  /** Leads to the only rows of this step that can matter. There are usually far fewer than the pairs would find. */
+  /** A shortcut for a subquery in a CASE branch: it finds the few rows of this step that meet the branch's condition. */
   readonly guard: Guard | null;
 }
 
 export interface Guard {
-  /** It begins at the rows of the first step that have one of these values in this column. */
+  /** The CASE condition, as `column IN values` on the first of `steps`. The other steps join from there to the guarded step. */
   readonly column: string;
   readonly values: readonly (string | number)[];
   readonly steps: readonly [Step, ...Step[]];
@@ -57,7 +57,7 @@ export interface KeyPaths {
   readonly isScan: boolean;
 }
 
-/** Without sources, the paths lead to an empty key. They then only tell which writes need a full run. */
+/** Finds a path for each use of a table. Without sources, paths end in an empty key, and only tell which writes need a full run. */
 export function keyPathsOf(shape: QueryShape, keyed: readonly Source[]): KeyPaths {
   const { uses, equalities } = shape;
   const filtered = [...filtersOf(uses, equalities).keys()].map((use) => ({ use, columns: [] }));

@@ -24,7 +24,7 @@ import { type Source, sourcesOf } from "./sources.ts";
 
 export interface KeyedQuery extends KeyPaths {
   readonly sql: KeyedSql;
-  /** All have names, since `sql` may have them in another order than the query. */
+  /** The query's parameters. All are bound by name, since the rewritten SQL may have them in another order. */
   readonly parameters: Parameters;
   /** The number of key columns of each source (a table that every result row draws on). Without sources, all runs are full runs. */
   readonly keyWidths: readonly number[];

@@ -16,7 +16,7 @@ import { reachTerms } from "./reach-terms.ts";
 import { isStar } from "./result-columns.ts";
 import type { Source, Sources } from "./sources.ts";
 
-/** How a run in the shared process reads its tables. */
+/** Options for SQL that counts the rows it visits, so that a run in the process that all live queries share can be stopped. */
 export interface Counting {
   readonly overlay: Overlay | null;
   readonly callsFunctions: boolean;
@@ -25,7 +25,7 @@ export interface Counting {
 }
 
 /**
- * @param sorted expressions that are selected after the query's own columns, and before the identity.
+ * @param sorted expressions that are selected after the query's own columns, and before the keys that identify a row.
  * @param counting null to read the tables themselves.
  */
 export function keyedSql(

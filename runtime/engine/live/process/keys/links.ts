@@ -7,7 +7,7 @@ import { encodeKeyText } from "../../../../../core/crdt/key.ts";
 import type { LiveColumn, LiveTable } from "../queries/live-schema.ts";
 import type { Equality, TableUse } from "./query-shape.ts";
 
-/** A row matters to a row of the parent only if these two columns are equal. */
+/** A join condition with the parent, the next use towards the root. A row matters to the parent's only if these columns are equal. */
 export interface Pair {
   readonly column: string;
   readonly parentColumn: string;
@@ -21,7 +21,7 @@ export interface Pair {
 
 export interface Link {
   readonly parent: TableUse;
-  /** At least one has no exceptions. */
+  /** The equalities that join the use to its parent. At least one has no exceptions. */
   readonly pairs: readonly Pair[];
   readonly lookup: Lookup;
 }
@@ -32,7 +32,7 @@ export type Lookup = (typeof lookups)[keyof typeof lookups];
 
 export type Links = ReadonlyMap<TableUse, Link>;
 
-/** Takes the cheapest link first, as Prim's algorithm does. Uses that no equality leads to get none. */
+/** Builds the trees by Prim's algorithm, taking the cheapest lookup first. A use that no equality reaches gets no link. */
 export function linksTo(
   roots: readonly TableUse[],
   uses: readonly TableUse[],

@@ -24,7 +24,7 @@ export interface Reached {
   readonly key: Key | null;
 }
 
-/** The rows that a guard leads to, by the columns through which its step is reached. */
+/** The rows that meet a step's guard (the CASE condition under which alone they can matter), by their join columns. */
 type Guarded = ReadonlyMap<string, readonly Row[]>;
 
 /** A guard that leads to too many rows is not tried again for this many walks. */
@@ -32,7 +32,7 @@ const walksWithoutGuard = 1000;
 
 export class PathWalker {
   readonly #runner: QueryRunner;
-  /** By the guard as JSON. A number in place of rows says how many more walks will skip the guard. */
+  /** Caches each guard's rows, by the guard as JSON. A number in place of rows says how many more walks will skip the guard. */
   readonly #guarded = new Map<string, { readonly guard: Guard; rows: Guarded | number }>();
   /** For each step, its statements by their SQL. */
   readonly #prepared = new WeakMap<Step, Map<string, PreparedQuery>>();
@@ -57,7 +57,8 @@ export class PathWalker {
   }
 
   /**
-   * @param written gives the rows of the first step, unless a guard shows that none can matter.
+   * Follows the path's joins from the written rows, and returns the rows that it ends at, each with the key to re-run. The
+   * function `written` gives the rows of the first step, unless a guard shows that none can matter.
    * @throws tooMuch, or another error if a table or column no longer exists.
    */
   walk({ steps, keyStep, key }: KeyPath, written: () => readonly Row[]): readonly Reached[] {

@@ -15,20 +15,20 @@ import { type Key, keyOf, PathWalker, type Row, rowOf } from "./path-walker.ts";
 export interface QueryDependencies {
   /** The tables that the query reads, in lower case; null if it may read any table. */
   readonly sources: ReadonlySet<string> | null;
-  /** Null if each write needs a full run. */
+  /** The chains of joins (paths) that lead from written rows to the keys to re-run; null if each write needs a full run. */
   readonly keyed: KeyPaths | null;
   /** Whether it would rather run in full than pay for a search for its keys. */
   readonly prefersFullRun: boolean;
 }
 
-/** The key of one of a query's sources. */
+/** A key to re-run. `source` is the index of its table among those that contribute to every result row (`sources.ts`). */
 export interface SourceKey {
   readonly source: number;
   readonly key: Key;
 }
 
 export interface RelevanceEvents<T> {
-  /** @param written null if any row of the result may have changed. */
+  /** Marks the query as stale for one key. @param written null if any row of the result may have changed. */
   mark(one: T, written: SourceKey | null): void;
   /** Reports the query's share of the CPU time of a long walk. */
   charge(one: T, ms: number): void;
@@ -39,12 +39,12 @@ interface Follower<T> {
   readonly source: number;
 }
 
-/** A path, and the queries that have it. */
+/** A path (the chain of joins from a written table to the keys to re-run), and the queries that share it. */
 interface SharedPath<T> {
   readonly path: KeyPath;
   /** Whether the written row's primary key has all that the path needs of it. */
   readonly needsOnlyKey: boolean;
-  /** By the value that they select; all are under "" if the path has no filter. */
+  /** The queries, by the constant that they compare the path's filter column with; all are under "" if the path has no filter. */
   readonly followers: Map<string, Set<Follower<T>>>;
   /** Whether its last walk visited thousands of rows, for example for want of an index. */
   wasLong: boolean;
@@ -156,6 +156,7 @@ export class Relevance<T extends QueryDependencies> {
     this.#walker.discard(null);
   }
 
+  /** Records a reported write. Queries that need a full run are marked at once, and the others by the next `settle`. */
   changed({ table: name, keys, former }: TableChange): void {
     const table = foldCase(name);
     this.#walker.discard(table);

@@ -81,7 +81,7 @@ export function groupsOf(
   });
 }
 
-/** See `Query.obstacle`. */
+/** The construct that makes each result row depend on all others, such as LIMIT; null if there is none. */
 export function obstacleOf(outline: QueryOutline, selects: readonly Select[]): string | null {
   const [select] = selects as [Select];
   if (selects.length > 1) return keywordAt(outline.body, select.outline.tokens.length);

@@ -17,7 +17,7 @@ export interface Scanned {
   readonly subqueries: {
     readonly open: Token;
     readonly tokens: Tokens;
-    /** See `TableUse.guards`. */
+    /** The conditions of the CASE branches around the subquery. Its rows matter only where all of them hold. */
     readonly guards: readonly Equality[];
   }[];
   hasAggregates: boolean;

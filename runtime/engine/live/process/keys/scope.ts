@@ -57,14 +57,14 @@ export function columnIn(items: readonly Item[], name: string): Resolved | null 
   return null;
 }
 
-/** Its origin as the SELECT sees it: filtering the right side of a LEFT JOIN would add rows of NULLs. */
+/** The table column that a name refers to. The right side of a LEFT JOIN is not filterable: a filter would add rows of NULLs. */
 export function originOf(resolved: Resolved | null): Origin | null {
   const origin = resolved?.column.origin ?? null;
   if (origin === null || resolved?.item.isOptional !== true) return origin;
   return { ...origin, isFilterable: false };
 }
 
-/** Says whose rows a condition restricts. */
+/** Whether a condition on this column removes rows of its table. A LEFT JOIN's ON, for example, removes none on the left. */
 export type Restricts = (column: Resolved) => boolean;
 
 /** The equalities that must all hold for the condition to be true. */

@@ -35,7 +35,7 @@ export interface AddedColumn {
   readonly name: string;
 }
 
-/** The sources of one query, with expressions that it can select. */
+/** The sources of one query. `values` select a source's key, and `marks` are expressions that tell rows with equal keys apart. */
 interface Found {
   readonly sources: readonly (Source & { readonly values: readonly string[] })[];
   readonly marks: readonly string[];

@@ -53,7 +53,7 @@ export class SubscribedQuery implements QueryDependencies {
   request: LiveRequest;
   sources: ReadonlySet<string> | null;
   readonly #analysis: QueryAnalysis;
-  /** Called when `sources` or `keyed` has been worked out again. */
+  /** Called after each new analysis, which may change `sources` (the tables whose writes affect the query) or `keyed`. */
   analyzed = (): void => {};
   /** Whether the last re-run by key was abandoned because a single key cost too much. */
   #wasKeyTooLarge = false;
@@ -225,7 +225,7 @@ export class SubscribedQuery implements QueryDependencies {
     return this.#written === null;
   }
 
-  /** Whether the next run is short, whatever the tables hold. */
+  /** Whether the next run is certain to be short, whatever the tables hold. */
   get isSurelyShort(): boolean {
     return !this.asksAll && this.plan.isKeyShort;
   }
@@ -244,7 +244,7 @@ export class SubscribedQuery implements QueryDependencies {
     return this.plan.inline !== null || (!this.asksAll && this.result.byKey !== null);
   }
 
-  /** Call within a snapshot. @returns null if another run is needed to get a result. @throws ServiceError */
+  /** Runs the query inline. Call within a snapshot. @returns null if another run is needed to get a result. @throws ServiceError */
   runNow(): Replacing | null {
     const run = this.#runner.memory.begin();
     const workedMs = beginWork();
@@ -454,7 +454,7 @@ export class SubscribedQuery implements QueryDependencies {
     return changes;
   }
 
-  /** Releases the table rows that the result was tracking. */
+  /** Frees the result's memory and its index of keys. */
   *close(): Steps {
     if (this.#readRows !== null) this.#runner.memory.end(this.#readRows);
     if (this.result.byKey !== null) yield* this.result.byKey.clear();

@@ -84,7 +84,7 @@ export class KeyedRows {
     yield* mapped(rows, (row, i) => this.#remember(row.row, fresh[i] as FreshRow));
   }
 
-  /** @param before the rows sent so far, without keys. @returns the changes that turn them into `fresh`. */
+  /** Loads the first result. @param before the rows sent so far, without keys. @returns the changes that turn them into `fresh`. */
   *begin(before: readonly LiveRow[], fresh: readonly FreshRow[]): Steps<readonly ResultChange[]> {
     const match = yield* matchRows(
       before,
@@ -124,7 +124,7 @@ export class KeyedRows {
     return this.#replace(this.rows, fresh);
   }
 
-  /** @param fresh all current result rows that come from the written rows. */
+  /** Replaces the rows of the keys that were re-run, and returns the changes. @param fresh all current rows for those keys. */
   *replace(written: WrittenKeys, fresh: readonly FreshRow[]): Steps<readonly ResultChange[]> {
     const before = new Map<number, LiveRow>();
     for (const [table, keys] of written.entries()) {

@@ -45,7 +45,10 @@ export interface ReaderRun<T> {
   readonly isScan: boolean;
   /** The tables that the query reads; null if unknown. Queries on different tables take turns. */
   readonly tables: readonly string[] | null;
-  /** See `SlotRequest`. A run that has begun is not stopped: its client may be about to come back. */
+  /**
+   * Returns an error if the run should stop waiting for a reader. A run that has begun is not stopped: its client may be about to
+   * come back.
+   */
   readonly givesUp: () => ServiceError | null;
   /** Called each time it gets a reader (true), and when it has left that reader. */
   readonly reads?: (isReading: boolean) => void;
@@ -86,7 +89,7 @@ export class LiveReaders {
     this.#lanes.slow.pool.endIdle();
   }
 
-  /** See `ReaderPool.endTooLarge`. */
+  /** Ends this reader process, if it is one of ours, because it uses too much memory. */
   endTooLarge(pid: number): void {
     for (const { pool } of Object.values(this.#lanes)) pool.endTooLarge(pid);
   }

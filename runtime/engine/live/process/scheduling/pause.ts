@@ -4,7 +4,7 @@ const restTimes = 9;
 export class Pause {
   /** The work may go on at this time, by `performance.now`. */
   untilMs = 0;
-  /** When the pauses for all work so far would end. */
+  /** When the pauses for all work so far would end, at `restTimes` ms of rest for each ms of work. */
   #owedUntilMs = 0;
 
   /** Records work that has just ended. @param burstMs how much work may be done without a pause after a quiet time. */

@@ -225,7 +225,7 @@ export class QueryRunner {
     }
   }
 
-  /** SQLite's bytecode for the query. @param givesUp see `ReaderRun`. */
+  /** SQLite's bytecode for the query. Unless it is quick to prepare (`isPrompt`), a reader does it; `givesUp` ends that wait. */
   async explain(
     { sql, parameters }: Statement,
     isPrompt: boolean,

@@ -79,7 +79,7 @@ export class RerunScheduler {
 
   // What makes queries stale
 
-  /** @param changes null if any row of any table may have changed. @param commit see `NodeService.onChange` */
+  /** Takes a report of the rows written up to `commit` (null if unknown). @param changes null if any row may have changed. */
   heard(changes: Changes, commit: number | null): void {
     this.#changed(changes);
     this.#commit = commit ?? this.#commit;

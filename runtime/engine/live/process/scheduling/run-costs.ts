@@ -28,7 +28,7 @@ export class RunCosts {
   /** The keys that have been re-run since the last result. */
   #sample = { keys: 0, ms: 0 };
 
-  /** @param leastFullMs see `RunLimits.leastFullRunMs` */
+  /** @param leastFullMs a fixed cost added to each full run, so that a very short re-run by key is never given up for one */
   constructor(leastFullMs: number) {
     this.fullMs = this.#leastFullMs = leastFullMs;
   }

@@ -31,7 +31,7 @@ const hostOf = (address: string): string => address.slice(0, address.lastIndexOf
 export class Admission {
   /** Null until the node has begun to join. */
   lineage: Lineage | null = null;
-  /** As last reported by the writer process. */
+  /** What kind of data the database holds, and its `claims` to sequence numbers, as the writer process last reported them. */
   history: History = "none";
   claims: readonly Claim[] = [];
   readonly oldNodes = new OldNodes();
@@ -94,7 +94,7 @@ export class Admission {
     this.lineage = new Lineage(host, saved);
   }
 
-  /** See `Lineage.admit`. */
+  /** Whether the peer is admitted; if so, the two nodes are one cluster from now on. */
   admit(from: Address, greeting: Greeting | null): boolean {
     for (const peer of [from, hostOf(from)]) this.#untrusted.delete(peer);
     if (this.lineage === null || greeting === null) return false;
@@ -117,7 +117,7 @@ export class Admission {
     this.#noteAuthority(why, to);
   }
 
-  /** As `refused`, for other connections. */
+  /** Call with the reason whenever any other connection is rejected. */
   rejected(why: string, from: string): void {
     this.#noteAuthority(why, hostOf(from));
   }
@@ -155,8 +155,8 @@ export class Admission {
   }
 
   /**
-   * Joins the peer's cluster instead. The writer process may still refuse, since it may just be assigning a key or receiving a
-   * row.
+   * Gives up this node's cluster to join the peer's. The writer process may still refuse, if it has just assigned a key or
+   * received a row.
    */
   async #yieldTo(
     peer: Address,

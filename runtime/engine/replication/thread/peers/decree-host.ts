@@ -57,7 +57,10 @@ export interface DecreeOptions {
   readonly save: (decrees: readonly Decree[]) => Promise<string | null>;
 }
 
-/** A refusal counts only after this long. Any peer that accepts the node talks to it sooner, so one liar cannot stop it. */
+/**
+ * A node believes that it is shut out only after this long. Any peer that accepts it talks to it sooner, so one liar cannot stop
+ * it.
+ */
 const excludedAfterMs = 2000;
 /** A leaving node still needs its connections while it stops, which takes less than this. */
 const leavingMs = 30_000;
@@ -113,7 +116,7 @@ export class DecreeHost {
     );
   }
 
-  /** @param admittedAs the peer's address, if this connection is open already */
+  /** Why the certificate's holder is refused, or null. @param admittedAs the peer's address, if this connection is open already */
   refuses(certificate: X509Certificate, admittedAs: Address | null): string | null {
     const { name } = describeCertificate(certificate);
     const subject = subjectOfKey(certificate);
@@ -141,7 +144,7 @@ export class DecreeHost {
     return !this.#others().some(isRunning) && this.#namesOf(() => true).length > 0;
   }
 
-  /** The last step of leaving. It cannot be undone. */
+  /** Declares this node's own key void, as the last step of leaving the cluster. It cannot be undone. */
   async voidKey(): Promise<Voiding> {
     if (this.#namesOf(() => true).length === 0) return { type: "needless" };
     if (this.#isNameShared) return { type: "shared" };

@@ -89,7 +89,7 @@ export interface KnownPeersOptions {
   members(): readonly FormerMember[] | null;
   /** The members that are gone for good; null until the replica has started. */
   retired?(): readonly RetiredMember[] | null;
-  /** See `LifeCycle.sharedVersions`. */
+  /** How many versions the node holds, or 0 if it has abandoned any. It is saved for the next run (`LifeCycle.sharedVersions`). */
   sharedVersions?(): number;
   excluded?(): SavedExclusion | null;
   reseed?(): ReseedNotice | null;
@@ -124,7 +124,7 @@ export class KnownPeers {
   readonly reseed: ReseedNotice | null;
   /** The peers that the file lists. */
   saved: readonly Address[];
-  /** Set it, and the next save stores it. */
+  /** The migration lock's sets of voting members, in force and pending. The caller sets this, and the next save stores it. */
   rolls: Rolls | undefined;
   #savedRolls: string | undefined;
   #isClosed = false;

@@ -33,7 +33,7 @@ export interface LifeCycleHostOptions {
   readonly expiresMs: () => number;
   /** Knows whether the members refuse the node's certificate although it is valid. Null without TLS. */
   readonly exclusion: Pick<DecreeHost, "whyExcluded" | "toSave" | "recall"> | null;
-  /** See `LifeCycle.policyFault`. */
+  /** Why the node's merge policies keep versions in quarantine; null if they do not. */
   readonly policyFault: () => string | null;
   readonly host: ReplicaHost;
   readonly admission: Admission;
@@ -185,13 +185,13 @@ export class LifeCycleHost {
     this.#pollSoon();
   }
 
-  /** @param away see `AllocatorOutput.away` */
+  /** The membership as the allocator of sequence numbers needs it. @param away its voters that are not running or were removed */
   view(away: readonly Address[]): AllocatorView {
     const { self, host, net, admission } = this.#options;
     const { membership, members } = host.replica;
     const listed = members.addressLists(away);
     const hasPeers = !membership.joining && membership.size > 1 && !this.lifeCycle.hasOnlyBackup;
-    // The first view is taken when the schema has a sequence. Members that left before that own no numbers.
+    // This method is first called once the schema has a sequence. Members that left before that own no numbers.
     const isLater = performance.now() > this.#settledMs + schemaKnownMs;
     const leftEarlier = (this.#leftEarlier ??= isLater ? listed.left : []);
     // Contacts stand in for bootstrap nodes only until the database is complete: they may all be gone for good.

@@ -15,7 +15,7 @@ export const tooOldRemedy =
 interface OldNode {
   /** Null for a release before 0.4.0, which does not get far enough to say it. */
   readonly name: string | null;
-  /** See `Introduction.instance`. */
+  /** The random id that the peer's process chose at its start. */
   readonly instance: string;
   readonly atMs: number;
 }

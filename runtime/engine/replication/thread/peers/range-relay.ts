@@ -45,6 +45,7 @@ export class RangeRelay {
     this.wake();
   }
 
+  /** Votes on a peer's claim from this thread if the writer process, which normally votes, is stalled. */
   #standIn(from: Address, claim: RangeMessage<"claim">): void {
     const view = this.mandate && this.view(this.#away);
     if (!this.mandate || !view || !this.#parts.host?.replica.stallOf(view.self)) return;

@@ -49,7 +49,7 @@ interface Claim {
 }
 
 interface Past {
-  /** The confirmed end of the actor's history. */
+  /** The highest version of the actor that is confirmed. `claims` has the highest that each member has offered. */
   upTo: number;
   readonly claims: Map<Address, Claim>;
 }

@@ -10,7 +10,8 @@ import { isRunning } from "../../../../../core/members/member-view.ts";
 
 /**
  * @param parts the node's components; its replica and transport may be set later
- * @param hears see `Lineage.hears`. The node may join another cluster while a message waits for its check.
+ * @param hears whether the peer's messages are still accepted. The node may join another cluster while a message waits for its
+ *   check.
  */
 export function makeSigning(
   parts: NodeParts,

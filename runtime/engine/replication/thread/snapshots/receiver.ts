@@ -52,9 +52,10 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Call about once a second while this node needs a snapshot.
+   * Call about once a second while this node needs a snapshot. `sick` lists the peers that may be dead or are stalled, and
+   * `isSecond` says that this snapshot is to confirm another.
    * @param givers the peers to ask, best first
-   * @param purpose see `DownloadNote`
+   * @param purpose identifies the database and the purge; a download from before a restart resumes only for the same purpose.
    */
   want(
     givers: readonly Address[],

@@ -60,7 +60,7 @@ export class UnconfirmedSnapshots {
     return { received: described(snapshot), earlier: earlier.map(described) };
   }
 
-  /** @param path where the file is now, if it is unconfirmed */
+  /** Records why a verified snapshot was not installed. @param path where the file is now, if it is unconfirmed */
   heard(snapshot: ReceivedSnapshot, verdict: Unused, path: string): void {
     this.#machine.drop((one) => one.path === snapshot.path);
     if (verdict.type === "behind") this.#machine.isBehind(snapshot.from, verdict.scope);

@@ -55,9 +55,9 @@ const recordForm = v.object({
   steps: v.array(stepForm),
   /** By actor, the version up to which the migration saw all writes. */
   held: v.record(v.string(), v.number()),
-  /** See `RecentCells`. */
+  /** When the most recent cells were written before the migration, by `cellName`, so that a late write that had lost stays lost. */
   recent: v.record(v.string(), v.number()),
-  /** See `droppedTotals`. Earlier releases record none. */
+  /** What each actor had added to the counters that the migration drops (`droppedTotals`). Earlier releases record none. */
   totals: v.optional(
     v.array(
       v.object({

@@ -87,7 +87,7 @@ export class Corrections {
     this.#migrated = writesByRow(readWrites(engine, versions, tables, [], isLate));
   }
 
-  /** @param all the writes to one row in the `unseen` versions */
+  /** Replays the migrations on one row, and records what to write or list. `all` are its writes in the `unseen` versions. */
   add(all: readonly UnseenWrite[], unseen: VersionSet): void {
     const { change } = all.at(-1) as UnseenWrite;
     const { table, causalLength } = change;
@@ -154,7 +154,7 @@ export class Corrections {
     return this.#isMigrated(origin) ? undefined : present.row.values[at];
   }
 
-  /** @returns the row's values if it is taken out of its table */
+  /** Adds the writes that give the row its converted values. If the row cannot stay, deletes it and returns its values. */
   #correct(
     late: LateRow,
     { plan, row }: Present,
@@ -235,7 +235,7 @@ export class Corrections {
     return this.#results.some(({ hlc }) => compareHlc(yieldingTimestamp(hlc), origin.hlc) === 0);
   }
 
-  /** Any other write has won against the late one, as it would have without a migration. */
+  /** Only a default, a copy, the late write or a migration may be corrected. Any other write has rightly beaten the late one. */
   #mayReplace(origin: Origin | null, { late }: LateRow): boolean {
     if (origin === null || isCopyTimestamp(origin.hlc, this.#wallMs)) return true;
     return isOf(late, origin) || this.#isMigrated(origin);

@@ -91,7 +91,7 @@ export class LateRow {
     else if (this.isDelete || this.#concerns(step.columns)) this.loss = "not converted";
   }
 
-  /** A write that one conversion has lacked is late for all that follow, since they saw at best its old form. */
+  /** Takes in the writes that this migration did not see. They stay late for all later ones, which saw at best their old form. */
   #admit(conversion: Conversion, table: TableSchema): void {
     for (const write of this.#waiting.filter((one) => isLateFor(conversion, one))) {
       const { key, cells } = write.change;

@@ -68,7 +68,10 @@ export class LateWrites {
     return this.#mayHaveNews;
   }
 
-  /** Call after each merge, before the log drops what that has overwritten. @returns null if there was nothing to do */
+  /**
+   * Converts this node's writes for newly arrived migrations. Call after each merge, before the log drops the versions that the
+   * merge has overwritten. @returns null if there was nothing to do
+   */
   settle(wallMs: number): CommitOutcome | null {
     if (!this.#mayHaveNews) return null;
     const engine = this.#engine;

@@ -14,7 +14,7 @@ import type { LoggedVersion } from "../../log/version-log.ts";
 import { allRows } from "../../merge/key-range.ts";
 import type { TablePlan } from "../../tables/table-plan.ts";
 
-/** Overflow policy of both limits: older cells are not recorded, and lose to a late write. */
+/** Overflow policy: beyond either of these limits, older cells are not recorded, and so lose to a late write. */
 const maxCells = 5000;
 const maxReadBytes = 4 * 1024 * 1024;
 

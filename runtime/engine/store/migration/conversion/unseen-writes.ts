@@ -40,7 +40,7 @@ export function unseenVersions(engine: Engine, conversion: Conversion): VersionR
   });
 }
 
-/** A binary search, since a node that starts may have written for years since. */
+/** Finds the actor's last version that was logged before `logId`. It bisects, since years of later versions may follow. */
 function lastBefore(
   engine: Engine,
   { n, actor, head }: Pick<ActorLog, "n" | "actor" | "head">,

@@ -203,7 +203,7 @@ export class LeftOutEntry {
     );
   }
 
-  /** Call `checkPlace` first. @returns null if the table already matches the entry @throws EntryRefusedError */
+  /** The SQL that redoes the write, or null if the table already matches. Call `checkPlace` first. @throws EntryRefusedError */
   statement(remaining: Remaining, applied: AppliedWrites, options: LeftOutOptions): Written | null {
     const { action, source } = this.listed;
     const values: NamedValues = new Map();
@@ -261,7 +261,7 @@ export class LeftOutEntry {
     return [sql, row.map(([, value]) => value)];
   }
 
-  /** These columns of the row in a table that has only the name of the one that was written to. @throws EntryRefusedError */
+  /** Reads these columns of the entry's row from a table that was recreated under the same name. @throws EntryRefusedError */
   #shownRow(values: NamedValues): readonly Value[] | null {
     const columns = [...[...values.keys()].map(quoteName), "1"].join(", ");
     const rows = this.#store.engine.db

@@ -17,7 +17,10 @@ import { CopyWriter } from "../../../store/migration/copy-writer.ts";
 import type { TablePlan } from "../../../store/tables/table-plan.ts";
 import type { LeftOutEntry } from "./left-out-entry.ts";
 
-/** Whether all members hold the receipts (records of rewritten versions). Until then a returning node may bring the originals. */
+/**
+ * Whether all members hold the receipts (records of rewritten versions). Until then the increments must not be applied: a
+ * returning node may still bring the original versions, and they would count twice.
+ */
 export function areReceiptsStable({ actors, purges, log }: Engine): boolean {
   return [...actors.logs].filter(mayBeReceipt).every(({ n, actor, head }) => {
     const isReceipt = head > 0 && log.highest(n, head, head) === null;
