@@ -1,5 +1,7 @@
 /**
- * A session's request for locks, in Ricart and Agrawala's mutual exclusion. It asks every member, is `blocked` while one objects, and waits for the earlier holders' writes that they name. If those take too long it is `behind`, and lets others go first.
+ * A session's request for locks, in Ricart and Agrawala's mutual exclusion. It asks every member, is `blocked` while one
+ * objects, and waits for the earlier holders' writes that they name. If those take too long it is `behind`, and
+ * lets others go first.
  *
  *     blocked ◀──▶ asking ──▶ held
  *                    ▲▼

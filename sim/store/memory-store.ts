@@ -636,12 +636,7 @@ export class MemoryStore implements Store {
   close(): void {}
 
   #logOf(actor: ActorId): VersionLog {
-    let log = this.#logs.get(actor);
-    if (log === undefined) {
-      log = new VersionLog(actor);
-      this.#logs.set(actor, log);
-    }
-    return log;
+    return getOrAdd(this.#logs, actor, () => new VersionLog(actor));
   }
 
   #noteUnsafe(log: VersionLog, from: number, to: number): void {
