@@ -121,8 +121,7 @@ function castNumber(value: Stored, from: string, to: string): Stored {
 
 /** The stored form of a `numeric` that was computed as a double. */
 export function numericResult(n: number): bigint | number {
-  const rounded = toNumeric(n);
-  return parseNumeric(String(rounded));
+  return parseNumeric(String(toNumeric(n)));
 }
 
 function castJsonb(document: string, to: string): Stored | null {

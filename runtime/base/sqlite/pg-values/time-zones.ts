@@ -44,10 +44,7 @@ function formatOf(zone: string): Intl.DateTimeFormat {
   return format;
 }
 
-function signedMicros([, sign, h = "0", m = "0", s = "0"]: readonly (
-  | string
-  | undefined
-)[]): bigint {
+function signedMicros([, sign, h = "0", m = "0", s = "0"]: readonly string[]): bigint {
   return (
     BigInt((Number(h) * 60 + Number(m)) * 60 + Number(s)) *
     (sign === "-" ? -1_000_000n : 1_000_000n)

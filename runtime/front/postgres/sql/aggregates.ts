@@ -74,7 +74,7 @@ export function orderBy(keys: readonly SortKey[]): string {
 
 /** Prints a call of SQLite's aggregate with the DISTINCT, ORDER BY, FILTER and OVER of the original. */
 type Apply = (name: string, args: string) => string;
-type Aggregate = (context: Context, apply: Apply, args: Expr[], name: string) => Expr | null;
+type Aggregate = (context: Context, apply: Apply, name: string, ...args: Expr[]) => Expr | null;
 
 /** SQLite gives infinity for an overflow, and NULL for NaN. */
 function ofFloats(apply: Apply, name: string, { sql, type }: Expr): Expr {
@@ -87,8 +87,7 @@ function ofFloats(apply: Apply, name: string, { sql, type }: Expr): Expr {
   return { sql: `pg_cast(${checked}, 'float8', 'float4')`, type };
 }
 
-const sumOrAverage: Aggregate = (context, apply, [given], name) => {
-  const value = given as Expr;
+const sumOrAverage: Aggregate = (context, apply, name, value) => {
   const { type } = value;
   if (type === "interval") return { sql: apply(`pg_interval_${name}`, value.sql), type };
   if (!numbers.includes(type)) return null;
@@ -106,8 +105,7 @@ const sumOrAverage: Aggregate = (context, apply, [given], name) => {
 
 const spreads = ["stddev", "stddev_pop", "stddev_samp", "variance", "var_pop", "var_samp"];
 
-const spread: Aggregate = (context, apply, [given], name) => {
-  const value = given as Expr;
+const spread: Aggregate = (context, apply, name, value) => {
   if (!numbers.includes(value.type)) return null;
   if (isVolatile(value.sql))
     throw unsupported(`${name}() of a random value`, "Compute it in a subquery.");
@@ -128,15 +126,15 @@ const spread: Aggregate = (context, apply, [given], name) => {
   );
 };
 
-const extreme: Aggregate = (_, apply, [value], name) => {
-  const { sql, type } = value as Expr;
-  if (type === "bpchar") return { sql: apply(name, distinctKey(value as Expr)), type };
+const extreme: Aggregate = (_, apply, name, value) => {
+  const { sql, type } = value;
+  if (type === "bpchar") return { sql: apply(name, distinctKey(value)), type };
   if (isEnum(type)) {
     const labels = quoteText(JSON.stringify(enumOf(type).labels));
-    return { sql: `(${labels} ->> ${apply(name, keyOf(value as Expr, "order"))})`, type };
+    return { sql: `(${labels} ->> ${apply(name, keyOf(value, "order"))})`, type };
   }
   if (/^(inet|timetz|interval)$/.test(type) || elementOf(type) !== null) {
-    const key = keyOf(value as Expr, "order");
+    const key = keyOf(value, "order");
     const bytes = type === "interval" ? `pg_numeric_key(${key})` : key;
     const pair = apply(name, `hex(${bytes}) || ' ' || ${sql}`);
     return { sql: `substr(ltrim(${pair}, '0123456789ABCDEF'), 2)`, type };
@@ -146,38 +144,38 @@ const extreme: Aggregate = (_, apply, [value], name) => {
   return {
     sql: apply(name, sql),
     type: texts.includes(type) ? "text" : type,
-    scale: scaleOf(value as Expr),
+    scale: scaleOf(value),
   };
 };
 
-const logical: Aggregate = (_, apply, [value], name) =>
-  value?.type === "bool"
+const logical: Aggregate = (_, apply, name, value) =>
+  value.type === "bool"
     ? { sql: apply(name === "bool_or" ? "max" : "min", value.sql), type: "bool" }
     : null;
 
-const jsonArray: Aggregate = (context, apply, [value], name) => {
-  const { type } = value as Expr;
+const jsonArray: Aggregate = (context, apply, name, value) => {
+  const { type } = value;
   const separator = type === "record" || elementOf(type) !== null ? "', \n '" : "', '";
-  const members = apply("group_concat", `${member(context, value as Expr)}, ${separator}`);
+  const members = apply("group_concat", `${member(context, value)}, ${separator}`);
   return jsonResult(context, name, `('[' || ${members} || ']')`);
 };
 
-const jsonObject: Aggregate = (context, apply, [key, value], name) => {
-  const pair = `${objectKey(context, key as Expr)} || ' : ' || ${member(context, value as Expr)}`;
+const jsonObject: Aggregate = (context, apply, name, key, value) => {
+  const pair = `${objectKey(context, key)} || ' : ' || ${member(context, value)}`;
   return jsonResult(context, name, `('{ ' || ${apply("group_concat", `${pair}, ', '`)} || ' }')`);
 };
 
-const arrayAggregate: Aggregate = (context, apply, [value]) => {
-  const { sql, type } = value as Expr;
+const arrayAggregate: Aggregate = (context, apply, _name, value) => {
+  const { sql, type } = value;
   if (/^(record|bytea)$|\]$/.test(type))
     throw unsupported("array_agg() of this type", "Use json_agg().");
   const array = (element: string): string => `nullif(${apply("json_group_array", element)}, '[]')`;
-  if (type === "numeric" && value?.scale && !value.exact)
+  if (type === "numeric" && value.scale && !value.exact)
     return storedColumn(array(context.exact(value).sql), "numeric[]", false, false);
   return { sql: array(sql), type: `${type}[]` };
 };
 
-const stringAggregate: Aggregate = (context, apply, given) => {
+const stringAggregate: Aggregate = (context, apply, _name, ...given) => {
   if (given[0]?.type === "bytea") throw unsupported("string_agg() of bytea");
   if (!given.every(({ type }) => isImplicit(type, "text"))) return null;
   const args = given.map((arg) => convert(context, arg, "text"));
@@ -189,7 +187,7 @@ const stringAggregate: Aggregate = (context, apply, given) => {
   return { sql: `pg_join(${parts}, coalesce(${separator.sql}, ''))`, type: "text" };
 };
 
-const count: Aggregate = (_, apply, [value]) => ({
+const count: Aggregate = (_, apply, _name, value?: Expr) => ({
   sql: apply("count", (value?.exact ?? value)?.sql ?? "*"),
   type: "int8",
   notNull: true,
@@ -254,7 +252,7 @@ export function aggregate(scope: Scope, name: string, call: FuncCall): Expr {
       throw unsupported("an aggregate of only an outer query's columns");
     }
     scope.hasAggregate ||= !isWindow;
-    const result = found[1](context, apply, args, name);
+    const result = found[1](context, apply, name, ...args);
     if (result === null) throw noFunction(name, args);
     return result;
   });

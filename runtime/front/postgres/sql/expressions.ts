@@ -48,6 +48,11 @@ export function condition(scope: Scope, place: string, node: Node | undefined): 
   return argumentOf(scope.context, place, scope.expr(node), "bool").sql;
 }
 
+function unifiedExpressions(scope: Scope, place: string, nodes: readonly Node[]): Expr[] {
+  const values = nodes.map((node) => scope.expr(node));
+  return unified(scope.context, place, values);
+}
+
 function conditionally<T>(context: Context, translate: () => T): T {
   context.conditional++;
   const result = translate();
@@ -141,11 +146,7 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
       "args",
       ({ args = [] }, scope) =>
         conditionally(scope.context, () => {
-          const values = unified(
-            scope.context,
-            "COALESCE",
-            args.map((arg) => scope.expr(arg)),
-          );
+          const values = unifiedExpressions(scope, "COALESCE", args);
           const notNull = values.some((value) => value.notNull);
           return {
             ...scope.context.choice(values, (all) => `coalesce(${list(all)}, NULL)`),
@@ -157,11 +158,7 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
       "op args",
       ({ op, args = [] }, scope) => {
         const name = op === "IS_GREATEST" ? "GREATEST" : "LEAST";
-        const values = unified(
-          scope.context,
-          name,
-          args.map((arg) => scope.expr(arg)),
-        );
+        const values = unifiedExpressions(scope, name, args);
         const first = values[0] as Expr;
         if (first.type === "numeric") {
           const pick = (all: readonly Expr[]): string =>
@@ -183,11 +180,7 @@ const kinds: { readonly [K in Kind]?: readonly [string, (node: Fields<K>, scope:
       ({ elements = [] }, scope) => {
         if (elements.length === 0)
           throw new PgError("42P18", "cannot determine type of empty array");
-        const values = unified(
-          scope.context,
-          "ARRAY",
-          elements.map((node) => scope.expr(node)),
-        );
+        const values = unifiedExpressions(scope, "ARRAY", elements);
         return arrayOf(values, (values[0] as Expr).type);
       },
     ],

@@ -23,15 +23,8 @@ const rounding = (name: string): Overload[] => [
   {
     args: ["numeric", "int4"],
     make: (context, value, places) => {
-      const rounded = context.call(
-        "pg_math",
-        "numeric",
-        name,
-        "numeric",
-        value as Expr,
-        places as Expr,
-      );
-      const [, scale] = /^\((\d+)\)$/.exec(places?.sql ?? "") ?? [];
+      const rounded = context.call("pg_math", "numeric", name, "numeric", value, places);
+      const [, scale] = /^\((\d+)\)$/.exec(places.sql) ?? [];
       return scale === undefined ? rounded : { ...rounded, scale: Number(scale) };
     },
   },
@@ -61,15 +54,7 @@ const extract = (result: Type): Overload[] =>
   ["timestamptz", "timestamp", "date", "interval", "time"].map((type) => ({
     args: ["text", type],
     make: (context, field, value) =>
-      context.call(
-        "pg_extract",
-        result,
-        field as Expr,
-        type,
-        value as Expr,
-        result,
-        ...context.zoneFor(type),
-      ),
+      context.call("pg_extract", result, field, type, value, result, ...context.zoneFor(type)),
   }));
 const jsonType = `CASE json_type($1) WHEN 'text' THEN 'string' WHEN 'integer' THEN 'number' WHEN 'real' THEN 'number' WHEN 'true' THEN 'boolean' WHEN 'false' THEN 'boolean' ELSE json_type($1) END`;
 const arrayLength = `iif(json_type($1) <> 'array', pg_fail('22023', 'cannot get array length of a non-array'), json_array_length($1))`;
@@ -80,7 +65,7 @@ const atZone = (from: Type, to: Type): Overload[] =>
   ["text", "interval"].map((zoneType) => ({
     args: [zoneType, from],
     make: (context, zone, time) =>
-      context.call("pg_at_zone", to, time as Expr, from, zoneOf(context, zone as Expr)),
+      context.call("pg_at_zone", to, time, from, zoneOf(context, zone)),
   }));
 /** Also passes the session's zone, if a time of this type has one. */
 const inZone = (type: Type, { args, make }: Overload): Overload => ({
@@ -194,20 +179,14 @@ const table: Readonly<Record<string, readonly Overload[]>> = {
     {
       args: ["text", "timestamptz", "text"],
       make: (context, field, time, zone) =>
-        context.call(
-          "pg_date_trunc",
-          "timestamptz",
-          field as Expr,
-          time as Expr,
-          zoneOf(context, zone as Expr),
-        ),
+        context.call("pg_date_trunc", "timestamptz", field, time, zoneOf(context, zone)),
     },
   ],
   extract: extract("numeric"),
   date_part: extract("float8"),
   date: timestamps.map((type) => ({
     args: [type],
-    make: (context, time) => convert(context, time as Expr, "date"),
+    make: (context, time) => convert(context, time, "date"),
   })),
   to_char: timestamps.map((type) => inZone(type, overload(`${type} text: text`, ["pg_to_char"]))),
   to_timestamp: [overload("float8: timestamptz", ["pg_to_timestamp"])],

@@ -1,18 +1,13 @@
 /** Refuses columns that are neither grouped nor aggregated, as PostgreSQL does. SQLite would read them from an arbitrary row. */
 import type { Node } from "libpg-query";
 import { PgError } from "../errors.ts";
+import type { Range } from "./scope.ts";
 import { kindOf, shapeOf } from "./tree.ts";
 import type { Expr, Named } from "./typed.ts";
 
 export interface GroupKey {
   readonly value: Expr;
   readonly node: Node | undefined;
-}
-
-interface Table {
-  readonly columns: readonly Named[];
-  /** The positions of its primary key's columns. */
-  readonly key?: readonly number[];
 }
 
 export class Grouping {
@@ -26,7 +21,7 @@ export class Grouping {
     if (to > from && !("ColumnRef" in node)) this.#operations.push({ node, sql, from, to });
   }
 
-  check(keys: readonly GroupKey[], tables: readonly Table[]): void {
+  check(keys: readonly GroupKey[], tables: readonly Range[]): void {
     const grouped = new Set(keys.map(({ value }) => value.sql));
     for (const { columns, key = [] } of tables) {
       const isDetermined =

@@ -8,6 +8,7 @@ import { applyBest, commonType, convert, type Overload, overload } from "./casts
 import type { Context } from "./context.ts";
 import { unsupported } from "./tree.ts";
 import {
+  bool,
   type Expr,
   elementOf,
   isInteger,
@@ -123,7 +124,7 @@ export function compare(context: Context, name: string, left: Expr, right: Expr)
   // A column and a constant are compared as SQLite's numbers, so that an index can be used.
   if ([a, b].some((one) => one.exact && (!isConstant(one) || [a, b].every(isConstant)))) {
     const [x, y] = [a, b].map((value) => context.call("pg_numeric_key", "text", value).sql);
-    return { sql: `(${x} ${name} ${y})`, type: "bool" };
+    return bool(`(${x} ${name} ${y})`);
   }
   const use = /^(=|<>|IS)/.test(name) ? "equality" : "order";
   const [column, other, key] = left.spelled ? [left, right, b] : [right, left, a];
@@ -143,7 +144,7 @@ export function compare(context: Context, name: string, left: Expr, right: Expr)
       tests.push(...after);
     }
   }
-  return { sql: `(${tests.join(" AND ")})`, type: "bool" };
+  return bool(`(${tests.join(" AND ")})`);
 }
 
 /** Compares a `spelled` column with a constant. Without function calls, a look-up needs no reader process. */
@@ -151,7 +152,7 @@ function lookUp(context: Context, column: Expr, key: Expr, isNegated: boolean): 
   const { known, type } = key;
   // A literal that fills the column has one spelling, and a partial index may name it.
   if (type === "bpchar" && /^'(\w+)'$/.exec(key.sql)?.[1]?.length === column.spelled?.size)
-    return { sql: `(${column.spelled?.sql} ${isNegated ? "<>" : "="} ${key.sql})`, type: "bool" };
+    return bool(`(${column.spelled?.sql} ${isNegated ? "<>" : "="} ${key.sql})`);
   if (known === undefined || !/^(uuid|bool)$/.test(type))
     return amongSpellings(column, `VALUES (${keyOf(key, "equality")})`, isNegated);
   const spellings = spellingsOf("0", type, 0).map((_, i) =>
@@ -160,10 +161,7 @@ function lookUp(context: Context, column: Expr, key: Expr, isNegated: boolean): 
       return value === null ? null : (spellingsOf(String(value), type, 0)[i] ?? null);
     }),
   );
-  return {
-    sql: `(${column.spelled?.sql} ${isNegated ? "NOT IN" : "IN"} (${list(spellings)}))`,
-    type: "bool",
-  };
+  return bool(`(${column.spelled?.sql} ${isNegated ? "NOT IN" : "IN"} (${list(spellings)}))`);
 }
 
 /** What a comparison implies for an index of `character(n)`, in which a value may have spaces after it. */
@@ -177,16 +175,9 @@ function paddedRange({ spelled, type }: Expr, operator: string, { sql }: Expr): 
 
 const timeAdd = (args: string, type: Type, sign: number): Overload => ({
   args: args.split(" "),
-  make: (context, ...operands) => {
-    const [time, interval] = args.startsWith(type) ? operands : operands.reverse();
-    return context.call(
-      "pg_time_add",
-      type,
-      time as Expr,
-      interval as Expr,
-      sign,
-      ...context.zoneFor(type),
-    );
+  make: (context, a, b) => {
+    const [time, interval] = args.startsWith(type) ? [a, b] : [b, a];
+    return context.call("pg_time_add", type, time, interval, sign, ...context.zoneFor(type));
   },
 });
 
@@ -285,7 +276,7 @@ export function like(
     name.endsWith("*") || text.ignoresCase ? context.call("pg_lower", "text", one) : one;
   const glob = folded(context.call("pg_glob", "text", b, c));
   const not = name.startsWith("!") ? "NOT " : "";
-  return { sql: `(${folded(a).sql} ${not}GLOB ${glob.sql})`, type: "bool" };
+  return bool(`(${folded(a).sql} ${not}GLOB ${glob.sql})`);
 }
 
 /** A match can be slow, so it is never computed in advance. It sees the padding of a `char(n)`. */
@@ -305,7 +296,7 @@ function jsonStep(context: Context, name: string, document: Expr, step: Expr): E
   const type = asText ? "text" : document.type;
   const form = (argument: Type, sql: (step: string) => string): Overload => ({
     args: [argument],
-    make: (_, value) => ({ sql: sql((value as Expr).sql), type }),
+    make: (_, value) => ({ sql: sql(value.sql), type }),
   });
   const forms = name.startsWith("#")
     ? [form("text[]", (path) => get(`${path}, 1`))]

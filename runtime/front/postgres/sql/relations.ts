@@ -189,14 +189,15 @@ export class Relations {
     return new Set(tokens.flatMap((token) => ("name" in token ? [foldCase(token.name)] : [])));
   }
 
+  /** The CREATE INDEX statements of the table's indexes whose row in `pragma_index_list` meets the condition. */
+  #indexStatements(table: string, condition: string): string[] {
+    const sql = `SELECT sql FROM pragma_index_list(?) JOIN sqlite_schema USING (name) WHERE ${condition}`;
+    return this.#copy.db.prepare<[string], string>(sql).pluck().all(table);
+  }
+
   #namesInPredicates(table: string): Set<string> {
-    const texts = this.#copy.db.prepare<[string], string>(
-      "SELECT sql FROM pragma_index_list(?) JOIN sqlite_schema USING (name) WHERE partial",
-    );
-    const tokens = texts
-      .pluck()
-      .all(table)
-      .flatMap((sql) => outlineIndex(wordsOf(sql)).where);
+    const partial = this.#indexStatements(table, "partial");
+    const tokens = partial.flatMap((sql) => outlineIndex(wordsOf(sql)).where);
     const isNullTest = (i: number) =>
       tokens.slice(i + 2, i + 4).some((token) => isWord(token, "NULL"));
     return new Set(
@@ -207,18 +208,13 @@ export class Relations {
   }
 
   #uniqueExpressions(table: string): string[][] {
-    const texts = this.#copy.db.prepare<[string], string>(
-      'SELECT sql FROM pragma_index_list(?) JOIN sqlite_schema USING (name) WHERE "unique" AND NOT partial AND sql NOT NULL',
-    );
-    return texts
-      .pluck()
-      .all(table)
-      .flatMap((sql) => {
-        const { terms } = outlineIndex(wordsOf(sql));
-        return terms.some(({ column }) => column === null)
-          ? [terms.map(({ value }) => textOf(sql, value))]
-          : [];
-      });
+    const unique = this.#indexStatements(table, '"unique" AND NOT partial AND sql NOT NULL');
+    return unique.flatMap((sql) => {
+      const { terms } = outlineIndex(wordsOf(sql));
+      return terms.some(({ column }) => column === null)
+        ? [terms.map(({ value }) => textOf(sql, value))]
+        : [];
+    });
   }
 
   /** No pragma tells a column's collation. A UNION compares by that of its first query, even through views. */

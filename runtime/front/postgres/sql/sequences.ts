@@ -51,11 +51,8 @@ function relationIn(text: string): string {
 
 /** The sequence's folded name. A token that cannot read every table does not learn whether it exists. */
 function named(context: Context, value: Expr): Text {
-  const [text, { sequences }, { readable }] = [
-    textOf(context, value),
-    context.rules,
-    context.style,
-  ];
+  const text = textOf(context, value);
+  const [{ sequences }, { readable }] = [context.rules, context.style];
   return (execution) => {
     const given = text(execution);
     if (given === null) return null;
