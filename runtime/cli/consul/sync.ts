@@ -11,7 +11,7 @@ import {
   usageError,
 } from "../common/exit-codes.ts";
 import { configOf } from "../common/config-source.ts";
-import { clientPerNode, exitCodeOf, hintOf, type NodeFlags } from "../common/find-node.ts";
+import { cliErrorOf, clientPerNode, type NodeFlags } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { tokenReader } from "../common/token-file.ts";
 import { AgentError, type AgentOptions, ConsulAgent } from "./consul-agent.ts";
@@ -74,8 +74,7 @@ function failureOf(error: unknown): CliError {
   if (error instanceof AgentError) return new CliError(exitCodes.unreachable, error.message);
   if (error instanceof NameInUseError) return new CliError(exitCodes.failure, error.message);
   if (!(error instanceof PatinaError)) throw error;
-  const hint = hintOf(error);
-  return new CliError(exitCodeOf(error), `${error.message}${hint === null ? "" : ` (${hint})`}`);
+  return cliErrorOf(error);
 }
 
 class Report {

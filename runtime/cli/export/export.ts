@@ -19,7 +19,6 @@ import type { PatinaClient } from "../../client/client.ts";
 import { PatinaError } from "../../client/patina-error.ts";
 import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 import { toSqlExact } from "../../base/sqlite/sql-value.ts";
-import { quoteName } from "../../../core/sql/quoting.ts";
 import {
   CliError,
   type ExitCode,
@@ -43,7 +42,7 @@ import {
 import { readWithMissing } from "./missing-rows.ts";
 import { type TableRow, tablesByQuery } from "./read-tables.ts";
 import { addPositions } from "./sequence-positions.ts";
-import { type ExportFormat, exportWriter } from "./text-formats.ts";
+import { type ExportFormat, exportWriter, intoOf } from "./text-formats.ts";
 import { ownerOnly } from "../../engine/store/file/private-files.ts";
 import { syncFolder } from "../../engine/store/file/sync.ts";
 
@@ -258,9 +257,8 @@ async function writeDatabase(
   for (const sql of before) db.exec(sql);
   const inserts = new Map(
     tables.map((table) => {
-      const { name, columns } = table;
-      const into = `${quoteName(name)} (${columns.map(quoteName).join()})`;
-      return [table, db.prepare(`INSERT INTO ${into} VALUES (${columns.map(() => "?").join()})`)];
+      const marks = table.columns.map(() => "?").join();
+      return [table, db.prepare(`${intoOf(table)} VALUES (${marks})`)];
     }),
   );
   for await (const some of rows)

@@ -32,7 +32,7 @@ export function exportWriter(
   };
 }
 
-function intoOf({ name, columns }: ExportedTable): string {
+export function intoOf({ name, columns }: ExportedTable): string {
   return `INSERT INTO ${quoteName(name)} (${columns.map(quoteName).join(",")})`;
 }
 

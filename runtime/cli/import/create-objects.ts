@@ -12,9 +12,8 @@ export async function missingObjects(
   const missing: SchemaObject[] = [];
   for (const object of objects) {
     const sql = "SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE";
-    let exists = false;
-    for await (const _ of await client.query(sql, [object.name]).catch(needsAdmin)) exists = true;
-    if (!exists) missing.push(object);
+    const answer = await client.query(sql, [object.name]).catch(needsAdmin);
+    if ((await answer.all()).length === 0) missing.push(object);
   }
   return missing;
 }

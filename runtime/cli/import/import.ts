@@ -7,7 +7,7 @@ import { isWebAddress, shownAddress } from "../../engine/backup/download.ts";
 import { isAddress } from "../../engine/config/backup-place.ts";
 import { CliError, type ExitCode, exitCodes } from "../common/exit-codes.ts";
 import { formatCount, formatDuration, plural } from "../common/format.ts";
-import { exitCodeOf, hintOf, withNode } from "../common/find-node.ts";
+import { cliErrorOf, exitCodeOf, withNode } from "../common/find-node.ts";
 import { type Omissions, refuseOmissions } from "../common/omissions.ts";
 import { tableCell } from "../common/row-format.ts";
 import { formatTable } from "../common/table.ts";
@@ -236,10 +236,9 @@ async function load(
 function withState(error: unknown, state: string): unknown {
   if (error instanceof CliError) return new CliError(error.exitCode, `${error.message}\n${state}.`);
   if (!(error instanceof PatinaError)) return error;
-  const hint = hintOf(error);
+  const { exitCode, message } = cliErrorOf(error);
   const doubt = error.mayHaveRun ? " The batch that was under way may be written too." : "";
-  const message = `${error.message}${hint === null ? "" : ` (${hint})`}\n${state}.${doubt}`;
-  return new CliError(exitCodeOf(error), message);
+  return new CliError(exitCode, `${message}\n${state}.${doubt}`);
 }
 
 /** Reads all of the source, so that it finds every wrong cell that the import would. */

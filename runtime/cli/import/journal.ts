@@ -156,13 +156,9 @@ export class Journal {
     const text = unlessThrown(() => readFileSync(this.#path, "utf8"), null);
     if (text === null) return;
     for (const json of text.split("\n")) {
-      let line: Line;
-      try {
-        line = JSON.parse(json) as Line;
-      } catch {
-        // A line that was cut short; its batch was not sent.
-        continue;
-      }
+      const line = unlessThrown(() => JSON.parse(json) as Line, undefined);
+      // A line that was cut short; its batch was not sent.
+      if (line === undefined) continue;
       const last = this.earlier.at(-1);
       this.wasFinished = line === "finished";
       if (typeof line === "object") this.earlier.push(line);

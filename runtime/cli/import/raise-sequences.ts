@@ -1,11 +1,7 @@
 /** Makes the cluster's sequences go on after the positions and keys of an import. It never sets one back, so an import can be repeated. */
+import { memoizeWeakly } from "../../../core/base/memoize.ts";
 import { foldCase } from "../../../core/schema/parse-schema.ts";
-import {
-  rightTo,
-  type Sequence,
-  sequenceColumns,
-  sequencesOf,
-} from "../../../core/schema/sequences.ts";
+import { rightTo, sequenceColumns, sequencesOf } from "../../../core/schema/sequences.ts";
 import { quoteText } from "../../../core/sql/quoting.ts";
 import { type PatinaClient, PatinaError } from "../../client/client.ts";
 import { objectsOf, sameName } from "../schema/schema-model.ts";
@@ -41,22 +37,21 @@ export async function raiseSequences(
     return [];
   });
   if (statements.length > 0) await client.transaction(statements);
-  const places = new WeakMap<Target, (readonly [Sequence, number])[]>();
   // PostgreSQL's position is exact: keys above it were set by hand.
-  const placesIn = ({ table, columns }: Target) =>
+  const placesIn = memoizeWeakly(({ table, columns }: Target) =>
     sequenceColumns(sequences, table)
       .filter(({ sequence }) => dump?.positions.has(sequence.name) !== true)
       .map(
         ({ sequence, name }) =>
           [sequence, columns.findIndex((one) => sameName(one, name))] as const,
-      );
+      ),
+  );
   const highest = new Map<string, number>();
   return {
     see(group) {
       for (const row of group) {
         if (!("target" in row)) continue;
-        if (!places.has(row.target)) places.set(row.target, placesIn(row.target));
-        for (const [{ name, start, maxvalue }, at] of places.get(row.target) ?? []) {
+        for (const [{ name, start, maxvalue }, at] of placesIn(row.target)) {
           const key = Math.floor(Number(row.values[at]));
           if (key >= (highest.get(name) ?? start) && key < maxvalue) highest.set(name, key);
         }

@@ -15,7 +15,7 @@ import { isWriteVerb } from "../../base/sqlite/text/refused-statements.ts";
 import { firstWord, lexemes } from "../../../core/sql/sql-text.ts";
 import { CliError, exitCodes } from "../common/exit-codes.ts";
 import { formatDuration, plural } from "../common/format.ts";
-import { exitCodeOf, hintOf } from "../common/find-node.ts";
+import { cliErrorOf } from "../common/find-node.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { errorAt, PlacedError } from "./error-place.ts";
 import { type Mode, modeWriter, printingTo } from "./modes.ts";
@@ -110,7 +110,8 @@ export class Session {
         throw errorAt(statement, exitCodes.schemaRefused, error.message);
       if (error instanceof OpError) throw errorAt(statement, exitCodes.failure, error.message);
       if (!(error instanceof PatinaError)) throw error;
-      throw errorAt(statement, exitCodeOf(error), messageOf(error));
+      const { exitCode, message } = cliErrorOf(error);
+      throw errorAt(statement, exitCode, message);
     }
   }
 
@@ -226,7 +227,7 @@ export class Session {
         const rolledBack = isCommit ? "\nthe transaction was rolled back" : "";
         const outcome = error.mayHaveRun ? "\nthe write may have committed" : rolledBack;
         const failed = statements[error.statement ?? (isCommit ? -1 : 0)];
-        const [code, message] = [exitCodeOf(error), messageOf(error)];
+        const { exitCode: code, message } = cliErrorOf(error);
         if (failed === undefined) throw new CliError(code, message + outcome);
         throw new PlacedError(code, errorAt(failed, code, message, isCommit).message + outcome);
       });
@@ -269,11 +270,6 @@ export class Session {
   #tell({ source }: Statement, text: string): void {
     if (source === null) this.terminal.talk(this.terminal.paintTalk("dim", text));
   }
-}
-
-function messageOf(error: PatinaError): string {
-  const hint = hintOf(error);
-  return hint === null ? error.message : `${error.message} (${hint})`;
 }
 
 function wordsOf(sql: string): string {

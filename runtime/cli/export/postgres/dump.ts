@@ -70,15 +70,10 @@ async function* copyRows(
   schema: PostgresSchema,
   plan: ExportPlan,
 ): AsyncGenerator<string, string[]> {
-  const regional = new Set(plan.tables.flatMap(({ name, isRegional }) => (isRegional ? name : [])));
   const copies = new Map(
-    Array.from(schema.tables, ([name, columns]) => {
-      const table: ExportedTable = {
-        name,
-        columns: columns.map((one) => one.name),
-        from: quoteName(name),
-        isRegional: regional.has(name),
-      };
+    plan.tables.map((planned) => {
+      const columns = schema.tables.get(planned.name) ?? [];
+      const table: ExportedTable = { ...planned, columns: columns.map((one) => one.name) };
       const lines = new CopyWriter(
         { format: "text" },
         table.columns.map((name) => ({ name, type: types.text })),

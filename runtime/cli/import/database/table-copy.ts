@@ -8,7 +8,7 @@ import {
   keyOf,
   rowidOf,
 } from "../../../base/sqlite/table-info.ts";
-import { quoteName } from "../../../../core/sql/quoting.ts";
+import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { usageError } from "../../common/exit-codes.ts";
 import { sameName } from "../../schema/schema-model.ts";
 import type { Target } from "../source.ts";
@@ -95,7 +95,7 @@ export function tableCopy(
 export function numberOf(db: Db, table: string, identity: readonly string[], row = "c"): string {
   const numbers = numbersOf(table);
   const copies = identity.map((_, i) => `k${i}`).join();
-  if (columnsOfTemp(db, table) === 0) {
+  if (!hasRow(db, `pragma_table_info(${quoteText(`patina_numbers_${table}`)}, 'temp')`)) {
     db.exec(`CREATE TABLE ${numbers} (n INTEGER PRIMARY KEY, ${copies}, UNIQUE (${copies}));
       INSERT INTO ${numbers} (${copies}) SELECT ${identity.join()} FROM main.${quoteName(table)} ORDER BY ${identity.join()}`);
   }
@@ -105,11 +105,6 @@ export function numberOf(db: Db, table: string, identity: readonly string[], row
 
 export function numbersOf(table: string): string {
   return `temp.${quoteName(`patina_numbers_${table}`)}`;
-}
-
-function columnsOfTemp(db: Db, table: string): number {
-  const sql = "SELECT count(*) FROM pragma_table_info(?, 'temp')";
-  return db.prepare(sql).pluck().get(`patina_numbers_${table}`) as number;
 }
 
 /** The condition that row `c` refers to row `p`. As in a foreign key, the parent's affinity and collation decide. */

@@ -38,22 +38,15 @@ export async function restoreDump(input: Input, path: string, model: Db): Promis
     }
   }
   empty.pragma("foreign_keys = OFF");
-  const {
-    schema,
-    omissions,
-    leftOutRules: unmade,
-  } = new SchemaRewrite(db, empty, userObjectsOf(db).objects);
+  const rewrite = new SchemaRewrite(db, empty, userObjectsOf(db).objects);
   if (dump.hasData) await copyRows(input, dump, db, model);
   db.exec("COMMIT");
-  const { hasData, positions } = dump;
-  const leftOutData = [...dump.leftOutData];
-  const leftOutRules = [...dump.leftOutRules, ...unmade];
   return {
-    schema,
-    leftOutData,
-    leftOutRules,
-    notes: [...dump.notes, ...omissions],
-    hasData,
-    positions,
+    schema: rewrite.schema,
+    leftOutData: [...dump.leftOutData],
+    leftOutRules: [...dump.leftOutRules, ...rewrite.leftOutRules],
+    notes: [...dump.notes, ...rewrite.omissions],
+    hasData: dump.hasData,
+    positions: dump.positions,
   };
 }
