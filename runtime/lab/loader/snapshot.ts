@@ -4,6 +4,7 @@
  */
 import { hash } from "node:crypto";
 import { inspect, types } from "node:util";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 
 /** Bounds the work for each variable and process. The objects nearest to the variable come first. */
 const maxObjects = 2000;
@@ -104,16 +105,10 @@ function partsOf(object: object): unknown[] {
     Map.prototype.forEach.call(object, (value, key) => parts.push(key, value));
   else if (types.isSet(object)) Set.prototype.forEach.call(object, (value) => parts.push(value));
   else if (types.isDate(object)) parts.push(object.getTime());
-  else if (Symbol.iterator in object) parts.push(sizeOf(object));
-  return parts;
-}
-
-/** All that can be seen of a package's collection that keeps its entries in private fields. */
-function sizeOf(collection: object): unknown {
-  try {
-    return Reflect.get(collection, "size");
-  } catch {
-    // The object is a prototype, which has the getter but not the fields.
-    return undefined;
+  else if (Symbol.iterator in object) {
+    // Of a package's collection that keeps its entries in private fields, only the size can be seen. A prototype has the
+    // getter but not the fields, so it throws.
+    parts.push(unlessThrown(() => Reflect.get(object, "size"), undefined));
   }
+  return parts;
 }

@@ -1,5 +1,6 @@
 /** Tracks the state of one process's copy of a user's module: the top-level and closure variables made while its files loaded. */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
+import { unlessThrown } from "../../../core/base/unless-thrown.ts";
 import { defaultVariable } from "./links.ts";
 import { exposingBoundValues } from "./snapshot.ts";
 
@@ -85,7 +86,8 @@ export class Variables {
       name: name === defaultVariable ? "default" : name,
       url,
       isAssigned,
-      read: () => valueOf(read),
+      // It throws if the scope was left before the variable's declaration.
+      read: () => unlessThrown(read, undefined),
       isUsed: false,
     }));
     this.#new.push(...variables);
@@ -109,14 +111,5 @@ export class Variables {
     if (this.#loadingUrl !== null) return;
     variable.isUsed = true;
     this.#listener?.used?.(variable);
-  }
-}
-
-function valueOf(read: () => unknown): unknown {
-  try {
-    return read();
-  } catch {
-    // The scope was left before the variable's declaration.
-    return undefined;
   }
 }

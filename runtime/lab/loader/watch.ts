@@ -61,10 +61,7 @@ export class Watch {
   shown: () => unknown = () => null;
   /** The classes whose instances on nodes the observer has recognized with `instanceof`. */
   readonly recognized = new Set<string>();
-  readonly #common: WeakSet<object>;
-  readonly #comparesClasses: boolean;
-  readonly #isForeign: WatchOptions["isForeign"];
-  readonly #keepsNodes: boolean;
+  readonly #options: WatchOptions;
   readonly #families = new Map<string, Family>();
   readonly #observersObjects = new Map<object, { variable: Variable; path: string }>();
   /** By variable and path. */
@@ -73,11 +70,8 @@ export class Watch {
   readonly #pairedPrototypes = new WeakSet<object>();
   #shownCredit = firstCredit;
 
-  constructor({ common, comparesClasses, isForeign, keepsNodes }: WatchOptions) {
-    this.#isForeign = isForeign;
-    this.#keepsNodes = keepsNodes;
-    this.#common = common;
-    this.#comparesClasses = comparesClasses;
+  constructor(options: WatchOptions) {
+    this.#options = options;
   }
 
   observerVariables(): Variables {
@@ -135,7 +129,7 @@ export class Watch {
     if (types.isGeneratorObject(object)) return true;
     const code: unknown =
       typeof object === "function" ? object : Object.getPrototypeOf(object)?.constructor;
-    return typeof code === "function" && this.#isForeign(code);
+    return typeof code === "function" && this.#options.isForeign(code);
   }
 
   #familyOf({ key }: Variable): Family {
@@ -147,7 +141,7 @@ export class Watch {
   }
 
   #addOfObserver(variable: Variable): void {
-    const snapshot = new Snapshot(variable.read(), (object) => this.#common.has(object));
+    const snapshot = new Snapshot(variable.read(), (object) => this.#options.common.has(object));
     this.#familyOf(variable).observer = { variable, snapshot, hasChanged: false };
     for (const [object, { path }] of snapshot.objects) {
       if (path.length < (this.#observersObjects.get(object)?.path.length ?? Infinity))
@@ -160,12 +154,12 @@ export class Watch {
     const family = this.#familyOf(variable);
     if (variable.isUnnamed && family.observer === undefined) return;
     const snapshot = new Snapshot(variable.read(), (object) => {
-      if (this.#observersObjects.has(object)) this.#common.add(object);
-      return this.#common.has(object);
+      if (this.#observersObjects.has(object)) this.#options.common.add(object);
+      return this.#options.common.has(object);
     });
-    if (this.#keepsNodes) family.nodes.push({ variable, snapshot, hasChanged: false });
+    if (this.#options.keepsNodes) family.nodes.push({ variable, snapshot, hasChanged: false });
     for (const [object, { path }] of snapshot.objects) {
-      if (this.#keepsNodes) getOrAdd(this.#nodesObjects, object, () => []).push(family);
+      if (this.#options.keepsNodes) getOrAdd(this.#nodesObjects, object, () => []).push(family);
       if (!isClass(object) || this.#pairedPrototypes.has(object.prototype)) continue;
       const original = this.#observersClasses.get(variable.key + path);
       if (original === undefined) continue;
@@ -187,9 +181,9 @@ export class Watch {
   /** @returns the work done */
   #findShown(): number {
     const snapshot = new Snapshot(this.shown(), (object) => {
-      if (this.#pairedPrototypes.has(object) && !this.#comparesClasses) return true;
+      if (this.#pairedPrototypes.has(object) && !this.#options.comparesClasses) return true;
       for (const family of this.#nodesObjects.get(object) ?? []) family.isShown = true;
-      return this.#common.has(object) || object === Object.prototype;
+      return this.#options.common.has(object) || object === Object.prototype;
     });
     return snapshot.size;
   }

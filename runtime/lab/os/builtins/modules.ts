@@ -21,11 +21,13 @@ import { Database } from "./sqlite.ts";
 import { sleep, timerPromises, timers } from "./timers.ts";
 import { tls } from "./tls.ts";
 
+/** The names in space-separated lists. */
+export const words = (...lines: string[]): string[] => lines.flatMap((line) => line.split(" "));
+
 /** Picks exports of a real built-in module, named in space-separated lists. They must only compute, without I/O or clocks. */
 export function real(module: string, ...lines: string[]): object {
   const all = process.getBuiltinModule(`node:${module}`) as Record<string, unknown>;
-  const names = lines.flatMap((line) => line.split(" "));
-  return Object.fromEntries(names.map((name) => [name, all[name]]));
+  return Object.fromEntries(words(...lines).map((name) => [name, all[name]]));
 }
 
 const cores = 2;
@@ -113,11 +115,11 @@ export const replacedModules: Readonly<Record<string, object | undefined>> = {
 
 /** Modules and packages that only compute, so that all threads can share the real ones. */
 export const sharedModules: ReadonlySet<string> = new Set(
-  [
+  words(
     "assert buffer diagnostics_channel events querystring readline stream string_decoder url util",
     "@exodus/bytes @peculiar/x509 aws4fetch chardet cors csv-parse dns-packet libpg-query",
     "prom-client re2js reflect-metadata smol-toml sodium-native string-width valibot @valibot/to-json-schema",
-  ].flatMap((line) => line.split(" ")),
+  ),
 );
 
 /** Packages that use the process, and so are evaluated for each thread like the project's own files. */

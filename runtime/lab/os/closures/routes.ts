@@ -1,5 +1,6 @@
 /** Redirects the real globals and built-in modules to simulated ones, but only for a program that a test gave as a function. */
 import { syncBuiltinESMExports } from "node:module";
+import { words } from "../builtins/modules.ts";
 import { refusal } from "../kernel/errors.ts";
 import { replacedGlobals } from "../user/globals.ts";
 import type { NodeJs } from "../user/node-js.ts";
@@ -8,8 +9,6 @@ import type { Call, Members } from "../user/surface.ts";
 import { callerOf, isSystem } from "./callers.ts";
 import { hasEscaped, runningClosure } from "./closure.ts";
 import { escapeRemedy, guardRealCalls } from "./guards.ts";
-
-const words = (...lines: string[]): string[] => lines.flatMap((line) => line.split(" "));
 
 const routedModules = words(
   "child_process cluster crypto dgram dns dns/promises fs fs/promises http http2 https inspector net os perf_hooks",

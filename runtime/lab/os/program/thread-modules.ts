@@ -5,6 +5,7 @@
 import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
 import { getOrAdd } from "../../../../core/base/get-or-add.ts";
+import { memoizeWeakly } from "../../../../core/base/memoize.ts";
 import { globals } from "../builtins/globals.ts";
 import { packageOf, replacedModules, sharedModules } from "../builtins/modules.ts";
 import { processOf } from "../builtins/process.ts";
@@ -35,12 +36,7 @@ interface Evaluation {
 
 const constants = new WeakMap<ProgramFile, Evaluation>();
 const sharedValues = new Map<string, unknown>();
-const namespaces = new WeakMap<object, Exports>();
-
-function namespaceOf(value: object): Exports {
-  if (!namespaces.has(value)) namespaces.set(value, { default: value, ...value });
-  return namespaces.get(value) as Exports;
-}
+const namespaceOf = memoizeWeakly((value: object): Exports => ({ default: value, ...value }));
 
 export class ThreadModules {
   /** The modules of the thread that is running. */

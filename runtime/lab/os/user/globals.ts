@@ -1,6 +1,7 @@
 /** The global object of a user's simulated program. Each global of Node.js is listed here, as pure, simulated or refused. */
 import { performance, wallMs } from "../builtins/clocks.ts";
 import { globals as ofNodes, withMembers } from "../builtins/globals.ts";
+import { words } from "../builtins/modules.ts";
 import { requireFunction } from "../kernel/errors.ts";
 import { running } from "../kernel/thread.ts";
 import { nextTick } from "../kernel/turns.ts";
@@ -18,10 +19,6 @@ import {
   refuseOthers,
 } from "./surface.ts";
 import { compressionStreams } from "./zlib.ts";
-
-function words(...lines: string[]): string[] {
-  return lines.flatMap((line) => line.split(" "));
-}
 
 /** These only compute, so all processes share the real ones. */
 export const pureGlobals: readonly string[] = words(

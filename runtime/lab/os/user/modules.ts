@@ -5,7 +5,7 @@
 import { builtinModules, isBuiltin } from "node:module";
 import { pathToFileURL } from "node:url";
 import { UdpSocket } from "../builtins/dgram.ts";
-import { real, replacedModules } from "../builtins/modules.ts";
+import { real, replacedModules, words } from "../builtins/modules.ts";
 import { Server, Socket } from "../builtins/net.ts";
 import { timerPromises, timers } from "../builtins/timers.ts";
 import { refusal } from "../kernel/errors.ts";
@@ -28,10 +28,10 @@ export interface ModuleContext {
 
 /** These only compute, so all processes share the real ones. */
 export const pureModules: ReadonlySet<string> = new Set(
-  [
+  words(
     "assert assert/strict constants events path/win32 punycode querystring readline readline/promises",
     "stream stream/consumers stream/promises string_decoder util/types",
-  ].flatMap((line) => line.split(" ")),
+  ),
 );
 
 const anotherProgram = "name the other program under `programs`";
