@@ -35,6 +35,11 @@ export function allColumnsOf(db: Readable, table: string): Column[] {
   return db.prepare("SELECT * FROM pragma_table_xinfo(?) WHERE hidden <> 1").all(table) as Column[];
 }
 
+/** Whether `SELECT *` leaves out some columns, as it does for a full-text table. */
+export function hasHiddenColumns(db: Readable, table: string): boolean {
+  return db.prepare("SELECT 1 FROM pragma_table_xinfo(?) WHERE hidden = 1").all(table).length > 0;
+}
+
 export function allColumnNames(db: Readable, table: string): string[] {
   return allColumnsOf(db, table).map(({ name }) => name);
 }

@@ -139,6 +139,16 @@ describe("--create", () => {
     );
   });
 
+  test("a local full-text table keeps its rowids, and a second import adds no rows", async () => {
+    const path = node.database(`
+      CREATE VIRTUAL TABLE memos /* patina: local */ USING fts5(body);
+      INSERT INTO memos (rowid, body) VALUES (8, 'black tea'), (21, 'green tea');`);
+    await node.import(path);
+    await expectSame(path, "SELECT rowid, * FROM memos ORDER BY rowid");
+    await node.import(path);
+    await expectSame(path, "SELECT rowid, * FROM memos ORDER BY rowid");
+  });
+
   test("leaves out the tables and triggers of Corrosion and cr-sqlite", async () => {
     const path = node.database(`
       CREATE TABLE apps (id INT NOT NULL PRIMARY KEY, name TEXT NOT NULL DEFAULT '');

@@ -5,6 +5,7 @@ import {
   columnsOf,
   type ForeignKey,
   foreignKeysOf,
+  hasHiddenColumns,
   keyOf,
   rowidOf,
 } from "../../../base/sqlite/table-info.ts";
@@ -43,7 +44,7 @@ export function tableCopy(
   const there = allColumnsOf(model, into);
   const [columns, values]: [string[], string[]] = [[], []];
   for (const column of allColumnsOf(source, name)) {
-    if (column.hidden === 1 || ignored.some((one) => sameName(one, column.name))) continue;
+    if (ignored.some((one) => sameName(one, column.name))) continue;
     const twin = there.find((one) => sameName(one.name, column.name));
     if (twin === undefined && column.hidden === 0) {
       throw usageError(
@@ -63,7 +64,7 @@ export function tableCopy(
   const identity = rowid === null ? keyOf(source, name).map(quoteName) : [rowid];
   let key = keyOf(model, into);
   // A local full-text table has hidden columns, and keeps its rowids.
-  if (there.some(({ hidden }) => hidden === 1)) key = ["rowid"];
+  if (hasHiddenColumns(model, into)) key = ["rowid"];
   if (key.length === 1 && ["rowid", addedKeyOf(source, name)].includes(key[0] as string)) {
     if (!columns.includes(key[0] as string)) {
       columns.push(key[0] as string);
