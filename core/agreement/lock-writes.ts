@@ -68,7 +68,7 @@ export class LockWrites {
     return Array.from(
       Map.groupBy(rows, (row) => row.actor),
       ([actor, its]) => ({
-        actor: actor,
+        actor,
         version: Math.max(...its.map(({ version }) => version)),
         isOpen: its.some(({ isOpen }) => isOpen),
       }),

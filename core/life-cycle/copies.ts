@@ -19,7 +19,7 @@ export function groupsOf(replica: Replica): Group[] {
   const { regional, peerHoldings, actor } = replica;
   const self = replica.membership.identity;
   const members = replica.members.others();
-  const all = { holdings: peerHoldings, actor: actor, region: null, members };
+  const all = { holdings: peerHoldings, actor, region: null, members };
   if (regional === null) return [all];
   const near = members.filter(({ region }) => region === self.region);
   return [

@@ -73,7 +73,7 @@ export class Departure {
     let rest = this.#owed.get(holdings) ?? holdings.held();
     // The replica may learn of the last commits only now.
     for (const [from, to] of holdings.tracker.get(actor)?.held.ranges() ?? [])
-      rest.add({ actor: actor, from, to });
+      rest.add({ actor, from, to });
     for (const { isLeaving, held } of holdings.reports.values())
       if (!isLeaving) rest = rest.without(held);
     return rest;

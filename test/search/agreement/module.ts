@@ -5,7 +5,7 @@ import { checkHolds, checkIndexes, historiesOf } from "./history.ts";
 import { Host, params } from "./host.ts";
 import { model } from "../../../runtime/lab/whole/workloads/agreed-keys/model.ts";
 import { operator } from "./operator.ts";
-import { actor, checkBook, checkEphemeral } from "./recoveries.ts";
+import { author, checkBook, checkEphemeral } from "./recoveries.ts";
 import { situations, Witness } from "./witness.ts";
 
 /** Small enough that a history is called undecided before the simulator's watchdog ends the whole search. */
@@ -22,7 +22,7 @@ export default defineModule({
     reader,
     watcher,
     chaser,
-    actor,
+    author,
   },
   always: { invariants: ({ state }) => state.broken ?? true },
   finally: {

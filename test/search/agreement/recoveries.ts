@@ -16,7 +16,7 @@ export const serialOf = (value: Uint8Array | undefined): number =>
 const find = (entries: readonly Entry[], key: string) => entries.find((one) => one.key === key);
 
 /** Changes one page and the contents together, so that any mixture of two states contradicts itself. */
-export function* actor(user: User): Steps {
+export function* author(user: User): Steps {
   while (user.params.replacesHosts) {
     yield* user.sleep(user.rng.below(80));
     const node = anyNode(user);

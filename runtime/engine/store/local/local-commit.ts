@@ -228,7 +228,7 @@ class LocalCommit {
     actor: ActorId,
   ) {
     this.#engine = engine;
-    this.#name = { actor: actor, version: (engine.actors.find(actor)?.head ?? 0) + 1 };
+    this.#name = { actor, version: (engine.actors.find(actor)?.head ?? 0) + 1 };
     this.#wallMs = wallMs;
     this.#changes = changes;
     this.#encoder = new ChunkEncoder(chunkBytes, this.#name);

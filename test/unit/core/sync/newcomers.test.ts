@@ -11,9 +11,9 @@ const actor = actorId("00000000000000000000000000000001");
 const other = actorId("00000000000000000000000000000002");
 
 test("SY24: versions that peers held count as missing until they are held here", () => {
-  const tracker = new VersionTracker([{ actor: actor, head: 10, gaps: [], partial: [] }]);
+  const tracker = new VersionTracker([{ actor, head: 10, gaps: [], partial: [] }]);
   const catchUp = new CatchUp(tracker);
-  catchUp.page([{ actor: actor, held: [[1, 30]], partial: [] }]);
+  catchUp.page([{ actor, held: [[1, 30]], partial: [] }]);
   expect([catchUp.peers, catchUp.missing(), catchUp.total]).toEqual([0, 20, 20]);
   catchUp.page([
     {
@@ -27,7 +27,7 @@ test("SY24: versions that peers held count as missing until they are held here",
   ]);
   catchUp.told(a);
   // Another tells the same and one more.
-  catchUp.page([{ actor: actor, held: [[1, 31]], partial: [] }]);
+  catchUp.page([{ actor, held: [[1, 31]], partial: [] }]);
   catchUp.told(b);
   catchUp.told(b);
   expect([catchUp.peers, catchUp.missing(), catchUp.total]).toEqual([2, 26, 26]);
@@ -36,7 +36,7 @@ test("SY24: versions that peers held count as missing until they are held here",
   tracker.hold(other, 1, 20);
   expect([catchUp.missing(), catchUp.total]).toEqual([0, 26]);
   catchUp.end();
-  catchUp.page([{ actor: actor, held: [[1, 99]], partial: [] }]);
+  catchUp.page([{ actor, held: [[1, 99]], partial: [] }]);
   catchUp.told(a);
   expect([catchUp.peers, catchUp.missing()]).toEqual([0, 0]);
 });
@@ -44,10 +44,10 @@ test("SY24: versions that peers held count as missing until they are held here",
 test("RD01: what only a stalled or revoked peer holds is not awaited, once another has told", () => {
   const catchUp = new CatchUp(new VersionTracker([]));
   const isB = (peer: string) => peer === b;
-  catchUp.page([{ actor: actor, held: [[1, 30]], partial: [] }], a);
+  catchUp.page([{ actor, held: [[1, 30]], partial: [] }], a);
   catchUp.told(a);
   expect(catchUp.missing(isB)).toBe(30);
-  catchUp.page([{ actor: actor, held: [[1, 28]], partial: [] }], b);
+  catchUp.page([{ actor, held: [[1, 28]], partial: [] }], b);
   catchUp.told(b);
   expect([catchUp.missing(isB), catchUp.missing(), catchUp.total]).toEqual([28, 30, 30]);
 });
