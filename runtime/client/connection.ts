@@ -1,4 +1,4 @@
-/** Sends requests to the API of one node, or of several with failover between them. */
+/** Sends requests to the API of one or more nodes, with failover. A probe (`GET /livez`) tells a slow request from a hung node. */
 import { getOrAdd } from "../../core/base/get-or-add.ts";
 import { baseUrlOf, nameOf, urlOf } from "./address.ts";
 import { linesOf, type Request, type Stream, textOf } from "./exchange.ts";

@@ -18,7 +18,7 @@ export class LastWrite {
   #changes: number | bigint = 0;
 
   /**
-   * Makes each call give the earlier value in place of 0.
+   * Rewrites each call of these functions in `sql`, so that it returns the previous request's value in place of 0.
    * @param hasWritten an earlier statement of the same transaction has set `changes()`, perhaps to 0.
    */
   carry(sql: string, hasWritten = false): string {

@@ -27,11 +27,12 @@ export interface Followed<Row> {
   readonly onConnection?: ((state: LiveConnection) => void) | undefined;
 }
 
-/** Why the query ended. `error` is null if the client stopped it. */
+/** Why the query ended. `error` is null if the client itself stopped the query. */
 export interface End {
   readonly error: unknown;
 }
 
+/** The subscription on one node, from which a broken stream can resume. */
 interface Home {
   readonly node: URL;
   /** The subscription's id on that node. */

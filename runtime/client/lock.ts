@@ -29,7 +29,7 @@ export interface Lock {
   release(): Promise<void>;
 }
 
-/** A node without a majority says so within this time. */
+/** A node that cannot reach a majority of the voters reports that within this time. */
 const verdictMs = 6000;
 /** How long a failed wait delays its error for the release, which goes on if the voters are out of reach. */
 const releaseGraceMs = 500;
@@ -58,6 +58,7 @@ export class HeldLocks {
   }
 }
 
+/** One use of a lock, as a lease: opens a session, waits for the lock, and renews it until it is released or lost. */
 class Contender {
   readonly #connection: Connection;
   readonly #name: string;
@@ -113,7 +114,7 @@ class Contender {
     };
   }
 
-  /** Acquires the lock once more if this is another node, which then waits for the writes. @throws PatinaError */
+  /** After a failover, acquires the lock again at `node`, which first catches up with the holders' writes. @throws PatinaError */
   async moveTo(node: URL): Promise<void> {
     if (node === this.#grantedAt) return;
     const { signal } = this.#ended;

@@ -43,7 +43,7 @@ export class OnceSender {
     return "answer" in sent ? sent.answer : await this.#again(once, sent.target, sent.lost);
   }
 
-  /** Probes the node first: a failed request often does not reveal whether it reached the node. @throws PatinaError */
+  /** Probes the node first, to fail over safely: a failed request often does not reveal whether it ran. @throws PatinaError */
   async #greet(node: URL, hasKey: boolean): Promise<Target> {
     const connection = this.#connection;
     const isBalanced = performance.now() < (this.#balancedUntilMs.get(node) ?? 0);

@@ -101,7 +101,7 @@ export interface Agent {
   /** The addresses of the HTTP API, with the ports that were actually bound. */
   readonly apiAddresses: readonly string[];
   reload(): Promise<readonly string[]>;
-  /** See `LocalNode.pulse`. Reports an idle store during a rebuild. */
+  /** For the watchdog: resolves if the network thread responds, with how long the writer has been hung (0 during a rebuild). */
   pulse(): Promise<{ readonly storeBusyMs: number }>;
   /** Ends running requests, hands its last writes to peers, leaves the cluster and closes the database. See `node.handedOver`. */
   stop(): Promise<void>;

@@ -27,7 +27,7 @@ interface Outcome<Answer> {
 
 const limitText = `${maxQuestionBytes / 2 ** 20} MiB`;
 
-/** See `NodeService.askMembers`. */
+/** Sends a request to the members, and returns each one's answer or failure. It implements `NodeService.askMembers`. */
 export async function askMembers<Kind extends QuestionKind>(
   net: NetThread,
   kind: Kind,
@@ -58,7 +58,7 @@ function outcomeOf<Answer>(bytes: Uint8Array): Outcome<Answer> {
   }
 }
 
-/** Never throws: a failure is part of the answer. */
+/** Runs the handler for another member's request, and encodes the result. Never throws: a failure is part of the answer. */
 export async function answerMember(asked: Asked, question: Uint8Array): Promise<Uint8Array> {
   try {
     const { kind, request } = fromValueJson(question) as Question;

@@ -1,6 +1,7 @@
 /**
- * Keeps a node from being ready once any of its processes has found the database corrupt (`engine/store/file/damage-note.ts`). A
- * suspicion is checked first, so that no client's statement can take an intact node out of service.
+ * Keeps a node from being ready once its database is found corrupt. Any process reports that in a *note* file, polled here
+ * (`engine/store/file/damage-note.ts`). An empty note is only a suspicion and is verified first, so that no client's statement can
+ * take an intact node out of service.
  */
 import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";

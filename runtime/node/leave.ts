@@ -1,4 +1,7 @@
-/** The steps of `patina leave` before the node stops. If one fails, the node stays a member. */
+/**
+ * The steps of `patina leave` before the node stops: give up its vote, refuse writes, hand its versions over to peers, record the
+ * leave, and void (invalidate) its key. If a step fails, the node stays a member, unless the operator has given `--force`.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { closing } from "../base/closing.ts";
 import { ServiceError } from "../engine/service/node-service.ts";
@@ -104,7 +107,7 @@ async function checkUnapplied(node: LocalNode, dbPath: string, force: boolean): 
   return lines;
 }
 
-/** Reads the file, since the status lags behind an entry that was just added or discarded. */
+/** Counts the left-out writes in the database, since the status lags behind an entry that was just added or discarded. */
 function countLeftOut(dbPath: string): number {
   using db = closing(openReader(dbPath));
   return db.prepare(`SELECT count(*) FROM ${leftOutTable}`).pluck().get() as number;

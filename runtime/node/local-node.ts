@@ -153,7 +153,7 @@ export class LocalNode implements NodeService {
     this.#parts.workers = workers;
   }
 
-  /** A method that the network thread answers. Fields are set before that thread exists. */
+  /** Makes a method that forwards to the network thread. It reads `#net` only when called, since fields are initialized first. */
   #ofNet<Name extends keyof NetCalls>(name: Name): Remote<NetCalls[Name]> {
     return (...args) => this.#net.call(name, ...args);
   }
@@ -269,7 +269,7 @@ export class LocalNode implements NodeService {
     return await askMembers(this.#net, kind, request, options);
   };
 
-  /** Its code is loaded on first use. */
+  /** Returns this node's part in `patina revert`, whose code is loaded on first use. */
   reverts(): Promise<RevertMember> {
     return (this.#reverts ??= import("./node-revert.ts").then(({ revertMemberOf }) =>
       revertMemberOf({
@@ -392,7 +392,7 @@ export class LocalNode implements NodeService {
     this.#parts.trace.record({ k: "snapshot", from });
   }
 
-  /** A new host may be rebuilt before it has joined, while the service manager or a program waits for `joined`. */
+  /** Resolves `joined` once the rebuilt node has joined. Otherwise, whoever waits for it during a rebuild would wait forever. */
   continueAs(rebuilt: LocalNode): void {
     void rebuilt.joined.then(() => this.#state.join.resolve());
   }
@@ -424,7 +424,7 @@ export class LocalNode implements NodeService {
   /** @returns why the new certificates were refused; null if they are in use */
   readonly rotate = this.#ofNet("rotate");
 
-  /** See `NetOptions.admitsPeers`. */
+  /** Sets whether the node accepts peers. See `NetOptions.admitsPeers`. */
   readonly admitPeers = this.#ofNet("admitPeers");
 
   /** Whether a member of this name has ever signed a version. */

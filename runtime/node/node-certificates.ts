@@ -185,7 +185,7 @@ export class NodeCertificates implements MainCalls {
     );
   }
 
-  /** Call when the authorities may have changed. An issuer signs again what former ones have signed. */
+  /** Call when the CA may have changed. An issuer then signs again the decrees and revocations that former CAs have signed. */
   endorse(): void {
     try {
       const authority = ownAuthority(this.#reloading.config);
@@ -195,6 +195,7 @@ export class NodeCertificates implements MainCalls {
     }
   }
 
+  /** Answers a host that asks to join, to renew its certificate, or where the issuers are. Returns JSON, also for a refusal. */
   async visited(visit: Visit): Promise<string> {
     try {
       return JSON.stringify(await this.#answer(visit));
@@ -283,7 +284,7 @@ export class NodeCertificates implements MainCalls {
     await node.decrees(signed, false);
   }
 
-  /** Gives the node's name to the key that an operator has certified by hand, if it was given to another before. */
+  /** Decrees that the node's name now belongs to a key that an operator has certified by hand, if a decree gave it to another. */
   async #keepName(node: LocalNode, certificate: X509Certificate): Promise<void> {
     const { name } = describeCertificate(certificate);
     const known = this.#keyRuling(name);

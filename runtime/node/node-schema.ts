@@ -1,6 +1,6 @@
 /**
- * Schema operations for operators and peers: plans and applies changes, and compares this node's schema with that of
- * each running peer.
+ * Plans and applies operators' schema changes, and compares this node's schema with each running peer's. A change takes the
+ * cluster's migration lock (its request is a `Claim`), and first *fences* its tables: it waits for all members' writes to them.
  */
 import { address } from "../../core/base/ids.ts";
 import type { LiveProcess } from "../engine/live/host/live-process.ts";
@@ -97,7 +97,7 @@ export class NodeSchema {
     return { ...plan, notes, elsewhere: { queries, silent: silent.map(nameOf) } };
   }
 
-  /** Warns of a change that will be refused as long as a member is absent. */
+  /** Returns a warning for the plan if the change will be refused as long as a member is absent. */
   async #absenceNotes(schema: readonly SchemaSource[]): Promise<string[]> {
     const { net, members } = this.#options;
     if (!members.all().some(({ state }) => state === "down" || state === "left")) return [];
@@ -182,7 +182,7 @@ export class NodeSchema {
     return await this.#run(command, false);
   }
 
-  /** Asks all members again, and tells them that a commit follows (TU11). */
+  /** Confirms the migration lock with all members again, and tells them that a commit follows (TU11). */
   #announceCommit(claim: Claim): Promise<HeldMigrationLock> {
     claim.isCommitting = true;
     return this.#options.migrationLock.hold(claim, lockWaitMs);
@@ -290,7 +290,7 @@ function absentNote(absent: readonly Absentee[]): string {
   return `absent members convert or list their own writes when they return: ${describeAbsent(absent)}`;
 }
 
-/** The operator has not seen the change that another node made meanwhile, and must not drop or undo it by accident. */
+/** Restricts a command during which another node changed the schema, so that it cannot drop or undo that change by accident. */
 function overtaken(command: OperatorCommand): OperatorCommand {
   if (command.type === "changeSchema")
     return { ...command, options: { ...command.options, destructive: false } };

@@ -134,7 +134,7 @@ export class RebuildingAgent implements Agent {
   }
 
   /**
-   * The snapshot may have tables and columns that this node's schema files do not have yet.
+   * Verifies a snapshot, and retries for as long as it has tables or columns that this node's schema files lack.
    * @returns null if the node is stopping
    */
   async #untilItFits(sent: PeerSnapshot): Promise<Exclude<Verdict, { type: "unfit" }> | null> {

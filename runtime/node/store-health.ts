@@ -77,7 +77,7 @@ export class StoreHealth {
     return cannotStore(this.stall) ? (this.stall as Verdict).detail : null;
   }
 
-  /** As `unready`, without saying whose writes have failed. */
+  /** Why the store cannot write, or null if it can. Unlike `unready`, it does not say whose writes have failed. */
   get storeFailing(): string | null {
     return this.#peerFailure?.why ?? this.#clientFailure ?? this.unready;
   }

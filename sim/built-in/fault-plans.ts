@@ -44,7 +44,7 @@ function weighted<T>(...entries: readonly (readonly [weight: number, T])[]): T[]
   return entries.flatMap(([weight, value]) => Array.from({ length: weight }, () => value));
 }
 
-/** A long fault makes the whole run long, so most are short. */
+/** The minimum durations from which a fault's is drawn. Most are 0, because a long fault makes the whole run long. */
 export const leastLengthsMs = weighted([15, 0], [4, beyondWaitMs], [1, beyondLeaseMs]);
 
 export interface TimedPlan {
@@ -107,7 +107,7 @@ export const callTimes = weighted([1, 1], [4, 8]);
 
 export interface CallPlan {
   readonly aim: Aim;
-  /** One each of `callStarts`, `callSkips` and `callTimes`. */
+  /** `from` is the step at which the fault is armed, `skip` the matching calls that it lets pass, and `times` how many it strikes. */
   readonly from: number;
   readonly skip: number;
   readonly times: number;

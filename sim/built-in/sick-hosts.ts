@@ -75,7 +75,7 @@ function runsAlone(workloads: readonly WorkloadName[]): boolean {
   return workloads.some((name) => workloadPlans[name].alone === true);
 }
 
-/** Each order of magnitude is as likely as any other, so that few runs are expensive. */
+/** Draws the sizes of the application's data. Each power of two is equally likely, so that few runs are expensive. */
 function drawSizes(rng: Rng): ApplicationSizes {
   const upTo = (bits: number): number => {
     const least = 2 << rng.below(bits - 1);

@@ -1,6 +1,6 @@
 /**
- * Runs the service catalog in a simulation: its state machine on every node, and clients that register and remove
- * instances.
+ * Runs the service catalog in a simulation. Every node runs its state machine (the *keeper*), which publishes the node's local
+ * registrations as replicated rows. Random clients register and remove service instances.
  */
 import type { Rng } from "../../core/base/rng.ts";
 import { defaultKeeperConfig, type KeeperConfig } from "../../core/catalog/config.ts";

@@ -1,4 +1,4 @@
-/** Checks, at every sample, that the replica's version trackers agree with what the store holds. */
+/** Checks, at every sample, that the replica's in-memory record of the versions that it holds agrees with the store. */
 import type { ActorHoldings } from "../../core/node/store.ts";
 import type { SimNode } from "../host/node.ts";
 import { sortedHoldings } from "./sorted-holdings.ts";

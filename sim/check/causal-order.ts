@@ -60,7 +60,7 @@ export class CausalOrder implements Check {
     }
   }
 
-  /** The row shows the latest cell of all living slots (CR37), so a write must be later than those too. */
+  /** A row shows each column's latest cell among all slots that are not deleted (CR37), so a write must be later than those too. */
   #checkOtherSlot(node: SimNode, version: VersionRecord, row: RowChange, slot: Slot): void {
     if (slot.latest === null || !laterThan(slot.latest, version)) return;
     const seen = slot.writes.filter((one) => one.version === version || hasMerged(node, one));

@@ -15,7 +15,7 @@ export interface RecordedWrite extends ClientWrite {
   readonly version: VersionRecord;
   /** False for a delete that a returning node has passed on in place of a client's (CT24, CT25). */
   readonly isClients: boolean;
-  /** For an insert by an earlier release, the causal length of the generation that it began without a name. */
+  /** Set only for an insert by an earlier release, whose generations do not record their inserter: the insert's causal length. */
   readonly unnamed?: number | undefined;
 }
 
@@ -99,8 +99,8 @@ function isInsert({ action }: ClientWrite): boolean {
 }
 
 /**
- * An insert replaces a row only if the client has deleted it. Otherwise a store that had lost the row could hide the
- * loss behind its next upsert. SQL has too many ways to delete, so there every insert counts as a REPLACE.
+ * Classifies a transaction's changes to one row. An insert counts as `replace` only if the client has deleted the row; otherwise a
+ * store that had lost the row could hide that behind its next upsert. In SQL, which has many ways to delete, every insert does.
  */
 function actionOf(changes: readonly RowChange[], ops?: readonly Op[]): ClientWrite["action"] {
   if (changes.some((change) => change.isInsert === true))

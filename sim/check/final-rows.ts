@@ -34,7 +34,10 @@ export class FinalRows implements Check {
   /** The versions that a rebuild has dropped, each with the versions that were written in its place. */
   readonly #dropped = new Map<VersionRecord, VersionRecord[]>();
   readonly #excluded = new Map<WrittenRow, Exclusion>();
-  /** By node, the markers that it has taken since its quarantine was last empty. It may not show their effect. */
+  /**
+   * By node, the versions received as markers (empty changesets) since its quarantine was last empty. Its rows may not reflect
+   * them.
+   */
   readonly #markers = new Map<SimNode, VersionSet>();
   #isRebuilding = false;
 

@@ -1,5 +1,6 @@
 /**
  * The checks' reference model of merging (CR36 to CR38): a row is a function of what clients wrote and what each writer had seen.
+ * As in an observed-remove set, each insert begins a *generation* of the row, and a delete ends only the generations it has seen.
  * This file shares no code with the stores, and knows nothing of causal lengths, tombstones or purges.
  */
 import type { Hlc } from "../../core/clock/hlc.ts";
@@ -126,10 +127,7 @@ function valueOf(column: ColumnSchema, entries: readonly Entry[]): Value {
   });
 }
 
-/**
- * A counter's value: the sum of the bases that the latest write has set, one per generation, and all increments. @param entries
- * the earliest first
- */
+/** A counter's value: all increments plus the bases, one per generation, that the latest write set. `entries` are oldest first. */
 function countOf(column: ColumnSchema, entries: readonly Entry[]): Value {
   const latest = entries.findLast(({ how }) => how === "set")?.by;
   if (entries.length === 0) return column.defaultValue;

@@ -13,7 +13,7 @@ const burst = maxAllowance + 2;
 export class Pacing implements Check {
   readonly #context: CheckContext;
   readonly #periodUs: number;
-  /** By node: when its messages so far would have been sent, at one per period. */
+  /** A leaky bucket for each node: the time by which its messages so far would have been sent, at one per period. */
   readonly #paidUs = new Map<number, number>();
   #received: Packet | null = null;
 

@@ -6,7 +6,7 @@ import type { Check, CheckContext } from "../host/check.ts";
 import type { SimNode } from "../host/node.ts";
 import type { Fault, Scenario } from "../scenario/scenario.ts";
 
-/** How often a minute a silent member may be taken back: three times before 30 calm seconds, and three times after them. */
+/** How often in a minute a silent member may count as responsive again: three times before 30 calm seconds, and three after. */
 const mostReturnsPerMinute = 6;
 /** A failure report may still be on its way for this long after an outage. */
 const travelMs = 3000;
@@ -64,7 +64,7 @@ export class Silences implements Check {
   }
 
   /**
-   * Purges, votes and waits act when a member is declared down, so that must not happen as early as the failure report. It is also
+   * Checks that no member is declared down as early as its failure report, since purges, votes and waits act on that. It is also
    * the only thing that takes a service's last instance away (CA10), so overload and packet loss must never cause it.
    */
   #checkDeath(observer: SimNode, about: Address): void {

@@ -1,7 +1,6 @@
 /**
- * Checks the answers that clients get against the stores: a wait that was met, and a node that
- * reports it has caught up. A peer that has since changed its actor is exempt, since it may have
- * lost or dropped what it confirmed.
+ * Checks two claims of a node against the stores: that a client's wait for a version or for peers is met, and that the node has
+ * caught up after a start. A peer that has since changed its actor is exempt, since it may have lost or dropped what it confirmed.
  */
 import type { ActorId } from "../../core/base/ids.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";
@@ -25,10 +24,7 @@ interface Peer {
 export class WaitsCheck implements Check {
   readonly #context: CheckContext;
   readonly #heldAtDeath = new Map<SimNode, VersionSet>();
-  /**
-   * For each node that is catching up: the other nodes when it started, with what they held if they
-   * were up.
-   */
+  /** For each node that is catching up: every other node's boot count and versions when it started (`held` is null if down). */
   readonly #atStart = new Map<SimNode, Map<SimNode, { boot: number; held: VersionSet | null }>>();
   readonly #startedUs = new Map<SimNode, number>();
 
@@ -173,7 +169,7 @@ export class WaitsCheck implements Check {
   }
 }
 
-/** The latest version that a running node holds of each actor that all regions share. */
+/** The version vector of a running node: its latest version of each actor, except the actors of regional tables. */
 function sharedHeads({ replica }: SimNode): Head[] {
   return (replica?.ledger.actors() ?? []).flatMap(({ actor, held }) =>
     held.count === 0 ? [] : [{ actor, version: held.max ?? 0 }],

@@ -100,7 +100,7 @@ export function joinedRows(history: History, { tables }: Store): ColumnsByRow {
   return found;
 }
 
-/** @param joined rows to compare by their policies, since the model joins in another order than a store does */
+/** Describes the first difference, or returns null. Rows in `joined` are compared by custom policy, since merge orders differ. */
 export function firstDifference(model: Rows, stored: Rows, joined?: ColumnsByRow): string | null {
   const text = (name: string, values: readonly Value[]): string =>
     rowText(values.map((value, i) => shownIn(joined?.get(name)?.[i], value) ?? value));

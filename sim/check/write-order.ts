@@ -1,6 +1,6 @@
 /**
- * Checks that a node shows only states that the actors had (OR01 to OR03). It compares the rows that a client can read
- * with the transactions that clients have committed, and never asks which versions a node holds:
+ * Checks that a node applies each actor's transactions in order (OR01 to OR03). It compares the rows that a client can read with
+ * the transactions that clients have committed, and never asks which versions a node holds:
  * - A value that only one actor wrote proves that the node shows that transaction.
  * - A row that a transaction would have changed proves that the node lacks it.
  *
@@ -38,7 +38,7 @@ import { waitingProblem } from "./waiting.ts";
 const stepsPerMerge = 24;
 const initialSteps = 20_000;
 
-/** What the rows of one node prove of one actor. */
+/** What one node's rows prove about one actor: the latest version that the node shows, and the earliest that it lacks. */
 interface Evidence {
   shown?: { readonly version: VersionRecord; readonly row: string };
   lacking?: { readonly version: VersionRecord; readonly row: string };
@@ -228,7 +228,7 @@ function writesAfter(writes: readonly Write[], limitOf: (length: number) => numb
   return writes.filter(({ row }) => row.causalLength > (limits.get(row.inserter) ?? 0));
 }
 
-/** @param sources the writes that the cell's value may come from */
+/** Records which versions a cell's value proves to be shown or lacking. `sources` are the writes that the value may come from. */
 function noteCell(
   all: Map<ActorId, Evidence>,
   row: string,

@@ -95,7 +95,7 @@ export class Faults {
 
   /**
    * Applies a fault of a module. It is not recorded for shrinking, since the module would add it again.
-   * @returns the id that lifts it; null if it does not apply now
+   * @returns the id that lifts it; 0 if it has no id; null if it does not apply now
    */
   inject(fault: Fault): number | null {
     if (fault.kind === "join" && !this.joinerReady) return null;
@@ -384,7 +384,6 @@ export class Faults {
     return id;
   }
 
-  /** Counts and traces an instantaneous fault. */
   #recordInstant(fault: Fault): void {
     const id = this.#nextId++;
     this.#count(fault.kind);

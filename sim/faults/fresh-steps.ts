@@ -17,7 +17,7 @@ export class FreshSteps {
     // Clients call whatever the protocol is doing.
     if (on === "request" || (on === "reply" && name === "refusal")) return false;
     const node = (this.#nodes[n] ??= { count: 0, latest: new Map() });
-    // A new role has a new routine.
+    // After a change of state such as `role=leader`, all of the node's steps count as fresh again.
     if (on === "state" && name.includes("=")) node.latest.clear();
     const before = node.latest.get(sort) ?? -Infinity;
     node.latest.set(sort, ++node.count);

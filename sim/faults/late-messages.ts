@@ -23,7 +23,10 @@ export class LateMessages {
     return [...(this.#kept.get(n)?.keys() ?? [])];
   }
 
-  /** The messages for node `n` that a trigger means, in the order in which they were sent. */
+  /**
+   * Selects node `n`'s messages, in sending order. With `back`, it takes one per sender and kind: 0 is the newest, 1 the one
+   * before.
+   */
   find(n: number, { message, back }: Pick<Trigger, "message" | "back">): Packet[] {
     const kinds = message === undefined ? this.kindsFor(n) : [message];
     return kinds

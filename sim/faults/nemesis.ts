@@ -25,7 +25,7 @@ export class Nemesis {
   readonly #faults: Faults;
   readonly #rng: Rng;
   readonly #ownFaultIds = new Set<number>();
-  /** The nodes of the `branch` fault that are still cut off, in the order in which they return. */
+  /** The fault `branch` cuts off a minority, whose nodes then return one by one. These are still cut off, in that order. */
   #branch: number[] = [];
   #branchCut: Fault | null = null;
   #joins = 0;
@@ -84,7 +84,6 @@ export class Nemesis {
     return true;
   }
 
-  /** Ends all faults that this nemesis started. */
   finish(): void {
     for (const { id, fault } of this.#faults.active)
       if (this.#ownFaultIds.has(id)) this.#end(id, fault);

@@ -78,7 +78,7 @@ export class SwarmNemesis {
     this.#tactics = this.#tactician.vary?.(this.#arena, this.#tactics) ?? this.#tactics;
   }
 
-  /** Returns null, or a trigger that fires at this very step if a scenario has it in place of the nemesis. */
+  /** Decides whether to strike at this step. Returns null, or the fault as a trigger, with which a scenario can replay it exactly. */
   consider(step: NodeStep, inForce: number): Trigger | null {
     const { atMs, toMs, spare, disks, actions } = this.#plan;
     const nowMs = Math.floor(this.#kernel.nowUs / 1000);

@@ -22,7 +22,7 @@ export interface Arena {
   readonly lateKinds: (action: "release" | "replay", n: number) => string[];
 }
 
-/** The steps of one kind and name, on all nodes. */
+/** Statistics of one *sort* of protocol step: the steps of the same kind and name on all nodes, such as all sends of `ack`. */
 export interface StepSort {
   readonly count: number;
   readonly meanGapMs: number;
@@ -40,7 +40,7 @@ export interface Moment {
   readonly inForce: number;
   /** Whether the node has taken no such step lately, as in a new round or role. */
   readonly isFresh: boolean;
-  /** The nodes of the latest blow with `heals`, while it lasts. */
+  /** The nodes struck by the latest blow that has `heals` set (which ends all earlier faults), for as long as that blow lasts. */
   readonly outside: readonly number[];
   /** The first action that has struck this node since it last received a message. */
   readonly suffered: TriggerAction | undefined;

@@ -70,7 +70,7 @@ export class Triggers {
     this.messages.stop();
   }
 
-  /** Call when a message is due. Returns false if it is to arrive now. */
+  /** Call when a message is due. Returns true if a fault holds, delays or drops it, and false if it is to arrive now. */
   takes(packet: Packet): boolean {
     const { messages } = this;
     if (this.#world.stepped === null && !messages.keepsCopies) return false;

@@ -193,7 +193,7 @@ export class CarelessOperator implements Check {
     if (this.#rng.below(2) === 0) this.#cut([host]);
   }
 
-  /** @param isCopy whether it gets a backup or an old copy of a folder, which a node treats alike (RD12) */
+  /** Sets up a host on a new disk. With `isCopy` it gets a backup, which a node treats like an old copy of its folder (RD12). */
   #arrives(host: SimNode, isCopy: boolean): void {
     const backups = this.#backups.filter(({ of }) => of.region === host.region);
     if (isCopy && backups.length > 0)
@@ -274,7 +274,7 @@ export class CarelessOperator implements Check {
     this.#written.add(this.#originOf(host));
   }
 
-  /** A refusal is right only if each side has something to lose. */
+  /** Records that two hosts refuse each other as different clusters. That is a violation unless clients have written to both. */
   #noteRefusal(hosts: readonly SimNode[]): void {
     this.#refused = hosts;
     // A host may take a write just before it learns its side's origin.

@@ -10,7 +10,7 @@ import { Handshakes } from "./handshakes.ts";
 import { KeptRows } from "./kept-rows.ts";
 import { Numbers } from "./numbers.ts";
 
-/** See `runFleet`. */
+/** Starts the operator and the clients. The run must pass its events to `checks`, and go on until the fleet `isOver`. */
 export function runCareless(
   world: SimWorld,
   faults: Faults,

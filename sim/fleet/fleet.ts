@@ -7,7 +7,7 @@ import type { SimNode } from "../host/node.ts";
 import type { Packet } from "../network/packet.ts";
 import type { SimWorld } from "../world/world.ts";
 
-/** Yields the milliseconds to sleep. */
+/** A coroutine of an operator or a client. Each value that it yields is the virtual time to sleep, in milliseconds. */
 export type Script<T = void> = Generator<number, T>;
 
 const pollMs = 100;

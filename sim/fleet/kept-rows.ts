@@ -30,7 +30,7 @@ export class KeptRows implements Check {
   readonly #disks = new Map<SimNode, ReadonlySet<string>>();
   /** The hosts that each has seen alive since it got its disk, unless they were forgotten. */
   readonly #met = new Map<SimNode, Set<SimNode>>();
-  /** The hosts that have acknowledged no write on their disks, and the rows that they must have first. */
+  /** For each host that has taken no write since it got its disk: the values of the rows that it must hold before its first. */
   readonly #owed = new Map<SimNode, string[]>();
   readonly #complete = new Set<SimNode>();
   #lastValue = 0;

@@ -1,4 +1,7 @@
-/** Runs `core/sequence` on every simulated host. Checks that no number is given out twice, and that no host floods the others. */
+/**
+ * Runs `core/sequence`, by which hosts claim disjoint ranges of a sequence's numbers, on every simulated host. Checks that no
+ * number is given out twice, and that no host floods the others with messages.
+ */
 import type { Address } from "../../core/base/ids.ts";
 import { type History, historyWith } from "../../core/lineage/greeting.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
@@ -33,7 +36,7 @@ export class Numbers implements Check, Histories {
   readonly #fleet: Fleet;
   readonly #handshakes: Handshakes;
   readonly #rng: Rng;
-  /** Every change is synced, so these stand for the disks too. */
+  /** Each host's ranges of numbers. A real node syncs every change of them, so this map also represents the disks. */
   readonly #ranges = new Map<SimNode, Ranges>();
   readonly #replaced = new Map<SimNode, Ranges>();
   readonly #allocators = new Map<SimNode, Allocator>();
@@ -82,7 +85,7 @@ export class Numbers implements Check, Histories {
     this.#uncontested ??= this.#owned();
   }
 
-  /** Call when a host is told to forget members, and knows none of their successors. These may have claimed already. */
+  /** Call when a host must forget members whose replacements it does not know. It may then claim numbers that those have claimed. */
   strand(node: SimNode): void {
     const [before, { granted }] = [this.#uncontested ?? this.#owned(), this.#rangesOf(node)];
     this.#uncontested = IntervalSet.of(granted.ranges().flatMap((one) => before.within(...one)));
@@ -134,7 +137,7 @@ export class Numbers implements Check, Histories {
     this.#replaced.delete(node);
   }
 
-  /** @param takes whether to act as the clients too */
+  /** Steps every host's allocator periodically. @param takes whether to take numbers as well, as clients would */
   *script(takes = true): Script {
     for (; ; yield stepMs) {
       if (this.#uncontested !== null) this.#noteContested(this.#uncontested);

@@ -160,7 +160,7 @@ export class Operator {
     return world.nodes.at(-1) as SimNode;
   }
 
-  /** SIGTERM. Only a host that says what it could not hand over may take writes with it. */
+  /** Stops a host with SIGTERM, and discards it. Its writes may be lost only if it reports that it could not hand them over. */
   *#terminate(node: SimNode): Script {
     const fleet = this.#fleet;
     if (this.#isUnlucky(3)) this.#cut([node], this.#rng.below(1000));

@@ -1,7 +1,7 @@
 /**
- * Judges the final rows by the clients' history: an acknowledged write is everywhere in the end, or lost to a write that was
- * concurrent or later, or its only copy crashed. It knows nothing of timestamps, causal lengths or purges; only what clients have
- * read, and which hosts have the version that a write was answered with.
+ * Checks the final rows against the clients' history: an acknowledged write must be on all hosts, unless a concurrent or later
+ * write has replaced it, or its only copy was lost ("excused"). It knows nothing of timestamps, causal lengths or purges; only
+ * what clients have read, and which hosts have the version that a write was answered with.
  */
 import type { Store, VersionRange } from "../../core/node/store.ts";
 import { VersionSet } from "../../core/sync/version-set.ts";

@@ -43,7 +43,7 @@ export function explain(
     answered.length - 1,
   );
   const length = least(passed + 1, answered.length, (n) => conflict(answered.slice(0, n)));
-  // Each round finds the earliest call that the shortest conflicting tail needs.
+  // The shortest conflicting prefix has `length` calls. Each round keeps the first call of its shortest tail that conflicts.
   const last = answered[length - 1] as Interval;
   const needed: Interval[] = [];
   let rest = answered.slice(0, length - 1);

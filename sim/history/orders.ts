@@ -27,7 +27,7 @@ export class OverBudget extends Error {}
 
 /** The beginning of a linearization: which calls it has, and the state after them. */
 export interface Prefix {
-  /** The prefix has the calls of `Orders.ended` before this index, and those in `ahead`, which is sorted. */
+  /** The prefix contains all calls of `Orders.ended` before index `next`, and those whose indices the sorted list `ahead` has. */
   readonly next: number;
   readonly ahead: readonly number[];
   readonly state: State;
@@ -41,7 +41,7 @@ export interface Prefix {
 interface State {
   readonly id: number;
   readonly value: unknown;
-  /** What open calls lead to from here. */
+  /** Caches the transitions that open calls can make from this state of the model. */
   moves?: Move[];
   /** Caches the moves of groups that are not blind (see `Group.target`), with the number of blind groups at that time. */
   sighted?: readonly [blind: number, Move[]];
@@ -49,11 +49,11 @@ interface State {
 
 type Move = readonly [Group, State];
 
-/** Open calls that do the same. They are used in the order in which they began, and have adjacent bits. */
+/** Open calls with the same effect. They are used in the order in which they began, and have adjacent bits in `Prefix.used`. */
 interface Group {
   readonly calls: readonly Interval[];
   readonly firstBit: bigint;
-  /** The group is blind while it has led to this one state from every state, as a write does. Otherwise null. */
+  /** A group is *blind* if it has so far led to this same state from every state, as a blind write does. Null if it is not. */
   target?: State | null;
 }
 
@@ -127,7 +127,7 @@ export class Orders {
     return all.filter((i) => !has(i) && has(this.#follows.get(i) ?? -1));
   }
 
-  /** Adds a read that fits. It changes nothing, so no other way to go on needs to be tried. */
+  /** Extends the prefix by a read that fits its state, or returns null. A read changes nothing, so no alternative need be tried. */
   withRead(prefix: Prefix, candidates: readonly number[]): Prefix | null {
     for (const i of candidates) {
       if (this.#isRead[i] === true && this.#step(prefix.state, this.#at(i))[0] === prefix.state)
@@ -146,6 +146,7 @@ export class Orders {
     return states.map((state) => this.#extend(prefix, i, state));
   }
 
+  /** Returns every extension of the prefix by one open call that has begun in time and changes the state. */
   withOpen({ next, ahead, state: from, used, cost, chain }: Prefix): Prefix[] {
     from.moves ??= this.#movesFrom(from);
     // A blind call would undo the open call before it.

@@ -29,7 +29,7 @@ export function search(problem: Problem, meter: Meter): Found {
   }
 }
 
-/** @returns whether there is a linearization; null if undecided */
+/** The depth-first search. @returns whether there is a linearization; null if undecided */
 function dive(orders: Orders, meter: Meter): boolean | null {
   const seen = new Table(orders, meter);
   const isNew = (prefix: Prefix): boolean => {
@@ -61,7 +61,9 @@ function dive(orders: Orders, meter: Meter): boolean | null {
   return stack.length > 0 || orders.hasOpenCalls ? null : false;
 }
 
-/** Extends all prefixes by one ended call at a time, with at most `width` rivals. Returns the same as `dive`. */
+/**
+ * The breadth-first search. It keeps at most `width` rivals (see `Table`), and drops or merges the rest. Returns what `dive` does.
+ */
 function sweep(
   orders: Orders,
   meter: Meter,
@@ -133,7 +135,7 @@ class Table {
     this.#prefixBytes = prefixBytes;
   }
 
-  /** The caller must not leave the list empty. */
+  /** Returns the stored list of the prefix's rivals. If it is empty, the caller must add to it, since empty means a free slot. */
   rivalsOf({ next, ahead, state }: Prefix): Prefix[] {
     let hash = Math.imul(next, 0x9e3779b1) ^ Math.imul(state.id, 0x85ebca6b);
     for (const i of ahead) hash = Math.imul(hash ^ (hash >>> 15) ^ i, 0x9e3779b1);

@@ -120,7 +120,7 @@ function withoutIdleRemoves(calls: readonly Interval[]): Interval[] {
   });
 }
 
-/** Keeps a set as bits. An add of unknown outcome is left to the first call that sees its element. */
+/** Represents the set as a bit mask. An add of unknown outcome takes effect only at the first call that sees its element. */
 export function simplifySet({ model, calls: all }: Problem): Problem {
   const calls = withoutIdleRemoves(all);
   const bits = new Map<string, bigint>();
@@ -169,7 +169,7 @@ export function simplifySet({ model, calls: all }: Problem): Problem {
   return { model: { ...model, initial: bitsOf(initial), step }, calls: simplified };
 }
 
-/** If all values differ, they must enter in the order in which they leave. A wrong order is then refused at once. */
+/** If all values differ, they must be enqueued in the order in which they are dequeued, so the search can reject others at once. */
 export function simplifyQueue({ model, calls }: Problem): Problem {
   const enqueues = calls.filter(({ op }) => op === "enqueue");
   const values = new Set(enqueues.map(({ value }) => textOf(value)));

@@ -13,7 +13,6 @@ import type { HostWorld } from "./world-port.ts";
 
 export type RunState = "running" | "paused" | "crashed" | "left";
 
-/** What the loop reads of its node. */
 interface NodeState {
   readonly n: number;
   readonly boot: number;

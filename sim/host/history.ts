@@ -30,7 +30,7 @@ export interface Write {
   readonly onTop: boolean;
   /** The largest causal length among this write and all earlier ones of the slot. */
   readonly longest: number;
-  /** Set if a census ends this generation: the version that inserted it. A node that lacks that version has nothing to end. */
+  /** Set if the write is a census's delete (see `#endedBy`): the version of the insert. It has no effect where that is missing. */
   readonly insert: VersionRecord | undefined;
 }
 

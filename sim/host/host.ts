@@ -103,7 +103,6 @@ export abstract class Host {
     this.loop.drain();
   }
 
-  /** Called when a packet arrives at this machine. */
   arrived(packet: Packet): void {
     if (this.loop.isFree && !this.sender.blocked) {
       this.#receive(packet);
@@ -127,7 +126,6 @@ export abstract class Host {
     this.loop.drain(true);
   }
 
-  /** Called when the node's busy time is over. */
   free(): void {
     this.loop.free();
   }

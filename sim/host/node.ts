@@ -64,15 +64,15 @@ export class SimNode extends Host {
   actor: ActorId;
   nodeId: NodeId;
   epoch = 0;
-  /** When the database was last empty; stands for the time saved in it. */
+  /** When the database was last empty. A real node saves this time in its database. */
   beganMs = 0;
-  /** Whether the database has held all of the cluster's data; stands for the mark saved in it. */
+  /** Whether the database has held all of the cluster's data at some time. A real node saves this flag in its database. */
   isComplete = true;
-  /** `gossip.new_cluster`. It is taken out once the node has had a complete database, unless an operator forgets to. */
+  /** The setting `gossip.new_cluster`. "set" becomes "unset" once the database is complete; "forgotten" stays set for good. */
   newCluster: "set" | "forgotten" | "unset" = "set";
   isRestored = false;
   summary: StoreSummary = emptySummary;
-  /** Members that the node knew when it went down; stands for the list saved on its disk. */
+  /** The members that the node knew when it went down. A real node saves this list on its disk. */
   #remembered: readonly Address[] = [];
   /** The bootstrap addresses of the last start. */
   bootstrapNodes: readonly Address[] = [];
@@ -286,10 +286,7 @@ export class SimNode extends Host {
     this.signal({ type: "leave" });
   }
 
-  /**
-   * Begins a fault that only a whole node (the real node's code on virtual time) supports. @returns the function that ends it;
-   * null if it does not apply now
-   */
+  /** Begins a fault that only whole nodes (real code on virtual time) have. @returns what ends it; null if it does not apply */
   afflict(_fault: HostFault): (() => void) | null {
     return null;
   }

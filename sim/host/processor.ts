@@ -73,7 +73,7 @@ export class Processor {
     return this.#busyUntilUs;
   }
 
-  /** Messages that one handler sends to one peer share a packet. @param boot the peer's, or −1 if it is down */
+  /** The CPU time of a send. One handler's messages to a peer share a packet. @param boot the peer's boot count; −1 if down */
   sendCost(peer: number, boot: number): number {
     const handshakeUs = this.#connect(peer, boot);
     const connection = this.#connections.get(peer);

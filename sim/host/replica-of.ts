@@ -41,7 +41,6 @@ export function migrate({ store, replica, schema }: SimNode, wallMs: number): vo
   tellSchema(replica, store);
 }
 
-/** Notifies the replica that the store's schema has changed. */
 export function tellSchema(
   replica: Replica,
   { tables, quarantined, regionalDrops }: SimStore,

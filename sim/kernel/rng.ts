@@ -106,7 +106,7 @@ export function createRng(seed: string): Rng {
   return createDivertibleRng(seed).rng;
 }
 
-/** As `createRng`. All branches of a seed begin alike; `divert` takes one of them. */
+/** Returns a run's root stream, and `divert`, which changes all further draws so that the run branches (`branches.ts`). */
 export function createDivertibleRng(seed: string): { rng: Rng; divert: (by: Rng) => void } {
   const streams = new Streams();
   const rng = new AleaRng(`patina:${splitSeed(seed).root}`, streams);

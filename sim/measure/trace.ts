@@ -56,7 +56,7 @@ const kindCodes = new Map<string, number>(Object.entries(messageKinds));
 
 /** A node's version bookkeeping. */
 interface Books {
-  /** The version trackers of the shared tables and of its region's tables. */
+  /** The version trackers of the tables that all regions replicate, and of the node's regional tables. */
   readonly trackers: readonly VersionTracker[];
   /** Whether some held versions are not applied yet. */
   readonly waiting: boolean;

@@ -44,7 +44,7 @@ export function countUntested(
   return Object.fromEntries(sums.filter(([, count]) => count > 0));
 }
 
-/** A fault may be meant to be rare, and faults may end a program in most runs. So one run without these is enough. */
+/** Reasons that fail a sweep only if every run has them: a fault may be meant to be rare, or may end a program in most runs. */
 const excusedByOne: readonly UntestedReason[] = ["no-faults", "unfinished-programs"];
 
 /** The reasons that fail a sweep: those that most runs had, or all runs for the reasons in `excusedByOne`. */

@@ -39,10 +39,7 @@ export class InvalidStatements {
     return this;
   }
 
-  /**
-   * The refused statements that have never succeeded. @param isSchemaFixed false if something other than a call may change the
-   * schema
-   */
+  /** The refused statements that never succeeded. @param isSchemaFixed false if anything but a call may change the schema */
   found(isSchemaFixed = true): InvalidStatement[] {
     return Array.from(this.#refused)
       .filter(([shape]) => !this.#succeeded.has(shape))

@@ -284,13 +284,13 @@ export class ModuleRun implements Check {
       this.code.attempt("module", () => list.verify());
   }
 
-  /** Whether fault scripts are on, and have no filtered messages to look after. */
+  /** Whether the module is expected to begin a fault: it has fault scripts, and no filter has acted on a message instead. */
   get wantsFaults(): boolean {
     const hasScripts = this.#scripts.some(([{ path }]) => path.startsWith("faults."));
     return hasScripts && Object.values(this.filters.counts).every((count) => count === 0);
   }
 
-  /** @param isWatched whether the run is measured or traced, and so has a purpose without properties */
+  /** The reasons why the run tested nothing. @param isWatched whether it is measured or traced, and so needs no properties */
   untested(isWatched: boolean): Untested {
     // Listed calls are what shrinking has left of a failure. A mended protocol may refuse them all.
     const isListed = this.#world.scenario.calls !== undefined;

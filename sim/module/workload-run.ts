@@ -82,7 +82,7 @@ export class WorkloadRun {
     return true;
   }
 
-  /** The final client's values must differ from those of given requests. */
+  /** Raises the counter of unique values above every number in the request, so that the final client repeats none of them. */
   #reserveValues(request: PlannedCall["request"]): void {
     for (const digits of JSON.stringify(request).match(/\d{1,15}/g) ?? [])
       this.#lastValue = Math.max(this.#lastValue, Number(digits));

@@ -7,7 +7,7 @@ import { assert } from "../../core/base/assert.ts";
 
 const maxNodes = 16_384;
 const recordNumbers = 8;
-// Offsets in a record. `lastArrival` and `connection` are those of plane 0; the other planes follow each.
+// Offsets in a record. `lastArrival` and `connection` have one entry for each of the three planes, at offset + plane.
 const lastArrival = 0;
 /** The connection's generation times two, plus one while the timeout of a broken connection is pending. */
 const connection = 3;

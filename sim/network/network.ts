@@ -212,8 +212,8 @@ export class Network {
   }
 
   /**
-   * A real connection reports its round trip to both ends. Among datagrams, only heartbeats are regular enough to be worth the
-   * memory of a link's record.
+   * Reports the round-trip time to both ends, as a real connection does. Among datagrams only heartbeats are timed, since the
+   * others are too irregular to be worth the memory of a link's record.
    */
   #timeHeartbeat(packet: Packet): void {
     const { from, to } = packet;

@@ -6,7 +6,7 @@ export class KeyValueDisk {
   readonly #values = new Map<string, string>();
   /** For each write since the last sync, what it replaced. */
   #undo: (readonly [key: string, before: string | undefined])[] = [];
-  /** How many of these have reached the operating system. Only the process sees the others (`outbox.ts`). */
+  /** How many unsynced writes have reached the operating system. The rest wait in `outbox.ts`, and any crash undoes them. */
   #issued = 0;
 
   get(key: string): string | undefined {

@@ -4,7 +4,7 @@ import type { CallFailure } from "./api.ts";
 
 const mark = Symbol.for("patina.unserved");
 
-/** A class, so that no value of a protocol is mistaken for one. */
+/** A reply without a value. It is a class, so that no ordinary value that a protocol replies with is mistaken for one. */
 export class Unserved implements CallFailure {
   readonly ok = false;
   readonly code: CallFailure["code"];

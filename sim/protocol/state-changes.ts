@@ -4,7 +4,7 @@ import { isPlain, readableJson } from "../scenario/json-values.ts";
 export class StateChanges {
   readonly #fields = new Map<string, unknown>();
 
-  /** `role` and `role=leader` for each field that differs from the last call. A collection counts by its size. */
+  /** Names each field changed since the last call, as in `role`, and for a scalar also `role=leader`. Collections compare by size. */
   next(state: unknown): string[] {
     const hasFields = typeof state === "object" && state !== null && isPlain(state);
     const names: string[] = [];

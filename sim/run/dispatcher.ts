@@ -79,7 +79,7 @@ export class Dispatcher {
     world.stopLeavers();
   }
 
-  /** Null if the process that the event was for has ended. */
+  /** Returns the node that an event is for, or null if it has crashed or restarted since the event was scheduled. */
   #running(n: number, boot: number): SimNode | null {
     const node = this.#world.nodes[n] as SimNode;
     return node.boot === boot && node.up ? node : null;

@@ -10,7 +10,7 @@ export interface Lasting {
   readonly fault: LastingFault;
 }
 
-/** Null if this seed heals all nodes, or the module has nothing by which progress could be judged. */
+/** Returns null if this seed gets no permanent fault, or the module has no workload or `eventually` property to judge progress by. */
 export function withLastingFault(
   scenario: Scenario,
   module: SimModule,
@@ -31,7 +31,7 @@ export function withLastingFault(
   const broken = nodes.filter((n) => !plan.spare?.includes(n)).slice(0, tolerated.nodes);
   if (fitting.length === 0 || broken.length === 0 || rng.below(2) === 0) return null;
   const fault = pick(rng, fitting);
-  // It begins before the others end, so that the broken nodes cannot first repair the rest.
+  // The permanent fault begins before the random faults end, so that the nodes it breaks cannot first repair the rest.
   const atMs = Math.floor(plan.toMs * (1 - rng.unit() / 10));
   const healthy = nodes.filter((n) => !broken.includes(n));
   const faults = [plan, ...faultsOf(fault, atMs, broken, healthy)];

@@ -58,6 +58,7 @@ export class Phases {
     else if (this.phase === "faults" && this.#kernel.nowUs >= this.dueUs) this.#heal();
   }
 
+  /** Runs while healing. Lifts late faults, extends the deadline while clients still work, and then tests for convergence. */
   #poll(): void {
     const { world, module, fleet, whole } = this.#parts;
     const { nowUs } = this.#kernel;
@@ -101,11 +102,13 @@ export class Phases {
     }
   }
 
+  /** Begins the first quiet window, a period in which traffic is measured to check that it has fallen to its idle level. */
   #watchQuiet(): void {
     this.phase = "quiet";
     this.#mark = markTraffic(this.#kernel.nowUs, this.#world.traffic);
   }
 
+  /** Ends a quiet window. The run ends after two in a row with idle traffic and a settled cluster, or soon after the deadline. */
   #checkQuiet(): void {
     const mark = this.#mark as TrafficMark;
     const after = markTraffic(this.#kernel.nowUs, this.#world.traffic);

@@ -103,7 +103,7 @@ function untestedIn(
   const isMeant = (fault: Fault) =>
     fault.kind !== "call" || (fault.match ?? fault.client) !== undefined;
   const wantsFaults = scenario.faults.filter(isMeant).some(isDue) || module?.wantsFaults === true;
-  // A program that takes the trace may check it by itself. The command line only writes it to a file.
+  // A caller that receives the trace may check it by itself. The command line only writes it to a file.
   const { trace, command } = options;
   const isWatched = meter !== null || (trace !== undefined && command === undefined);
   const hasWritten = writes.acked + (writes.unchanged ?? 0) + (calls?.ok ?? 0) > 0;

@@ -66,9 +66,9 @@ export interface RunOptions {
   readonly wallClock?: () => number;
   /** Which of the built-in checks run; all by default. */
   readonly checks?: readonly CheckName[];
-  /** Measures the first phase as a window, if the scenario has none. The trace stays the same. */
+  /** Measures traffic and latency over the first `durationMs`, if the scenario has no `window`. The trace stays the same. */
   readonly measure?: boolean;
-  /** Whether the result has `detection`. By default it has if the module has a `detector`. */
+  /** Whether to measure failure detection, for the result's `detection`. Default: only if the module has a `detector`. */
   readonly measureDetection?: boolean;
   /** Records the transactions that ran, for shrinking. */
   readonly record?: boolean;

@@ -21,9 +21,10 @@ const maxSteps = 1e6;
 const maxTimeoutMs = 2 * 3_600_000;
 
 /**
- * The scenario with which to follow a run that passed, or null. A stretched run may set longer timers, and be followed in turn.
+ * Returns a longer scenario to run after one that passed, or null for none. If that run sets still longer timers, it may be
+ * stretched again.
  * @param scenario the default scenario of the run's seed
- * @param guessesMs what may be timeouts that the protocol compares with a clock, and so sets no timer for
+ * @param guessesMs possible timeouts that the run's timers do not reveal, because the protocol compares them with a clock
  */
 export function stretched(
   scenario: Scenario,
@@ -38,6 +39,7 @@ export function stretched(
     result.workload === undefined
       ? result.events
       : timers.reduce((sum, { fired }) => sum + fired, result.messages);
+  // The longest timeout that a run can outlast `timeoutsPerRun` times within `maxSteps`, at this run's rate of steps.
   const affordableMs = Math.min(maxTimeoutMs, (maxSteps * virtualMs) / steps / timeoutsPerRun);
   const delaysMs = [...timers.map(({ longestMs }) => longestMs), ...guessesMs].filter(
     (ms) => ms > Math.max(reachedMs, 2 * beforeMs) && ms <= affordableMs,
@@ -60,7 +62,7 @@ export function stretched(
   };
 }
 
-/** Each episode is a fault or a calm that outlasts the timeout. The usual nemesis may strike as it ends. */
+/** Plans three episodes, each a fault or a fault-free period longer than `stretchMs`. The usual random faults may follow each. */
 function episodes(
   plan: Swarm,
   stretchMs: number,

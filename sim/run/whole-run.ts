@@ -26,7 +26,7 @@ export interface WholeRun extends Check {
   readonly lostWithDisk: number;
   /** Forms a cluster of the world's nodes. That happens before the run's time begins. */
   found(setup: SimModule["setup"]): void;
-  /** Starts the programs. @param stage that of the module, if there is one */
+  /** Starts the client programs. @param stage what the module's programs need of the run, if there is a module */
   beginPrograms(stage?: ProgramStage): void;
   /** Call when the run's guard has aborted it. @returns the name of the program that was running, if any */
   aborted(): string | null;
@@ -35,7 +35,7 @@ export interface WholeRun extends Check {
 }
 
 export interface WholeStores extends StoreFactory {
-  /** Sets `world.makeNode`. @param checks those that may report; all by default */
+  /** Makes the world create whole nodes, by setting `world.makeNode`. @param checks the enabled checks; all by default */
   host(
     world: SimWorld,
     faults: Faults,

@@ -19,7 +19,7 @@ import {
   ScenarioError,
 } from "./json-reader.ts";
 
-/** `Context` is what must be known of the rest of the file. */
+/** The parser and JSON Schema of one value. `Context` is what the parser must know about the rest of the file. */
 export interface Format<Value, Context = unknown> {
   readonly schema: JsonObject;
   /** @throws ScenarioError */
@@ -144,7 +144,7 @@ export function defaulted<T, C, More = unknown>(
 
 type Scalar = string | number | boolean | null;
 
-/** A key that stays absent if it is. Editors show `assumed` as its default. */
+/** A key that may be omitted, and is then omitted from the result too. Editors show `assumed` as its default. */
 export function optional<T, C>(
   description: string,
   format: Format<T, C>,

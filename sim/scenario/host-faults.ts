@@ -83,7 +83,7 @@ export function isSickness(kind: string): boolean {
   return sicknesses.some((one) => one === kind);
 }
 
-/** A slow writer is a sickness too, but it stores everything in the end. */
+/** Whether the fault keeps the node from storing writes. A slow writer does not, because it stores everything in the end. */
 export function stopsStore(kind: string): boolean {
   return isSickness(kind) && kind !== "slow-writer";
 }

@@ -1,4 +1,4 @@
-/** Gives a scenario file another number of nodes and keeps its meaning: its cuts, its regions and its joiners. */
+/** Changes the number of nodes in a scenario file, and adapts its partitions, regions and later joins to the new number. */
 import type { JsonObject } from "./json-reader.ts";
 import type { Scenario } from "./scenario.ts";
 import { grow } from "./shares.ts";
@@ -16,7 +16,10 @@ const nodeKeys = [
   "spare",
 ];
 
-/** @param file a valid scenario file. The result may be invalid, if it has fewer nodes. */
+/**
+ * In each partition that covers all nodes, new nodes join the groups in proportion to their sizes. The result may be invalid if it
+ * has fewer nodes. @param file a valid scenario file
+ */
 export function resized(file: JsonObject, nodes: number): JsonObject {
   const listed = Array.isArray(file["nodes"]) ? (file["nodes"] as JsonObject[]) : null;
   const before = listed?.length ?? (file["nodes"] as number);
@@ -56,7 +59,7 @@ function entries(json: unknown): readonly JsonObject[] {
   return (json ?? []) as readonly JsonObject[];
 }
 
-/** One warning for each planned cut that other nodes bridge, so that it separates no data. */
+/** Returns a warning for each partition or cut link that has no effect on the data, because other nodes can relay around it. */
 export function bridges({ nodes, faults }: Scenario, isResized: boolean): string[] {
   const joinsMs = faults.flatMap((fault) => (fault.kind === "join" ? [fault.atMs] : []));
   const lines = faults.flatMap((fault, i) => {

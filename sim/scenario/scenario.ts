@@ -19,7 +19,7 @@ export interface Scenario {
   readonly summary: string;
   readonly nodes: readonly NodeSpec[];
   readonly durationMs: number;
-  /** Single faults and writes may come after `durationMs`, up to this time. The run is the same as without them until they do. */
+  /** Allows one-off faults and writes after `durationMs`, up to this time. They do not affect the run before they begin. */
   readonly lateUntilMs?: number;
   /** `CREATE` statements. Anything but a replicated table applies only to SQL stores. */
   readonly schema: readonly string[];
@@ -41,12 +41,12 @@ export interface Scenario {
     readonly violations: number;
     /** How many times a node may declare a running, reachable node down. Not checked if absent. */
     readonly falseDeaths?: number;
-    /** How many times a node may take another for silent that no listed fault hides from it. Not checked if absent. */
+    /** How many times a node may report another as silent although no listed fault separates them. Not checked if absent. */
     readonly falseSilences?: number;
-    /** The ways of testing nothing that are intended, and do not fail the run. */
+    /** The tolerated reasons for a vacuous run (one that tested nothing). Any other reason fails the run. */
     readonly allow?: readonly UntestedReason[];
   };
-  /** Timing of membership: `core/swim`'s profiles. */
+  /** The named set of timeouts and intervals that the membership protocol (`core/swim`) uses. */
   readonly profile: "lan" | "wan" | "fast";
   readonly broadcast: "tree" | "flood";
   /** `cold`: nodes know only their bootstrap nodes. `warm`: every node knows every other from the start. */
@@ -63,28 +63,28 @@ export interface Scenario {
   readonly wholeNodes?: boolean;
   /** For whole nodes: values of their configuration, such as `api.max_concurrent`. */
   readonly nodeSettings?: Readonly<Record<string, string | number | boolean>>;
-  /** For whole nodes: the first three are voters, with these agreed prefixes. If absent, they are if the module has programs. */
+  /** Makes the first three whole nodes voters for keys with these prefixes. Default: only if the module has programs. */
   readonly voters?: false | { readonly prefixes: readonly string[] };
   /** For whole nodes: runs a service, its clients and its migration tool on every host, and judges by what they see. */
   readonly application?: {
     /** What runs on each host, and is judged. By default `service` and `seats`. */
     readonly workloads?: readonly WorkloadName[];
-    /** Whose statements the migration tool sends. */
+    /** The migration tool to imitate, by sending the statements that it would send. */
     readonly tool: "django" | "golang-migrate" | "script";
     /** Whether the tool sets `patina.allow_absent` to `minority`. */
     readonly allowAbsent: boolean;
     /** Whether the tool connects as the user `migrate`. The script always does. */
     readonly declares?: boolean;
-    /** What the cluster has besides the workloads' own data. */
+    /** How much extra data the cluster holds, besides the workloads' own. */
     readonly sizes?: ApplicationSizes;
   };
-  /** Whether members behave as with signed versions, where one of them may lie. False if absent. */
+  /** Whether members follow the protocol for signed versions, which assumes that a member may lie. False if absent. */
   readonly signed?: boolean;
   /** Gives the nodes finite processors. If absent, work takes microseconds and nodes do not compete. */
   readonly cpu?: CpuSpec;
   /** Protocol settings that override the profile's. */
   readonly settings?: Settings;
-  /** A time span of the first phase that is measured separately. */
+  /** A period within `durationMs` whose traffic and latencies are reported separately. */
   readonly window?: WindowSpec;
   /** For a module: values of its parameters. */
   readonly params?: Readonly<Record<string, unknown>>;
@@ -96,11 +96,11 @@ export interface Scenario {
   readonly calls?: readonly PlannedCall[];
   /** The default seed for runs. A shrunk scenario carries the seed with which it fails. */
   readonly seed: string | null;
-  /** Gives the same seed other random numbers. Shrinking sets it, so that its result fails with the original seed. */
+  /** Is mixed into the seed, to give different random numbers. Shrinking sets it, so that its result fails with the original seed. */
   readonly salt?: number;
-  /** Set by `--shrink`, so that the visualizer opens the trace by steps. It does not affect the run. */
+  /** Set by `--shrink`, so that the visualizer shows the trace step by step. It does not affect the run. */
   readonly shrunk?: boolean;
-  /** The timeout to which a workload's clients adapt: they call in eight bursts within this time, and may stall for longer. */
+  /** Slows a workload's clients to suit a protocol timeout this long: they call in eight bursts per timeout, and may stall longer. */
   readonly stretchMs?: number;
 }
 
@@ -116,7 +116,7 @@ export const untestedReasons = [
   "unfinished-programs",
 ] as const;
 
-/** Why a run tested nothing. */
+/** A reason why a run was vacuous, that is, tested nothing. */
 export type UntestedReason = (typeof untestedReasons)[number];
 
 /** A request of a workload's client at a fixed time. */
@@ -343,7 +343,7 @@ export const triggerActions = [
 export type TriggerAction = (typeof triggerActions)[number];
 /** The actions on the messages of one kind that arrive at the node. */
 export const messageActions: readonly TriggerAction[] = ["drop", "delay", "duplicate"];
-/** The actions by which a message arrives at a later step. */
+/** The actions that hold a message back, or deliver a held or earlier message late. */
 export const lateActions: readonly TriggerAction[] = ["hold", "release", "replay"];
 
 /** A fault that waits, from `atMs` on, for a step of any node, and strikes that node. */
@@ -351,18 +351,18 @@ export interface Trigger {
   readonly kind: "trigger";
   readonly atMs: number;
   readonly on: StepKind;
-  /** A message's kind, a request's `op`, a key on disk without its digits, or `field` or `field=value` of the state. */
+  /** Selects steps by name: a message's kind, a request's `op`, a disk key without digits, or a state's `field` or `field=value`. */
   readonly name?: string;
   readonly action: TriggerAction;
   readonly forMs: number;
   readonly afterMs?: number;
-  /** The nodes that it strikes together, in place of the one that takes the step. */
+  /** The nodes that the action is applied to. Default: the node that takes the step. */
   readonly nodes?: readonly number[];
-  /** For `hold`, `release` and `replay`: the only kind of message that is meant. */
+  /** For `hold`, `release` and `replay`: the kind of message to act on. Default: all kinds. */
   readonly message?: string;
-  /** For `release` and `replay`: which message of each sender and kind. 0 is the latest. */
+  /** For `release` and `replay`: which message of each sender and kind to deliver, counting back from the latest, which is 0. */
   readonly back?: number;
-  /** How many such steps pass first, and at how many it then fires. */
+  /** The trigger ignores the first `skip` matching steps (default 0), and then fires `times` times (default 1). */
   readonly skip?: number;
   readonly times?: number;
   readonly disk?: DiskFate;
@@ -391,22 +391,22 @@ export const callActions = [
 export interface CallFault {
   readonly kind: "call";
   readonly atMs: number;
-  /** `answer`: a successful answer is about to reach the client. `change`: so are later lines of a stream. */
+  /** When to strike: at the `request`, just before a successful `answer` arrives, or before a later line of a stream (`change`). */
   readonly on: (typeof callMoments)[number];
   readonly action: (typeof callActions)[number];
   readonly forMs: number;
   readonly op?: "execute" | "query" | "request";
-  /** A part of the call's SQL or route. */
+  /** Only calls whose SQL or route contains this text match. */
   readonly match?: string;
-  /** The name of a client or a program. */
+  /** Only calls of the client or program with this name match. */
   readonly client?: string;
-  /** The nodes that are asked. */
+  /** Only calls to these nodes match. Default: calls to any node. */
   readonly nodes?: readonly number[];
   /** Whether only the calls of a program that holds a lock count. */
   readonly holdsLock?: boolean;
   /** Whether only the first of the calls with the same statement counts, so that rare calls are struck too. */
   readonly distinct?: boolean;
-  /** How many such calls pass first, and how often it then strikes. */
+  /** The fault ignores the first `skip` matching calls (default 0), and then strikes `times` times (default 1). */
   readonly skip?: number;
   readonly times?: number;
   readonly disk?: DiskFate;
@@ -581,7 +581,7 @@ export const maxNodes = 16_000;
 /** The most copies of one client of a module. */
 export const maxCopies = 100_000;
 
-/** The clients of a careless operator's fleet write this table too, if the scenario has it. */
+/** A regional table. With `fleet.careless`, the clients write to it too, if the scenario's schema has it. */
 export const regionalTable =
   "CREATE TABLE near /* patina: regional */ (k TEXT NOT NULL PRIMARY KEY, v TEXT)";
 

@@ -18,7 +18,7 @@ import { at, type JsonObject, readOneOf, ScenarioError } from "./json-reader.ts"
 import type { Fault, Scenario } from "./scenario.ts";
 import { usualWorkloads, workloadNames, workloadOf } from "./workloads.ts";
 
-/** Each whole node has several threads with their own copies of the program, and their own connections to SQLite. */
+/** The limit is low because each whole node has several threads, each with its own copy of the program and SQLite connections. */
 export const maxWholeNodes = 32;
 export const migrationTools = ["django", "golang-migrate", "script"] as const;
 
@@ -30,7 +30,7 @@ const needsLight =
 const lightKinds: readonly string[] =
   "block unblock hostile schema alter canary bitrot trigger swarm".split(" ");
 
-/** The simulator must find each node's files, ports and log, and has neither QUIC nor API workers. */
+/** These are fixed because the simulator must find each node's files, ports and log, and has neither QUIC nor API workers. */
 const fixedSettings =
   /^(name|db\.(path|schema_paths)|gossip\.(bootstrap|transport|region)|api\.(workers|tokens|pg)|log\.(format|level))$|addr$|\.tls\./i;
 
@@ -95,7 +95,7 @@ interface WholeModule {
   readonly voters?: unknown;
 }
 
-/** The values that a module gives the keys of a scenario which leaves them open. @throws ScenarioError */
+/** Returns the module's defaults for the scenario keys that concern whole nodes. @throws ScenarioError */
 export function wholeDefaultsOf(
   module: WholeModule = {},
 ): Pick<Scenario, "wholeNodes" | "nodeSettings" | "voters"> {

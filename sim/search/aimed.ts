@@ -1,8 +1,9 @@
 /**
- * The default strategy by which the `swarm` nemesis chooses faults. Runs are independent, and most leave only a bare majority
- * working. Its tactics prefer fresh steps (those outside a node's routine), so that each phase of a protocol is hit about as
- * often, however short it is. The odds were tuned on the bugs of `experiments/examples/zoo.ts` and
- * `experiments/11-bug-search/bugs/tuning.ts`.
+ * The default strategy by which the `swarm` nemesis (the simulator's random fault injector) chooses faults. For each run it draws
+ * a few tactics: functions that see every step of a node, such as a send or a write, and may answer with a fault (a `Blow`). Runs
+ * are independent, and most leave only a bare majority working. Its tactics prefer fresh steps (those outside a node's routine),
+ * so that each phase of a protocol is hit about as often, however short it is. The odds were tuned on the bugs of
+ * `experiments/examples/zoo.ts` and `experiments/11-bug-search/bugs/tuning.ts`.
  */
 import type { Arena, Tactic } from "../faults/tactic.ts";
 import { pick } from "../kernel/rng.ts";

@@ -28,7 +28,7 @@ export class Corpus {
     return this.situations.length - before;
   }
 
-  /** Counts are not added, since two sweeps may have learnt a situation from each other. */
+  /** Adds or updates a situation. Counts are not summed, since two sweeps may have learnt a situation from each other. */
   merge(other: KnownSituation): void {
     const known = this.#byId.get(other.id);
     if (known === undefined) {
@@ -45,7 +45,7 @@ export class Corpus {
   }
 
   /**
-   * The seed of the next run: `fresh`, or a branch of an earlier run.
+   * The seed of the next run: `fresh`, or that of a branch, which replays an earlier run up to a situation and then diverges.
    * @throws ScenarioError
    */
   nextSeed(strategy: Strategy, fresh: string): string {

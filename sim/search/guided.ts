@@ -11,7 +11,7 @@ export const guided: Strategy = {
   vary: (arena) => [singleSteps(arena), ...aimed.tactics(arena)],
   choose(situations, rng) {
     const latestMs = situations.reduce((most, { atMs }) => Math.max(most, atMs), 0);
-    // A branch repeats its run up to the situation, and only the rest is new.
+    // Prefer rare situations, and early ones: a branch repeats its run up to the situation, and only the rest is new.
     const weightOf = ({ runs, branches, atMs }: Situation): number =>
       (1 - atMs / (latestMs + 1)) / (runs + branches / 2) / (runs + branches / 2);
     const total = situations.reduce((sum, one) => sum + weightOf(one), 0);

@@ -13,7 +13,7 @@ interface Exchange {
   isOpen: boolean;
 }
 
-/** Null if the run has no minority, or may not isolate it. */
+/** Returns null if there are fewer than three nodes, or the action `isolate` is not allowed. */
 export function halfFinished(arena: Arena): Tactic | null {
   const { rng, nodes, actions } = arena;
   if (nodes.length < 3 || !actions.includes("isolate")) return null;
@@ -21,7 +21,7 @@ export function halfFinished(arena: Arena): Tactic | null {
   const phases = new Phases(arena);
   let exchange: Exchange | null = null;
   let formerSender = -1;
-  /** How many more majorities end early. The next one serves clients, who then see the damage. */
+  /** How many more leaders to isolate in a row. The leader after them is left to serve clients, who then see the damage. */
   let left = 0;
   return (moment) => {
     const { step, outside } = moment;
@@ -66,7 +66,7 @@ class Phases {
     this.#kinds.clear();
   }
 
-  /** Call at each step. */
+  /** Call at each step. Returns whether the step seems to be a deciding broadcast, which should be cut short. */
   isLast(moment: Moment): boolean {
     const { on, n, name } = moment.step;
     if (on === "request") this.#askedNode = n;

@@ -17,7 +17,7 @@ const mixes: readonly (readonly TriggerAction[])[] = [
 /** How likely an action is to have left its node in a wrong state. Late messages come too often to follow each up. */
 const harms: Partial<Record<TriggerAction, number>> = { crash: 1, release: 0.15, replay: 0.15 };
 
-/** Null if the run has no minority, or no action for it. */
+/** Returns null if there are fewer than three nodes, or none of the chosen actions is allowed. */
 export function movingMajority(arena: Arena): Tactic | null {
   const { rng, nodes, actions } = arena;
   const ways = pick(rng, mixes).filter((action) => actions.includes(action));
@@ -46,7 +46,7 @@ function minorityAfterHarm({ rng, nodes }: Arena): Choice {
   };
 }
 
-/** A majority ends soon after it has served a client, or else at a fresh step (one outside a node's routine). */
+/** Chooses a new minority soon after the majority has served a client, or else at a fresh step (one outside a node's routine). */
 function minorityInExchange({ rng, nodes }: Arena): Choice {
   const [atFresh, atReply] = [pick(rng, [0.005, 0.02]), pick(rng, [0.15, 0.4, 0.7, 0.7])];
   // Some bugs need several majorities in a row to end at the same step.

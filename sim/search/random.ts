@@ -1,7 +1,8 @@
 /**
  * The `swarm` nemesis's strategy `random`: independent runs, each with only some tactics, sorts of steps and actions (Groce et
  * al., "Swarm Testing", ISSTA 2012). A deep bug takes the same fault several times in a row, which an even mix of all faults
- * almost never gives. The odds were tuned on the bugs of `experiments/examples/zoo.ts`.
+ * almost never gives. A tactic is a function that sees every step of a node, such as a send, and may answer with a fault (a
+ * `Blow`). A sort is all steps of one kind and name. The odds were tuned on the bugs of `experiments/examples/zoo.ts`.
  */
 import { type Rng, shuffle } from "../../core/base/rng.ts";
 import { anyBlow, type Arena, type StepSort, type Tactic } from "../faults/tactic.ts";

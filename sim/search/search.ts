@@ -17,7 +17,7 @@ export interface SearchReport {
   readonly lately?: number;
 }
 
-/** How many of the latest runs a choice does not see. That bounds the threads that can be kept busy. */
+/** How many of the latest runs are ignored in choosing the seed of run `index`. This bounds how many runs can go on in parallel. */
 function lagAt(index: number): number {
   return Math.min(512, Math.max(32, index >> 4));
 }

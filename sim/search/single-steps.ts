@@ -14,7 +14,7 @@ export function singleSteps(arena: Arena): Tactic {
   return (moment) => script.next(moment).value ?? null;
 }
 
-/** Answers the present step with `blow`, and waits for one that fits. */
+/** Injects `blow` at the present step, then waits for a step that satisfies `fits`, and returns it. */
 function* until(fits: (moment: Moment) => boolean, blow: Blow | null = null): Script<Moment> {
   let moment = yield blow;
   while (!fits(moment)) moment = yield null;

@@ -1,8 +1,10 @@
 /**
  * Measures a run's coverage for the guided search, without knowing the protocol. The unit of coverage is a situation: a
  * combination of node states, or a node's reaction to an input. Numbers in states count only by how they compare, the names of
- * nodes are ignored, and each situation concerns few fields. A protocol thus has some hundred situations, and a rare one is an
- * exception to something that nearly always holds.
+ * nodes are ignored, and each situation concerns few fields. The `kinds` of situation are a node's `reaction` to an input, the
+ * `fall` of a number in its state, how a `pair` of nodes compare in a number, and a number that trails another's highest value on
+ * a `majority` of nodes or on one (`behind`). A protocol thus has some hundred situations, and a rare one is an exception to
+ * something that nearly always holds.
  */
 import type { Faults } from "../faults/faults.ts";
 import { OwnNode } from "../protocol/node.ts";
@@ -18,7 +20,7 @@ const maxNodes = 15;
 const kinds = { reaction: 1, fall: 2, pair: 3, majority: 4, behind: 5 } as const;
 
 interface Outline {
-  /** A hash of the fields that are names or booleans, such as a role. */
+  /** A hash of the text and boolean fields of a node's state, such as its role. */
   readonly role: number;
   /** The other fields; a collection counts by its size. */
   readonly numbers: readonly number[];
@@ -150,7 +152,7 @@ function order(a: number, b = a): number {
   return Math.sign(a - b);
 }
 
-/** Has 29 bits, so that it is a small integer for V8. */
+/** Adds a number to a hash. The result has 29 bits, so that it is a small integer for V8. */
 function mix(hash: number, more: number): number {
   const product = Math.imul(Math.imul(hash, 31) + more + 1, 0x9e3779b1);
   return (product ^ (product >>> 15)) & 0x1fff_ffff;

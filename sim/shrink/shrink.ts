@@ -70,7 +70,7 @@ const defaultMaxRuns = 400;
 /** The budget for a user's own protocol, whose runs usually take milliseconds. The limit on events bounds slower runs. */
 const ownMaxRuns = 4000;
 const ownMaxEvents = 5_000_000;
-/** Random cuts are given up after this many in a row have failed, for each fault or call that is left. */
+/** Random shrinking (`variation.ts`) stops after this many unsuccessful attempts in a row per remaining fault or call. */
 const patience = 60;
 /** How often a run is checked for violations, so that a failing one stops early. */
 const sliceUs = 1_000_000;
@@ -200,6 +200,7 @@ class Search {
     return this.#violationIn(run) === undefined ? null : run;
   }
 
+  /** Runs the candidate, and makes it the new `best` if it still has the original failure. Returns whether it did. */
   take(candidate: Scenario): boolean {
     const whole = withoutOrphans(candidate);
     const run = whole === null ? null : this.#failingRun(whole);

@@ -1,6 +1,6 @@
 /**
- * Simulated disks that hold memory stores. A crash keeps the store, rolls it back to its last checkpoint, or loses it.
- * The identity epoch is lost only together with the node's identity.
+ * Simulated disks that hold memory stores. A crash keeps the store, rolls it back to its last checkpoint, or loses it. A rollback
+ * does not affect the saved epoch of the node's identity, which is lost only with the whole disk.
  */
 import { assert } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/ids.ts";

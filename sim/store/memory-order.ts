@@ -68,7 +68,7 @@ export class MemoryOrder implements OrderPort {
     return this.heldBack.has(table);
   }
 
-  /** Nobody reads a memory store during a call. */
+  /** Needs no transaction, because nobody reads a memory store during a call. */
   atomically(work: () => void): void {
     work();
   }
@@ -109,6 +109,6 @@ export class MemoryOrder implements OrderPort {
     }
   }
 
-  /** A memory store has no operator to read such a list. The checks see the request. */
+  /** Does nothing: no operator reads a memory store's list of abandoned versions, and the checks see the request itself. */
   listAbandoned(): void {}
 }

@@ -70,7 +70,7 @@ export class MemoryState {
   readonly purged = new Purged();
   /** Each census in force (a list of the rows that are still alive, `core/crdt/census.ts`), with the version that carried it. */
   readonly #censuses = new Map<Census, Origin>();
-  /** Each actor's last version in the baseline: the versions that account for every unnamed generation seen here (CR39). */
+  /** By actor, the last version seen here that inserted a row without naming the inserter (an unnamed generation, CR39). */
   baseline = new Map<ActorId, number>();
 
   /** @throws RangeError when the schema cannot be replicated, in one line. */
@@ -147,7 +147,7 @@ export class MemoryState {
     return this.#rules;
   }
 
-  /** The causal length of the key's slot (its state for one inserter); 0 if it is empty or has only a purgeable tombstone. */
+  /** The causal length of the key's slot (the row's state for one inserter); 0 if it is empty or has only a purgeable tombstone. */
   lengthOf(table: string, key: readonly Value[], inserter: ActorId | undefined): number {
     const row = this.#byId.get(table)?.find(encodeKeyText(key));
     const slot = row && slotOf(row, inserter);
@@ -203,9 +203,9 @@ export class MemoryState {
   /**
    * Merges a whole version, or none of it.
    * @throws WireError if the chunks are not a valid version
-   * @param but skips changes to rows whose tombstones another store has purged
+   * @param but when copying a store, the rows whose tombstones it has purged; changes to them are skipped
    * @param isRegional whether the version's actor writes only regional tables
-   * @param whyHeld tests whether its changes are held back; null if none can be
+   * @param whyHeld returns why a canary table holds the changes back, if one does; null if no table is held back
    * @param whyBehind tests whether it must stay behind a quarantined version; null if there is none
    */
   apply(
@@ -308,6 +308,7 @@ export class MemoryState {
     return mergeChange(row, merged, origin, table.sum);
   }
 
+  /** Before a generation is merged, removes a purgeable tombstone that would hide it, and records that for disk images. */
   #makeWay({ rules, sum }: MemoryTable, row: Row, generation: Generation): void {
     const causalLength = this.purged.makeWay(rules, row, generation, sum);
     if (causalLength > 0) this.purgedRows.add(rules.id, row.keyText, { causalLength });
@@ -344,7 +345,7 @@ export class MemoryState {
     return false;
   }
 
-  /** A tombstone may outlast the census that made it. No version then says that its generation is over, so a disk image must be told. */
+  /** Records the rows that a census ended before it is purged. Otherwise a disk image, which replays versions, would revive them. */
   #rememberEnds(census: Census): void {
     for (const [id, table] of this.#byId)
       for (const row of table.range("", ""))

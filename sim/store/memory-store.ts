@@ -1,7 +1,7 @@
 /**
  * A complete in-memory implementation of the Store port: the store of simulations, and the model that the SQLite store is tested
  * against. Each live piece of state (such as a cell) points to the version that wrote it (`Origin`), which counts these
- * references. A version with none is dropped at the next checkpoint.
+ * references. The content of a version with none is dropped at the next checkpoint, which stands for a sync to disk.
  */
 import { assert } from "../../core/base/assert.ts";
 import { getOrAdd } from "../../core/base/get-or-add.ts";
@@ -94,7 +94,7 @@ export class MemoryStore implements Store {
   readonly #state: MemoryState;
   readonly #logs = new Map<ActorId, VersionLog>();
   #own: VersionLog;
-  /** Versions that lost their last live piece, or never had one, since the last checkpoint. */
+  /** Versions whose writes have all been overwritten. The next checkpoint drops their content. */
   readonly #dead: StoredVersion[] = [];
   readonly #quarantined: StoredVersion[] = [];
   /** The `CREATE` statements of the current tables. */
@@ -103,6 +103,7 @@ export class MemoryStore implements Store {
   #schemaDigest: string | null = null;
   /** The logs that hold unsynced versions, which a power failure would lose. */
   readonly #unsafe: VersionLog[] = [];
+  /** The last era (number of purges) in which the content of stable versions was erased (`VersionLog.stripped`). */
   #strippedEra = 0;
   #collection: PurgeState = nothingPurged;
   /** The actors under which this store has written. It holds none of their versions back. */
@@ -149,7 +150,7 @@ export class MemoryStore implements Store {
       : [];
   }
 
-  /** Counts changes of the schema that came from the cluster. */
+  /** How often the store has adopted the cluster's schema. While this is 0, its schema comes from the node's files. */
   get followed(): number {
     return this.#followed;
   }
@@ -186,7 +187,6 @@ export class MemoryStore implements Store {
     return batch.versions.length > 0 ? batch.finish(this.summary()) : null;
   }
 
-  /** Changes the cluster's schema to `edit` of this node's schema. */
   alter(wallMs: number, edit: (statements: readonly string[]) => readonly string[]): CommitOutcome {
     const now = this.#statements;
     addSchemaTable(this.#state);
@@ -601,6 +601,7 @@ export class MemoryStore implements Store {
     return store;
   }
 
+  /** Builds a new store by replaying this one's versions, except those in `lostOf`. `hidden` is passed off as overwritten. */
   #rebuild(
     wallMs: number,
     actor: ActorId,

@@ -20,11 +20,12 @@ interface Era {
 
 export class PurgedRows {
   readonly #eras: Era[] = [];
-  /** By row and inserter, the causal length up to which named generations are over. Names are never used again. */
+  /** By row and inserter, the causal length up to which its inserts are deleted. No era is needed, as these are never reused. */
   readonly #named = new Map<string, number>();
   #coversShared = false;
   #coversRegion = false;
 
+  /** Call when a purge starts a new era. @param before the versions held now @param coversRegion whether it purges regional rows */
   begin(before: VersionSet, coversRegion: boolean): void {
     this.#coversShared = true;
     this.#coversRegion = coversRegion;
@@ -53,7 +54,7 @@ export class PurgedRows {
       if (tables.has(tableOf(slot))) this.#end(slot, length);
   }
 
-  /** Records a tombstone or a generation that was dropped. */
+  /** Records that a tombstone, or a generation (a row from its insert to its delete), was dropped. */
   add(table: string, keyText: string, { inserter, causalLength }: Generation): void {
     if (inserter === undefined) this.#eras.at(-1)?.rows.set(rowOf(table, keyText), causalLength);
     else this.#end(rowOf(table, keyText) + inserter, causalLength);

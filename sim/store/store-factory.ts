@@ -19,9 +19,7 @@ export interface StoreFactory {
 
 /** A simulated node's storage, which outlives its processes. */
 export interface Disk {
-  /**
-   * A new or lost disk takes `freshActor` and `freshNodeId`. A disk that may have lost commits takes only the actor.
-   */
+  /** Opens the store. An empty disk takes `freshActor` and `freshNodeId`; one that may have lost commits takes only the actor. */
   open(options: {
     readonly schema: readonly string[];
     readonly freshActor: ActorId;

@@ -35,7 +35,7 @@ export interface Check {
   holds(row: Readonly<Record<string, Value>>): boolean;
 }
 
-/** A row as the transaction has left it so far. */
+/** A row as the transaction has left it so far. `core/crdt/net-change.ts` explains `initial`, `resets`, `assigned` and `whole`. */
 interface PendingRow {
   readonly table: MemoryTable;
   readonly keyText: string;
@@ -94,9 +94,7 @@ export class Transaction {
     }
   }
 
-  /**
-   * What the transaction changed: by table name, then by key. @param named the version that names new generations. @throws OpError
-   */
+  /** The net changes, sorted by table and key. @param named the version after which inserted rows are named @throws OpError */
   changes(actor: ActorId, named: VersionName | null): NetChange[] {
     let changes: NetChange[] = [];
     for (const row of this.#rows) {

@@ -1,4 +1,4 @@
-/** A memory store's record of one actor's versions: their contents, markers and partial versions. */
+/** A memory store's record of one actor's versions: their contents, those held without content (markers), and partial ones. */
 import { assert } from "../../core/base/assert.ts";
 import { IntervalSet } from "../../core/base/interval-set.ts";
 import type { ActorId } from "../../core/base/ids.ts";

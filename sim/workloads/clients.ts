@@ -36,7 +36,7 @@ const moving: readonly Habit[] = [
 ];
 const staying: Habit = { moves: "never", reads: 0.5, timeoutMs: usualTimeoutMs };
 
-/** Races need bursts. Lulls keep later writes from repairing or hiding damage. */
+/** Mean pauses, drawn anew every `tempoMs`. Short ones cause races; long ones keep later writes from hiding damage. */
 const pausesMs = [40, 150, 150, 1500];
 const tempoMs = 500;
 
@@ -45,7 +45,7 @@ export function burstGapMs(stretchMs: number): number {
   return tempoMs * Math.max(1, Math.ceil(stretchMs / 8 / tempoMs));
 }
 
-/** The clients by name. They never end. */
+/** Creates the clients, by name. Each is a generator that makes calls forever. */
 export function clientsOf(
   workload: Workload,
   options: WorkloadOptions,
@@ -58,7 +58,7 @@ export function clientsOf(
   const means: number[] = [];
   const gapMs = burstGapMs(stretchMs);
 
-  /** A pause passes faster or slower when the tempo changes. */
+  /** Waits between two calls. The rest of the wait is rescaled whenever the mean pause changes. */
   function* pause({ rng }: Session): Waits {
     for (let share = 2 * rng.unit(); share > 0; ) {
       const sinceBurstMs = cluster.nowMs() % gapMs;

@@ -28,6 +28,7 @@ function wrongSum(kind: string, reason: string, adds: Operation[], read: Operati
   return violation(kind, reason, adds.length > mostNamed ? [read] : [...adds, read]);
 }
 
+/** Checks that each read lies between the sum of the negative and the sum of the positive additions that began before it ended. */
 function checkBounds(operations: readonly Operation[]): Verdict {
   const adds = additions(operations);
   let [least, most, begun] = [0, 0, 0];

@@ -57,6 +57,7 @@ function checkOrder(operations: readonly Operation[], staleReads: boolean): Verd
   return checkRealTime(operations, ofValue, staleReads);
 }
 
+/** Checks real-time order: each call is ranked by its position in the log, and none may rank below one that ended before it began. */
 function checkRealTime(
   operations: readonly Operation[],
   claims: ReadonlyMap<unknown, Claim>,

@@ -4,6 +4,7 @@ import { checkComplete, checkElements } from "./elements.ts";
 import { aBoolean, aList, anAck, succeeded, writing } from "./workload.ts";
 import type { Workload, WorkloadOptions } from "./workload.ts";
 
+/** In the end, each value whose add came after all its removes must be on every node, and each that was surely removed on none. */
 export function set(options: WorkloadOptions): Workload {
   const { name, addWins = false } = options;
   const removes = addWins || options.removes === true;

@@ -60,7 +60,7 @@ export const anAck: ReplyShape = [
 export const aList: ReplyShape = ["a list of values", Array.isArray];
 export const aBoolean: ReplyShape = ["true or false", (reply) => typeof reply === "boolean"];
 
-/** The checks must hold for any subset of a run's requests, since shrinking removes calls. */
+/** A workload's requests and checks. The checks must hold for any subset of the requests, since shrinking removes calls. */
 export interface Workload {
   /** The form of a valid reply to each op. The op `read` changes nothing. */
   readonly replies: Readonly<Record<string, ReplyShape>>;

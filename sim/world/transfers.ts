@@ -27,7 +27,7 @@ interface Snapshot {
   readonly bytes: Uint8Array;
 }
 
-/** The transfer state of one process of a node. */
+/** The transfer state of one process of a node, as a sender (`giver`) and as a receiver (`taker`) of snapshots. */
 interface Side {
   readonly node: SimNode;
   readonly boot: number;

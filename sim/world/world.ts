@@ -37,7 +37,6 @@ import type { SimTrace } from "../measure/trace.ts";
 import { Traffic } from "../network/traffic.ts";
 import { silenceEvent } from "../../core/trace/silence-event.ts";
 
-/** The most violations kept; more would add no information. */
 const maxViolations = 1000;
 
 export interface Violation {
@@ -105,10 +104,11 @@ export class SimWorld implements World, NetworkPort, CheckContext {
   meter: { sent(packet: Packet): void } | null = null;
   /** Called at each step of a node; null unless a trigger is armed. */
   stepped: ((step: NodeStep) => void) | null = null;
-  /** Whether a handler threw, which ends the run. */
+  /** Whether an event handler threw an exception, which ends the run. */
   broken = false;
   /** The real nodes for which the final checks wait. */
   readonly awaited = new Set<number>();
+  /** Whether stored data was corrupted on purpose, and whether a hostile peer has been active. The checks allow for both. */
   rotted = false;
   hostile = false;
   hasClients = false;
@@ -232,7 +232,6 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     this.disturbed();
   }
 
-  /** Brings the newest schema to all nodes. */
   deployAll(): void {
     for (const node of this.nodes) if (!this.broken) this.deploy(node, this.schema);
   }
@@ -540,6 +539,7 @@ export class SimWorld implements World, NetworkPort, CheckContext {
     node.stop();
   }
 
+  /** Records a violation and writes it to the trace. Only the first for each check and node is kept. */
   report(
     check: CheckName,
     node: number | null,

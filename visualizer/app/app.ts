@@ -1,4 +1,4 @@
-/** The visualizer's main class. Holds the open traces and the state, and redraws at most once a frame when something changed. */
+/** The visualizer's main class. Holds the state, the open trace (side `a`) and any trace compared with it (`b`), and redraws. */
 import { type Mark, type MarkKind, nextMark } from "../model/marks.ts";
 import type { Shift } from "../model/ingest/live-window.ts";
 import { lastAt } from "../model/trace.ts";
@@ -435,6 +435,7 @@ export class App implements AppApi {
     action.act(this, event.shiftKey);
   }
 
+  /** Schedules a redraw. All changes before the next frame share it. */
   #invalidate(): void {
     if (this.#frame !== 0) return;
     this.#frame = requestAnimationFrame((now) => {

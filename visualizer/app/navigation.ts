@@ -38,7 +38,7 @@ function openingWindow({ failure, trace, end }: Loaded): readonly [number, numbe
   return [failure.from - air, failure.to + air];
 }
 
-/** How far the steps may be squeezed so that a run opens whole. Their text shrinks with them. */
+/** The smallest scale at which the view by steps opens in order to show the whole run. Its text shrinks by the same factor. */
 const minOpeningZoom = 0.76;
 /** The part of the page's width that margins and the names of the lanes take. */
 const marginsPx = 90;
@@ -66,7 +66,7 @@ export function freshState(
   const isShrunk = loaded.trace.header.options["shrunk"] === true && !hasOutput;
   if (isShrunk && hasSteps(loaded)) {
     const [from, to] = stepsWindow(loaded, widthPx);
-    // The picture has the violation and its calls, and needs the room of the panels that would repeat them.
+    // The view by steps already shows the violation and its calls, so the other panels are closed to give it room.
     return { ...initialState, axis: "steps", inspector: false, speed, layout, from, to };
   }
   const [from, to] = openingWindow(loaded);

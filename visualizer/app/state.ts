@@ -31,7 +31,7 @@ export type Side = "a" | "b";
 export type Selection =
   | { readonly type: "event"; readonly event: number }
   | { readonly type: "node"; readonly n: number }
-  /** `column` −1: the row; `node` −1: the reference state. */
+  /** A `column` of −1 selects the whole row. A `node` of −1 selects the reference state, with which the nodes are compared. */
   | { readonly type: "cell"; readonly row: number; readonly column: number; readonly node: number };
 
 export interface AppState {
@@ -59,7 +59,7 @@ export interface AppState {
   /** The node whose view of membership is shown; −1 for the actual state. */
   readonly observer: number;
   readonly layout: Layout;
-  /** Eager and lazy links of the broadcast tree are drawn. */
+  /** Whether to draw the eager and lazy links of the broadcast tree. */
   readonly tree: boolean;
   /** A bit mask of the planes (classes of messages) shown: swim 1, gossip 2, sync 4. */
   readonly planes: number;
@@ -70,7 +70,7 @@ export interface AppState {
   /** Table opened in the data view, by name; null: all of them. */
   readonly table: string | null;
   readonly onlyDiffering: boolean;
-  /** The write whose spread is shown: version id, −1 none chosen. */
+  /** The id of the version whose spread to the other nodes is shown; −1 if none is chosen. */
   readonly write: number;
   readonly inspector: boolean;
 }

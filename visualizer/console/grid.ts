@@ -40,7 +40,7 @@ export class Grid<Row extends GridRow> {
   readonly #actions: GridActions<Row>;
   #rows: readonly Row[] = [];
   #current: HTMLTableCellElement | null = null;
-  /** While a cell is edited, rows must not move. This shows the newest ones afterwards. */
+  /** Rows must not move while a cell is edited, so this holds the `show` to run afterwards. Null when no cell is edited. */
   #deferred: (() => void) | null = null;
   #abandon: (() => void) | null = null;
 

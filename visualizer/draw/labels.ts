@@ -1,10 +1,7 @@
 /** Truncates labels to fit the available width. */
 import type { Ctx } from "./ctx.ts";
 
-/**
- * The text, or as much of its end as is no wider than `width` in the current font: machine names
- * usually differ at their ends.
- */
+/** The text, or as much of its end as fits in `width` in the current font, since machine names usually differ at their ends. */
 export function fitText(ctx: Ctx, text: string, width: number): string {
   if (ctx.measureText(text).width <= width) return text;
   let low = 0;

@@ -22,7 +22,7 @@ function partAt(a: Trace, b: Trace, event: number): Parting {
   return { kind: "differs", event, t };
 }
 
-/** Names are numbered in the order of first appearance, so equal prefixes give equal numbers. */
+/** Names can be compared by id: ids are given in order of first appearance, so traces that are equal so far agree on them. */
 function sameEvent(a: Trace, b: Trace, i: number): boolean {
   const kind = a.kind[i] as number;
   if (

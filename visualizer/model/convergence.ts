@@ -25,7 +25,7 @@ interface DueVersions {
   readonly lost: Int32Array<ArrayBuffer>;
 }
 
-/** Versions held over time: node n's steps are `start[n]` to `start[n + 1]`. */
+/** Node n holds `held[i]` versions from event `event[i]` on, for each i from `start[n]` up to but excluding `start[n + 1]`. */
 export interface HeldSteps {
   readonly start: Int32Array<ArrayBuffer>;
   readonly event: Int32Array<ArrayBuffer>;
@@ -42,7 +42,7 @@ export interface HeldSteps {
   readonly live: boolean;
 }
 
-/** @param told by node: 1 if its data is in the trace. */
+/** Counts the running nodes and their distinct states over time. @param told by node, 1 if its data is in the trace */
 export function buildAgreement(trace: Trace, timeline: Timeline, told: Uint8Array): AgreementSteps {
   const nodes = trace.nodes.length;
   const finalHash = findFinalHash(trace, timeline);
@@ -145,7 +145,7 @@ function losesDisk(trace: Trace, i: number): boolean {
   return isLost && !isRebuild(trace, i);
 }
 
-/** @param lost by version, as `lostAt` has it. */
+/** Counts each node's versions over time. @param lost by version, the event at which its last copy was lost (`lostAt`) */
 export function buildHeldSteps(trace: Trace, lost: Int32Array, regions: Regions): HeldSteps {
   const nodes = trace.nodes.length;
   const start = new Int32Array(nodes + 1);

@@ -80,7 +80,7 @@ export function comparisonAt(
   return { nodes, visions: nodes.map((n) => nodeVision(index.held, n, event)), references };
 }
 
-/** How the row looks to each of `nodes` against its reference; see `Difference`. */
+/** Compares the row on each of `nodes` with that node's reference, and stores the `Difference` in `out`. */
 export function compareRow(
   reader: RowReader,
   row: number,

@@ -15,14 +15,14 @@ export interface Failure {
   /** What led to it happened between these times. A check at the end of a run may report it long after `to`. */
   readonly from: number;
   readonly to: number;
-  /** Whether the times frame the moment at which progress stopped, rather than the calls. */
+  /** Whether `from` and `to` surround the moment at which progress stopped, rather than the conflicting calls. */
   readonly isStall: boolean;
 }
 
 /** How far the frame (`from` to `to`) reaches back from a violation that names no calls: about as much as can be labelled. */
 const maxSteps = 24;
 const maxMessages = 120;
-/** How many successful calls, and how many faults, the frame of a stall reaches back. */
+/** If progress stopped, how many of the last successful calls, and of the last faults, the frame includes. */
 const maxBeforeStall = 4;
 /** Kinds of events that explain no failure: they occur even while nothing happens, or at the end of every run. */
 const routine: readonly number[] = [

@@ -7,10 +7,7 @@ export type TypedArray =
   | Uint16Array<ArrayBuffer>
   | Uint8Array<ArrayBuffer>;
 
-/**
- * Returns an array with room for at least `needed` items and the same contents; the old array if it
- * is large enough.
- */
+/** Returns an array with the same contents and room for at least `needed` items; the old array if it is large enough. */
 export function grown<T extends TypedArray>(array: T, needed: number): T {
   if (needed <= array.length) return array;
   const size = Math.max(needed, Math.ceil(array.length * 1.5), 64);

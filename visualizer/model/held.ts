@@ -11,7 +11,7 @@ import { isRebuild } from "./milestones.ts";
 import { buildRegions, type Regions } from "./regions.ts";
 import { pairFirst, pairSecond, sideObject, type Trace } from "./trace.ts";
 
-/** A node's data between two losses of it. */
+/** The versions that a node holds during one period. A new period begins whenever the node loses data. */
 export interface HeldPeriod {
   /** The range of events [from, to) that this period covers. */
   readonly from: number;
@@ -136,7 +136,6 @@ class HeldBuilder {
     return (this.#regions.ofActor[this.#trace.versions.actor[version] as number] as number) >= 0;
   }
 
-  /** Starts a new period that keeps some of the versions of the previous one. */
   #keepOnly(n: number, event: number, stays: (version: number) => boolean): void {
     const period = this.#period(n, 0);
     this.#close(n, period, event);
@@ -145,6 +144,7 @@ class HeldBuilder {
     for (const version of next.order) next.since[version] = period.since[version] as number;
   }
 
+  /** Applies a node's reported state: drops the versions lost with a torn disk, and adds those that came without an `apply`. */
   #state(n: number, event: number): void {
     const period = this.#period(n, 0);
     const hash = this.#trace.value[event] as number;

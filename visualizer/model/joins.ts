@@ -10,7 +10,7 @@ const keyOf = (value: Value): string => JSON.stringify(tagValue(value));
 export class Joins {
   /** For each value, the values that it was joined with and the results, all as tagged JSON. */
   readonly #results = new Map<string, Map<string, string>>();
-  /** For each value, others that are known to include it. */
+  /** For each value, the others that are known to include it, meaning that joining them with it changes nothing. */
   readonly #above = new Map<string, Set<string>>();
   readonly #shown = new Map<string, string>();
 

@@ -7,9 +7,7 @@ export const maxMatrixNodes = 2048;
 
 /** In place of a `member` event: the observer never heard of the subject. */
 export const unheard = -1;
-/**
- * In place of a `member` event: the observer has considered the subject alive since the run began.
- */
+/** Stands in place of a `member` event if the observer has considered the subject alive since the run began. */
 export const aliveFromStart = -2;
 
 /**
@@ -25,7 +23,7 @@ export function knownFromStart(trace: Trace): Uint8Array<ArrayBuffer> {
   return known;
 }
 
-/** The whole matrix, moved to any event; forward in steps, backward by starting again. */
+/** Every node's view of every member at one event. It moves forward incrementally, and backward by replaying from the start. */
 export class MembershipMatrix {
   readonly nodes: number;
   /** observer × nodes + subject → its last `member` event, or `unheard` or `aliveFromStart`. */

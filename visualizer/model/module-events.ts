@@ -25,7 +25,7 @@ export interface ModuleEvents {
   /** Whether a program has printed a line or has ended. */
   readonly hasOutput: boolean;
   readonly locals: readonly LocalSpan[];
-  /** What states are coloured by: the first text among their fields, such as a role, or else all of it. */
+  /** The labels by which states are coloured. A state's label is its first text field, such as a role, or else its whole text. */
   readonly phases: readonly string[];
 }
 

@@ -52,10 +52,7 @@ export function reachOf(trace: Trace, index: TraceIndex, version: number): Reach
   return { version, commit, arrivals, total, untold };
 }
 
-/**
- * The delay within which the share `p` (0 to 1) of the traced nodes was reached; null if it never
- * was.
- */
+/** The delay within which the write reached the share `p` (0 to 1) of the traced nodes; null if it never did. */
 export function reachQuantile(reach: Reach, p: number): number | null {
   const needed = Math.max(1, Math.ceil(p * reach.total));
   return reach.arrivals[needed - 1]?.delay ?? null;

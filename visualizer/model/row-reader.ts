@@ -1,7 +1,8 @@
 /**
  * Computes from a trace the state of a row under a given set of versions (a vision). A row has a slot for each actor that inserted
- * its key. The largest causal length decides whether a slot lives, and the living slots are merged cell by cell (CR36, CR37). Here
- * the winners are looked up among all writes instead of merged one by one, so that the losers can be shown as well.
+ * its key. A slot is alive if its largest causal length is odd (an insert, not a delete). The living slots, called generations,
+ * are merged cell by cell (CR36, CR37). Here the winners are looked up among all writes instead of merged one by one, so that the
+ * losers can be shown as well. Throughout, `w` is a write's index in `trace.rows`, and `c` a column's index.
  */
 import { textOf } from "../../sim/history/operation.ts";
 import { getOrAdd } from "../../core/base/get-or-add.ts";
@@ -17,7 +18,7 @@ import { Policies } from "./policies.ts";
 import { sideObject, type Trace } from "./trace.ts";
 import { Joins } from "./joins.ts";
 
-/** A set of versions: those with 0 ≤ since[version] ≤ event. Null holds none. */
+/** The versions that a node holds at `event`. `since` has the event at which each version arrived, or −1. Null means none. */
 export interface Vision {
   readonly since: Int32Array | null;
   readonly event: number;
@@ -26,10 +27,7 @@ export interface Vision {
 export interface CellState {
   readonly column: string;
   readonly value: Value;
-  /**
-   * The deciding write; for a counter, its base. −1 for the default value (in a live trace: a write
-   * from before it began).
-   */
+  /** The winning write; for a counter, the one that set its base. −1 for the default, or a write from before a live trace. */
   readonly write: number;
   /** Of a counter: the latest addition of each actor to each generation, as writes. */
   readonly additions: readonly number[];
@@ -99,7 +97,7 @@ export class RowReader {
     return getOrAdd(this.#joins, policy, () => new Joins(this.trace, policy));
   }
 
-  /** The state of a cell by CR31; null unless it has a custom policy and was written. */
+  /** Merges a cell by its custom policy (CR31); null if it has no such policy or was never written. */
   #joined(
     row: number,
     c: number,
@@ -158,9 +156,7 @@ export class RowReader {
     return writeLength[w] === lengths.get(writeSlot[w] as number);
   }
 
-  /**
-   * True when both visions show the same live row, or none: what they add to a state hash is equal.
-   */
+  /** Whether both visions show the same live row, or none, so that the row adds the same to their state hashes. */
   same(row: number, a: Vision, b: Vision): boolean {
     return this.differingColumns(row, a, b)?.length === 0;
   }

@@ -23,10 +23,7 @@ export interface Episode {
 
 type Known = Pick<TraceIndex, "timeline" | "told" | "held" | "heldSteps" | "lostAt" | "regions">;
 
-/**
- * The limit on nodes × versions × episodes examined to find when the data converged. The longest
- * episodes go first.
- */
+/** The limit on nodes × versions × episodes examined to find when the data converged. The longest episodes come first. */
 const maxWork = 10_000_000;
 
 export function buildStory(trace: Trace, index: Known): Episode[] {
@@ -110,6 +107,7 @@ function peakOf(
   return peak;
 }
 
+/** When all running nodes held every version written until `to`; Infinity if they never did. */
 function meeting(
   trace: Trace,
   { held, lostAt, regions, told, timeline }: Known,

@@ -35,18 +35,15 @@ export interface TraceIndex {
   readonly memberEvents: Int32Array<ArrayBuffer>;
   /** Events that begin or end failure reports (that a member is silent), ascending. */
   readonly silenceEvents: Int32Array<ArrayBuffer>;
-  /** See `knownFromStart`. */
+  /** By node: 1 if the run starts with all nodes knowing each other, and this node is among them (`knownFromStart`). */
   readonly known: Uint8Array<ArrayBuffer>;
   /** By block of events: the earliest send among the messages that end in it, Infinity for none. */
   readonly earliestSend: Float64Array<ArrayBuffer>;
-  /**
-   * Events that change a node's data or view, ascending: commits, applies, buffered parts, members,
-   * failure reports, calls.
-   */
+  /** Events drawn on a node's lane, ascending: commits, applies, buffered parts, members, failure reports and calls. */
   readonly markEvents: Int32Array<ArrayBuffer>;
   /** Node starts and stops, and violations, ascending. They are few, and are always drawn. */
   readonly startAndStopEvents: Int32Array<ArrayBuffer>;
-  /** Sends that never ended. */
+  /** The sends whose message was neither received nor dropped. */
   readonly unfinished: Int32Array<ArrayBuffer>;
   readonly timeline: Timeline;
   /** By node: 1 if its data is in the trace. */
@@ -56,7 +53,7 @@ export interface TraceIndex {
   /** By version: the event at which it was permanently lost, or `neverLost`. */
   readonly lostAt: Int32Array<ArrayBuffer>;
   readonly regions: Regions;
-  /** Ascending. */
+  /** Rare events such as schema changes and purges, ascending. */
   readonly milestones: readonly Milestone[];
   readonly heldSteps: HeldSteps;
   readonly agreement: AgreementSteps;

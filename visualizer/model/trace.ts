@@ -50,7 +50,9 @@ export interface Problem {
 }
 
 /**
- * Columns by kind (`packPair(a, b)` where two numbers share `aux`):
+ * A trace as parallel arrays, indexed by event number. What a column holds depends on the event's kind, as below. The names are
+ * those of the trace format (`m` is a message id), and a side index is a line's number in `side`. Where two numbers share `aux`,
+ * they are packed by `packPair`.
  *
  * | kind | node | peer | label | value | ref | aux |
  * | --- | --- | --- | --- | --- | --- | --- |
@@ -118,7 +120,7 @@ export interface VersionTable {
   /** Timestamp: milliseconds and counter. */
   readonly ms: Float64Array<ArrayBuffer>;
   readonly counter: Uint16Array<ArrayBuffer>;
-  /** Place in the order of (timestamp, actor), from 0: the larger wins. */
+  /** The version's position, from 0, when all are sorted by timestamp and actor. In a conflict, the higher rank wins. */
   readonly rank: Int32Array<ArrayBuffer>;
 }
 
@@ -144,8 +146,9 @@ export interface RowTable {
   readonly key: readonly string[];
   readonly writeStart: Int32Array<ArrayBuffer>;
   readonly writeVersion: Int32Array<ArrayBuffer>;
+  /** By write: its causal length, which is odd for an insert or update, and even for a delete. */
   readonly writeLength: Int32Array<ArrayBuffer>;
-  /** The slot that it writes: an index in `inserters`. */
+  /** By write: whose insert of the row it applies to, as an index in `inserters`. */
   readonly writeSlot: Int32Array<ArrayBuffer>;
   /** The actors that have inserted named generations (CR36). The first is "", for the common slot of unnamed inserts. */
   readonly inserters: readonly string[];
@@ -173,7 +176,7 @@ export function pairSecond(packed: number): number {
 
 const decoder = new TextDecoder();
 
-/** The object of a side line. It was parsed once when it was read, so it parses again. */
+/** Parses a side line (one that was kept whole). This cannot fail, because the line was validated when it was read. */
 export function sideObject(trace: Trace, index: number): Readonly<Record<string, unknown>> {
   const { bytes, offsets } = trace.side;
   const text = decoder.decode(bytes.subarray(offsets[index], offsets[index + 1]));

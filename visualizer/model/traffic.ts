@@ -13,10 +13,7 @@ export interface Traffic {
 
 export const trafficPlanes = planeNames.length + 1;
 
-/**
- * Above this many events every k-th is counted k times: the chart looks the same, and the time is
- * bounded.
- */
+/** Above this many events, every k-th is counted k times. The chart looks the same, and the time is bounded. */
 const maxCounted = 600_000;
 
 export function buildTraffic(trace: Trace, from: number, to: number, bins: number): Traffic {

@@ -7,10 +7,7 @@ import { tellers } from "./tellers.ts";
 import type { FaultBand, NodeSpan } from "./timeline.ts";
 import type { Trace } from "./trace.ts";
 
-/**
- * A traced node that reported something this recently is running, whatever the others think: they
- * may be partitioned from it.
- */
+/** A traced node that reported something this recently is running, whatever others think: they may be partitioned from it. */
 const toldUs = 2_000_000;
 
 const statusOf: Readonly<Record<number, NodeSpan["status"]>> = {
@@ -64,8 +61,8 @@ type Cut = Pick<FaultBand, "from" | "to" | "event" | "groups">;
 const maxCutNodes = 64;
 
 /**
- * A live trace has no lines for faults. A dead node suspects nobody, so traced nodes that suspect
- * each other are cut off; the sides are the nodes that still consider each other alive.
+ * Infers partitions, which a live trace does not record. A dead node suspects nobody, so traced nodes that suspect each other are
+ * cut off. The sides are the groups of nodes that still consider each other alive.
  */
 export function seenCuts(trace: Trace): Cut[] {
   const told = tellers(trace);

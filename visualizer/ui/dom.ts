@@ -56,9 +56,7 @@ export function icon(path: string): SVGSVGElement {
   return svg;
 }
 
-/**
- * On a narrow page the inspector is a sheet over the view: it appears when something is selected.
- */
+/** Whether the page is so narrow that the inspector covers the view, and so appears only when something is selected. */
 export function isNarrow(): boolean {
   return window.innerWidth <= 820;
 }

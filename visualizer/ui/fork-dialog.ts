@@ -1,6 +1,4 @@
-/**
- * The fork dialog: adds a fault or a write at the cursor, and reruns the scenario beside this run.
- */
+/** The fork dialog: adds a fault or a write at the time cursor, and reruns the scenario beside this run. */
 import { parseScenario } from "../../sim/scenario/parse.ts";
 import type { AppApi } from "../app/app-api.ts";
 import { forkScenario, type ForkAddition, sampleRow } from "../app/fork.ts";

@@ -121,10 +121,7 @@ export class Minimap extends CanvasView {
     }
   }
 
-  /**
-   * Full when all running nodes have one state; the more states there are, the closer to the colour
-   * for differences.
-   */
+  /** Draws the agreement strip: green while all running nodes have one state, otherwise amber, stronger with more states. */
   #drawAgreement(ctx: Ctx, loaded: Scene["loaded"], y: number, palette: Palette): void {
     const { t, distinct, live } = loaded.index.agreement;
     for (let i = 0; i < t.length; i++) {

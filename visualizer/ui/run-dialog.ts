@@ -30,7 +30,7 @@ export class RunDialog extends Dialog {
   readonly #beside: HTMLButtonElement;
   /** The fields that the user has set. They override the scenario, whatever its number of nodes. */
   readonly #typed = new Set<HTMLInputElement>();
-  /** What the user has made of the JSON; null while it is a built-in scenario's. */
+  /** The scenario's JSON as the user has edited it; null while it is still that of a built-in scenario. */
   #ownText: string | null = null;
 
   constructor(app: AppApi) {
@@ -96,7 +96,7 @@ export class RunDialog extends Dialog {
     return super.open();
   }
 
-  /** Another scenario brings its own values. */
+  /** Resets the form to the values of the chosen built-in scenario. */
   #choose(): void {
     const builtIn = findBuiltIn(this.#name.value) as BuiltIn;
     this.#typed.clear();

@@ -112,7 +112,7 @@ function goHome(event: Event, app: AppApi): void {
   app.showOpen();
 }
 
-/** Two overlapping rounds, one of them weathered: copper and verdigris. */
+/** Two overlapping circles, one copper and one green. */
 function logo(): SVGSVGElement {
   const svg = icon("");
   svg.setAttribute("class", "logo");

@@ -1,7 +1,7 @@
-/** Wheel, drag, pinch and click over an area whose x is time; used by every view with a time axis. */
+/** Turns wheel, drag, pinch and click gestures into zooming, panning and selection, for every view with a time axis. */
 
 export interface TimeArea {
-  /** Microseconds at a place, and the window shown. */
+  /** The time, in microseconds, at an x coordinate. The times `from` and `to` lie at the coordinates `left` and `right`. */
   t(x: number): number;
   readonly from: number;
   readonly to: number;

@@ -9,7 +9,7 @@ export interface Scene {
   readonly state: AppState;
   readonly palette: Palette;
   readonly reducedMotion: boolean;
-  /** Drawn as a figure, which has its legend below. */
+  /** Set when the view is drawn for an exported figure, which has its legend below it. */
   readonly inPrint?: true;
 }
 
@@ -20,7 +20,7 @@ export interface Actions {
   /** Selects, and moves the cursor to an event that is selected. */
   select(selection: Selection | null): void;
   zoom(from: number, to: number): void;
-  /** Scrolls by `lanes` from where the state is, not from what was drawn last; `most` is the end. */
+  /** Scrolls by `lanes`, relative to the current state rather than the last drawing. `most` is the furthest position. */
   scroll(lanes: number, most: number): void;
 }
 

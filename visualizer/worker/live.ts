@@ -123,7 +123,7 @@ class Follower {
     this.#window.push(this.#merge.ready(performance.now() * 1000));
     const { builder } = this.#window;
     if (!builder.begun && builder.problem === null) return;
-    // With several nodes the last lines wait for each other a little longer.
+    // With several nodes, the merge holds the last lines back to order them, so look again even if nothing new arrives.
     this.#fresh = this.#request.urls.length > 1;
     const before = performance.now();
     const trace = builder.snapshot();

@@ -44,7 +44,7 @@ export type Reply =
   | {
       readonly type: "failed";
       readonly why: string;
-      /** A token would help. */
+      /** Whether the node refused the request for lack of a suitable API token. */
       readonly unauthorized: boolean;
     };
 

@@ -29,7 +29,6 @@ export function releaseChild(pid: number): boolean {
 }
 
 export interface ChildOptions<Out> {
-  /** The file that the child runs. */
   readonly script: URL;
   /** Whether the child accepts connections passed with `hand`. They arrive as messages on its `process`. */
   readonly takesSockets?: boolean;

@@ -13,7 +13,6 @@ const ofWholeProcess = /^--(use-\w+-ca|openssl-|(enable|force)-fips|tls-cipher-l
 /** Under Yarn's Plug'n'Play no package is found without these preloads. */
 const ofYarn = /\.pnp\.(cjs|loader\.mjs)"?$/;
 
-/** The environment for a thread or a process of the node. */
 export function cleanEnvironment(
   kind: "thread" | "process",
   env: NodeJS.ProcessEnv = process.env,

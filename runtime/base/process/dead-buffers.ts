@@ -10,7 +10,7 @@ const stepBytes = 128 * 1024;
 
 let limitBytes = Infinity;
 let handledBytes = 0;
-/** The least memory in buffers since the last collection of each kind. */
+/** The least memory in buffers since the last minor and the last full collection. Growth above it is taken to be garbage. */
 const least = { minor: Infinity, major: Infinity };
 let gc: ((options?: { type: "minor" }) => void) | undefined;
 
@@ -37,7 +37,7 @@ export function noteBuffers(bytes: number): void {
   least.minor = now;
 }
 
-/** The inspector collects only between tasks. The option is reset, since V8's cached code depends on it. */
+/** Gets V8's `gc`, which unlike the inspector can collect in mid-task. The flag is reset, since V8's cached code depends on it. */
 function exposeGc(): typeof gc {
   setFlagsFromString("--expose-gc");
   const exposed = runInNewContext("globalThis.gc") as typeof gc;

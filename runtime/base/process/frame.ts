@@ -34,11 +34,11 @@ export const tags = {
   repeated: 15,
 } as const;
 
-/** The keys of a kind of object. They cross a pipe once. */
+/** The list of keys that objects of one kind share. It is sent once, and later objects refer to it by `id`. */
 export interface Shape {
   readonly id: number;
   readonly keys: readonly string[];
-  /** The last short string of each property. */
+  /** The last short string sent for each key. If the next object has the same string, only `tags.repeated` is sent. */
   readonly strings: string[];
 }
 

@@ -12,7 +12,7 @@ const MiB = 1024 * KiB;
 /** For each threshold: its default, then the small values that randomized tests choose from. */
 const values = {
   // Clocks
-  /** This many consecutive rows share one clock (merge metadata), called a span: it costs as much as this many single clocks. */
+  /** From this many consecutive rows on, one record for the range (a span) is cheaper than a clock (CRDT metadata) for each row. */
   spanRows: [16, 2, 3, 5],
   /** This many rows with close keys fill pages of their own, so their clocks are written directly. */
   denseRows: [16, 1, 2, 4],
@@ -48,7 +48,7 @@ const values = {
   redoUntilPackedBytes: [4 * KiB, 0, 50],
 
   // Caches
-  /** Origins cached as objects; a power of two. More would outlive V8's young generation and be copied. */
+  /** Origins (which version made a write) cached as objects; a power of two. More would outlive V8's young generation. */
   cachedOrigins: [2048, 1, 4],
   /** The number of origins cached in numeric form, at 36 bytes each; a power of two. */
   cachedVersions: [65_536, 1, 8],
@@ -80,7 +80,7 @@ const values = {
   /** The bytes of staged versions that are merged at a time, and that share a row of the stage. */
   stageBatchBytes: [MiB, 1, 300],
   stageSegmentBytes: [16 * KiB, 1, 300],
-  /** From this many changes in a merge on, capture is switched off for the merged tables. */
+  /** From this many changes in a merge on, the triggers that capture local writes are switched off for the merged tables. */
   silenceAtChanges: [4096, 1, 6],
   /** This much of a version is decoded before its merge begins, and the rest chunk by chunk. */
   decodedBytes: [64 * KiB, 0, 100],

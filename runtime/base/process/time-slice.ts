@@ -63,7 +63,7 @@ export class TaskQueue {
     else this.defer(task, group);
   }
 
-  /** Whether the caller may do one task's work right now. If not, it calls `defer`. */
+  /** Whether the caller may do one task's work right now. If not, the caller should pass the task to `defer`. */
   take(): boolean {
     if (this.#waiting.size > 0) return false;
     if (this.#endMs !== null) return performance.now() < this.#endMs;
@@ -129,7 +129,7 @@ export async function turn(): Promise<void> {
 }
 
 const gathered: (() => void)[] = [];
-/** The steps of the batch that is running. */
+/** The callers of `gatherInput` that are being resumed in this turn (a batch), then `afterBatch`'s callbacks; otherwise null. */
 let batch: (() => void)[] | null = null;
 
 /**

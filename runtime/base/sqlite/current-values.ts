@@ -5,7 +5,7 @@ import { foldCase } from "../../../core/schema/parse-schema.ts";
 /** What `currval` gives, by the sequence's name in lower case. The key "" holds the name of the sequence for `lastval`. */
 export type CurrentValues = ReadonlyMap<string, number | string>;
 
-/** The values that a connection has taken itself. */
+/** The sequence values that this connection has drawn in the running statement and transaction. */
 export interface TakenValues {
   ofStatement?: Map<string, number | string> | undefined;
   ofTransaction?: CurrentValues | undefined;

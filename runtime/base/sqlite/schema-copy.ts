@@ -58,6 +58,7 @@ export function knownColumns(copy: Readable, relation: string): Column[] {
   return unlessThrown(() => allColumnsOf(copy, relation), []);
 }
 
+/** Whether the statement creates one of Patina's own objects, whose names begin with `patina_`. */
 export function isOwn(statement: string): boolean {
   return /^\s*CREATE\s+(?:UNIQUE\s+|VIRTUAL\s+|TEMP\s+|TEMPORARY\s+)*(?:TABLE|INDEX|VIEW|TRIGGER)\s+(?:IF\s+NOT\s+EXISTS\s+)?["'`[]?patina_/i.test(
     statement,

@@ -19,13 +19,13 @@ import { firstWord } from "../../../core/sql/sql-text.ts";
 import { outlineCreate } from "../../../core/sql/outline-create.ts";
 
 interface Drafted extends Pick<SchemaObject, "kind" | "name" | "local" | "sql"> {
-  /** The names in the cluster of the table (key null) and its columns, by their names in the draft. */
+  /** Tracks renames: maps each column's name in the draft to its name in the cluster. The key null gives the table's name. */
   readonly formerNames: Map<string | null, string>;
 }
 
 export type Draft =
   | { readonly base: readonly string[]; readonly files: readonly SchemaSource[] }
-  /** `statement` counts from 0. */
+  /** A failure. `statement` is the index of the statement that failed, from 0. */
   | { readonly code: "sql" | "schema_refused"; readonly error: string; readonly statement: number };
 
 /** Runs all statements of `script` on a draft of the schema `base`. */
@@ -109,7 +109,7 @@ export class SchemaDraft {
   files(): SchemaSource[] {
     if (this.#objects.length === 0) return [{ name: "schema", text: "" }];
     return this.#objects.map(({ kind, name, local, sql, formerNames }) => {
-      // This also removes older `was` comments, which could be taken for a rename of another table.
+      // Renames are declared by `was` comments. Older ones are removed, since they could be taken for a rename of another table.
       const text = kind === "table" ? withIds(sql, formerNames) : sql;
       return { name: `${kind} ${name}`, text: local ? `/* patina: local */ ${text}` : text };
     });

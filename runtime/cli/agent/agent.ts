@@ -135,7 +135,7 @@ export async function agentCommand(given: AgentFlags, terminal: Terminal): Promi
   await agent.stop();
   clearTimeout(bound);
   log.log.info({}, "stopped");
-  // After `patina leave --force` a failure would make the service manager start the node again.
+  // Fail if no peer has some of the node's writes, but not after `patina leave --force`: the service manager would restart it.
   const hasAbandoned = !ending.hasLeft && (agent.node.handedOver?.abandoned ?? 0) > 0;
   return await end(hasAbandoned ? exitCodes.notHandedOver : exitCodes.ok);
 }

@@ -131,7 +131,7 @@ export async function foundCluster(
   return token;
 }
 
-/** @throws JoinError */
+/** Gets a certificate and the cluster's settings from an issuer (a node with the CA's key), and writes them. @throws JoinError */
 export async function joinCluster(
   sources: ConfigSources,
   addresses: readonly string[],

@@ -49,7 +49,7 @@ interface Prepared<Flags> {
   /** The given flags, with `--name` and `--join` also turned into `--set` settings. */
   readonly flags: Flags;
   readonly loaded: LoadedConfig;
-  /** Call once the node listens. */
+  /** Call once the node listens. If this start founded the cluster, it prints how other hosts can join. */
   readonly started: (address: string) => void;
 }
 
@@ -164,6 +164,7 @@ async function prepareFolder<Flags extends StartFlags>(
   };
 }
 
+/** With `gossip.auto_renew`, replaces lost TLS files, and renews a certificate that is not valid or lacks the issuer's role. */
 async function checkCertificate(
   config: NodeConfig,
   flags: StartFlags,

@@ -58,6 +58,7 @@ export function schemaOutlook(backup: string, config: NodeConfig): SchemaOutlook
   }
 }
 
+/** `restored` stands for the node that starts from the backup, and `joined` for a node that starts empty with the files. */
 function tryFiles(
   restored: SqliteStore,
   joined: SqliteStore,

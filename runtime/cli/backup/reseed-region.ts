@@ -53,11 +53,11 @@ export function regionalOfBackup(backup: string, region: string): Regional {
 }
 
 /**
- * Merges the backup's regional versions into the node's database. The schema is not copied: in an
- * empty database the versions wait for the cluster's schema (SC02). Repeating this changes nothing.
+ * Merges the backup's regional versions into the node's database. The schema is not copied: in an empty database the versions wait
+ * for the cluster's schema (SC02). Repeating this changes nothing.
  * @param backup a private copy, which is written to and may be moved.
- * @returns `held` if the node has all of it already; `waits` if it needs the cluster's regional
- * tables first.
+ * @returns `taken` if they were merged; `held` if the node has them all already; `waits` if it needs the cluster's regional tables
+ *   first, in which case the backup is kept beside the database.
  * @throws CliError, StoreOpenError
  */
 export function bringRegion(backup: string, { db: { path }, name }: NodeConfig): RegionBrought {
@@ -123,9 +123,9 @@ function besideWaiting(
 }
 
 /**
- * Clears the record of other regions' purge rounds in the first node's backup: those regions
- * are restored from backups of other times, so it is invalid. Also forces every joining node to
- * take a snapshot, which is when a waiting backup is merged.
+ * Clears the record of other regions' purges (removals of tombstones) in the first node's backup. It is invalid, because those
+ * regions are restored from backups of other times. Also sets the era (the count of purges) so that every joining node must fetch
+ * a snapshot, which is when a waiting backup is merged.
  */
 export function discardRegionRounds(backup: string, { name }: NodeConfig): void {
   const store = openStoreFile(backup, { name });

@@ -88,6 +88,7 @@ export async function reseedCommand(
   return exitCodes.ok;
 }
 
+/** On the first node: replaces the database with the backup, under a new reseed id that shuts out nodes with the old data. */
 async function begin(reseed: Reseed, from: string): Promise<Outcome> {
   const { path, loaded, terminal } = reseed;
   const { file, bytes, contents } = await fetchBeside(reseed, from, null);
@@ -131,7 +132,7 @@ async function begin(reseed: Reseed, from: string): Promise<Outcome> {
   };
 }
 
-/** The database that is being replaced may be damaged. */
+/** Null if the database has no reseed id, or is too damaged to open. */
 function formerReseedId(path: string): number | null {
   try {
     return reseedIdOf(path);

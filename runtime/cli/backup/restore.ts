@@ -126,7 +126,7 @@ export function configuredRegion({ config, settings }: LoadedConfig): string | n
   return isSet ? config.gossip.region : null;
 }
 
-/** A node that starts in another region than its backup's moves there, and drops the regional rows. */
+/** Warns if the node is configured for another region than the backup's: it would drop the regional rows when it starts. */
 export function warnOfRegion(
   { regional }: BackupContents,
   { config }: LoadedConfig,

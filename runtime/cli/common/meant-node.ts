@@ -12,8 +12,8 @@ import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { isDevRunning, type Project } from "./project-files.ts";
 
 /**
- * The client's `headers` function, which identifies the expected database. It throws a PatinaError while the project's `patina
- * dev` has not started.
+ * Returns the client's `headers` function. Its header names the expected database, so that any other node refuses the request. It
+ * throws a PatinaError while the project's `patina dev` has not started.
  */
 export function headersForNode(
   loaded: LoadedConfig,

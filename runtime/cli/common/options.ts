@@ -64,7 +64,6 @@ export function shardOf(text: string): readonly [shard: number, of: number] {
   return [shard, of];
 }
 
-/** Options of commands that read a node's configuration. */
 export interface ConfigFlags {
   readonly config?: string;
   readonly set?: readonly string[];

@@ -13,7 +13,7 @@ export type Done = (code: ExitCode) => void;
 /** A command's code. It is called with the command's arguments, then its flags, then the terminal. */
 type Run = (...args: never[]) => ExitCode | Promise<ExitCode>;
 
-/** The flags of `outputOptions`. */
+/** The flags that `outputOptions` adds to every command. */
 export interface CommonFlags {
   readonly json?: true;
   readonly quiet?: true;

@@ -10,7 +10,7 @@ import { escapeForTerminal } from "../../engine/observe/terminal-escape.ts";
 
 export type Style = "bold" | "dim" | "red" | "green" | "yellow" | "cyan" | "magenta" | "blue";
 
-/** Colours text, or leaves it as it is. */
+/** Colours text if its stream supports colour. `Terminal.paint` is for standard output, and `paintTalk` for standard error. */
 export type Paint = (style: Style, text: string) => string;
 
 export interface Terminal {

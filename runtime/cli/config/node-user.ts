@@ -7,12 +7,12 @@ import type { LoadedConfig } from "../../engine/config/load-config.ts";
 import { runningPid } from "../../node/pid-file.ts";
 
 export interface NodeUser {
-  /** The number, if the user has no name. */
+  /** The user's name, or the uid as text if it has none. */
   readonly name: string;
   readonly uid: number;
   /** The primary group comes first. */
   readonly groups: readonly number[];
-  /** A folder that the node can enter although the one above it is closed. */
+  /** With systemd's `DynamicUser`, the database's folder, which the node can enter although its parent is closed. Otherwise null. */
   readonly mounted: string | null;
 }
 

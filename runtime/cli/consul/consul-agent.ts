@@ -10,9 +10,9 @@ export interface AgentOptions {
   readonly address: string;
   /** The contents of PEM files; null for plain HTTP. */
   readonly tls: Pick<https.AgentOptions, "ca" | "cert" | "key"> | null;
-  /** Called before each request. */
+  /** Returns Consul's ACL token, and is called before each request. Null to send none. */
   readonly token: (() => string) | null;
-  /** For each request, including its body. */
+  /** The time limit for each request, including the reading of its response. */
   readonly timeoutMs?: number;
 }
 

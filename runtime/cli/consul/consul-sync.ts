@@ -1,6 +1,6 @@
 /**
- * One round of `patina consul sync`. Each round compares the Consul agent's services and checks with the rows that the node has
- * now, so it also repairs rows that were reaped, restored from a backup or changed with SQL.
+ * The reconciliation loop of `patina consul sync`. Each round compares the Consul agent's services and checks with the rows that
+ * the node has now, so it also repairs rows that were reaped, restored from a backup or changed with SQL.
  */
 import { hostname } from "node:os";
 import type { Parameter, PatinaClient, Status } from "../../client/client.ts";
@@ -9,13 +9,13 @@ import { CliError, exitCodes } from "../common/exit-codes.ts";
 import type { ConsulAgent } from "./consul-agent.ts";
 import { catalogChanges, type Changes, corrosionChanges } from "./mirrors.ts";
 
-/** How often unchanged rows of Corrosion's tables are written again. Corrosion uses the same interval. */
+/** How often unchanged rows of `consul_services` and `consul_checks` are rewritten, as in Corrosion, whose tables these are. */
 const rewriteEveryMs = 15 * 60_000;
 /** A large cluster's status is costly, and the node's name and tables rarely change. */
 const keepStatusMs = 30_000;
 const heartbeatMs = 2000;
 
-/** For each table that changed, the number of rows. */
+/** For each table that changed, how many rows were written and deleted. */
 export type Counts = Readonly<Record<string, { written: number; deleted: number }>>;
 
 export class ConsulSync {

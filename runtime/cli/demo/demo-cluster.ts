@@ -63,7 +63,7 @@ export class DemoCluster {
   #written = 0;
   #spread: number[] = [];
 
-  /** @param dir the demo's folder; the cluster gets a subfolder of it. */
+  /** @param dir the demo's folder; the cluster gets a subfolder of it */
   constructor(dir: string, count: number, terminal: Terminal) {
     this.#dir = join(dir, "cluster");
     this.#count = Math.min(count, maxProcesses);

@@ -9,7 +9,7 @@ import { shadeMissing, sparkline, timeScale } from "./picture.ts";
 import type { Paint } from "../common/terminal.ts";
 import { type Moment, slots } from "../sim/timeline.ts";
 
-/** The maximum width of a chart, in columns. Wider charts are no easier to read. */
+/** The maximum width of the chart, in columns. Wider charts are no easier to read. */
 const widestStrip = 100;
 /** Maximum nodes shown in the picture and the list of hashes; the rest are only counted. */
 const maxNodesShown = 12;

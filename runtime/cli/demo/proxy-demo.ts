@@ -25,7 +25,7 @@ type Wait = (
   everyMs?: number,
 ) => Promise<void>;
 
-/** The node that is asked about the host that cannot store. */
+/** The node that is asked whether it sees a stalled member (one that answers, but cannot write to its database). */
 const witness = "oregon";
 
 const firstRoutes = [

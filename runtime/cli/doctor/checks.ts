@@ -156,7 +156,7 @@ export function* checkDatabase(config: NodeConfig, deep: boolean): Generator<Fin
   }
 }
 
-/** Checks the clocks, digests and bookkeeping of every row. */
+/** Checks the CRDT metadata, digests and bookkeeping of every row. */
 function* checkEveryRow(path: string): Generator<Finding> {
   const schema = storedSchema(path);
   // The node could not use a lock file that root has created.
@@ -277,7 +277,7 @@ function keyFinding(files: TlsFiles, config: NodeConfig): Finding | null {
   }
 }
 
-/** Warns at 40 % of the lifetime: by default two days after renewal was due, and 18 before the end. */
+/** Warns if a certificate is not renewed by 40 % of its lifetime: by default two days after that was due, and 18 before expiry. */
 function renewal(file: string): Finding {
   const info = readCertificate(readFileSync(file));
   const what = `${file} (${info.name}) is valid until ${new Date(info.expiresMs).toISOString()}`;

@@ -35,7 +35,7 @@ export async function positionsOf(
   return sequences.map((sequence) => {
     const { name, start, increment, maxvalue, columns } = sequence;
     const { next = start, last } = known.get(name) ?? {};
-    // All remaining numbers may be allotted to other nodes. Only a column's keys then show how many they have used.
+    // Nodes are allotted ranges of numbers. If those may cover all that remain, only a column's keys show how many were used.
     const isVague = last === undefined || (last >= next && 2 * last > next + maxvalue);
     const bound = last === undefined || (isVague && columns.length > 0) ? next - 1 : last;
     const value = start + Math.floor((bound - start) / increment) * increment;

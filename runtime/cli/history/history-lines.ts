@@ -20,7 +20,7 @@ const maxValueLength = 120;
 /** The most statements that are shown for each transaction in a list. */
 const maxStatements = 5;
 
-/** @param asked what the question was about. For a row, the transaction's other rows are not reported as omitted. */
+/** @param asked what the user asked for. For a row, the transaction's other rows are not reported as omitted. */
 export function transactionLines(
   { id, time, token, statements, tables, changes }: HistoryTransaction,
   asked: "transaction" | "row" | "list",

@@ -25,7 +25,7 @@ export function kindOf(type: string): Kind {
 }
 
 export interface Habits {
-  /** The column's decimal mark. Like `order` (day or month first), it is null until a cell decides it. */
+  /** How the column writes values: its decimal mark, and whether day or month is first. Each is null until a cell decides it. */
   mark: Mark | null;
   order: Order | null;
   /** Whether 1.234 is read as a fraction when nothing decides it. */

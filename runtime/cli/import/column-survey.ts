@@ -15,20 +15,20 @@ interface Found {
 }
 
 export class ColumnSurvey {
-  /** Cells that are not NULL. */
+  /** The number of cells that are not NULL. */
   filled = 0;
   /** Each decimal mark, and each order of day and month, that is the only valid reading of some cell. In the order seen. */
   readonly marks = new Set<Mark>();
   readonly orders = new Set<Order>();
-  /** The first cell that has two readings. */
+  /** The first ambiguous cell, such as 1,234 or 01/02/2024. */
   doubt: Found | null = null;
-  /** The first cell that is plain text, or that contradicts those before it. */
+  /** The first cell that forces the type TEXT: it is plain text, or its decimal mark or date order contradicts earlier cells. */
   odd: Found | null = null;
   /** The first cell that is no number and whose quotes mark it as text. */
   literal: Found | null = null;
   /** The first cell that the file states to be text, and that is no date. */
   undated: Found | null = null;
-  /** The count of cells with numbers, dates or booleans, minus the count of cells with plain text. */
+  /** Positive if most cells are not plain text: the count of numbers, dates and booleans, minus the count of plain texts. */
   lead = 0;
   /** Whether every cell is a date that `--dates` can rewrite. */
   isAllDates = true;
@@ -43,7 +43,7 @@ export class ColumnSurvey {
     this.#flags = flags;
   }
 
-  /** @param isFinal whether to stop looking soon at a column that is text already. */
+  /** Takes one cell into account. @param isFinal whether to skip cells after the first 100 once the column is known to be text. */
   add(cell: Cell, line: Line, isFinal: boolean): void {
     if (cell === null || cell === undefined) return;
     this.filled++;

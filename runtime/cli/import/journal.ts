@@ -42,6 +42,7 @@ export interface Batch {
   isWritten?: true;
 }
 
+/** A line of the journal: a batch about to be sent, the outcome of the last batch, or the end of the whole import. */
 type Line = Batch | "written" | "refused" | "finished";
 
 /** How long a node keeps idempotency keys by default. */
@@ -52,7 +53,7 @@ export class Journal {
   /** The batches of earlier runs that this one has not reached yet. */
   earlier: Batch[] = [];
   wasFinished = false;
-  /** Whether the earlier file began with the same bytes. Then other values mean that it was read in another way. */
+  /** Whether the earlier run's file began with the same bytes. If so, differing rows mean the same file was parsed differently. */
   isOfSameContent = false;
   readonly #locks: Database.Database[] = [];
   readonly #path: string;
@@ -174,7 +175,7 @@ export class Journal {
       this.#change(() => rmSync(path, { force: true }));
   }
 
-  /** Records a batch that is about to be sent. @returns its idempotency key. */
+  /** Records a batch of groups (rows that must share a transaction) before it is sent. @returns its idempotency key. */
   begin(groups: readonly Group[]): string {
     const [item] = groups.at(-1) ?? [];
     const key = randomUUID();

@@ -17,7 +17,7 @@ const overloadTries = 30;
 export interface Tally {
   /** Rows written, by table. */
   readonly tables: Map<string, number>;
-  /** Rows left alone because they, or their keys, exist. */
+  /** The number of rows that were not written because they, or their keys, exist. */
   existing: number;
   /** Rows and statements that the journal shows as written by an earlier run. */
   earlier: number;
@@ -95,7 +95,7 @@ export class Loader {
     journal?.add("finished");
   }
 
-  /** Handles groups that stand where an earlier run had a batch. */
+  /** Compares these groups with an earlier run's batch: skips them if it was written, and resends them if its outcome is unknown. */
   async #resume(groups: readonly Group[], earlier: Batch): Promise<void> {
     const { tally, placeOf, note } = this.#job;
     const journal = this.#job.journal as Journal;

@@ -8,7 +8,7 @@ const maxRemembered = 2000;
 export interface Surroundings {
   /** Null for JSON. */
   readonly delimiter: string | null;
-  /** Whether another column has decimal points; decimal commas; dates with full years that are not in ISO form. */
+  /** These three say whether another column has decimal points, decimal commas, or non-ISO dates with four-digit years. */
   readonly hasPoints: boolean;
   readonly hasCommas: boolean;
   readonly hasFullYears: boolean;
@@ -16,7 +16,7 @@ export interface Surroundings {
 
 export class Lookalikes {
   hasFullYears = false;
-  /** The numbers that are more than digits, and the first of them. */
+  /** How many numbers are not plain small integers, as with a point or a separator, and the first of them. */
   #marked = 0;
   #first = "";
   /** Whether each of them is grouped like an IP address or a telephone number. */
@@ -27,7 +27,7 @@ export class Lookalikes {
   readonly #spellings = new Map<string, string>();
   /** Two cells that would become equal. */
   #twins: string | null = null;
-  /** The numbers that are like 2024.11, and one of them that would lose its zero. */
+  /** How many numbers look like a year and month, such as 2024.11, and the first that would lose its zero, such as 2024.10. */
   #months = 0;
   #october: string | null = null;
   #dottedDate: string | null = null;

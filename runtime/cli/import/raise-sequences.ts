@@ -10,7 +10,7 @@ import type { Group, Source, Target } from "./source.ts";
 /**
  * Raises sequences to the positions that the source states.
  * @param only the value of `--table`
- * @returns `see` takes each group of rows; `raise` then moves the sequences past their keys
+ * @returns two functions: call `see` with each group of imported rows, and then `raise` to move the sequences past their keys
  * @throws PatinaError
  */
 export async function raiseSequences(

@@ -93,7 +93,7 @@ export interface Dump {
   /** What was left out or has another meaning, a sentence each. */
   readonly notes: readonly string[];
   readonly hasData: boolean;
-  /** As in `Source`. */
+  /** The tables and other objects whose data cannot be imported. */
   readonly leftOutData: readonly string[];
   readonly leftOutRules: readonly LeftOutRule[];
   /** The arguments of `setval`, by sequence. */
@@ -106,13 +106,13 @@ export interface Source {
   readonly leftOutData?: readonly string[];
   /** What restricts or writes rows in the source, and cannot be imported. */
   readonly leftOutRules?: readonly string[];
-  /** Where the sequences of an export stood. */
+  /** The position of each sequence, if `patina export` wrote the file. */
   readonly positions?: Dump["positions"];
   /** Where the rows go, if the file is one table. */
   readonly table?: string;
   /** What was understood, for `--dry-run`: pairs such as "delimiter" and "semicolon". */
   readonly facts: readonly (readonly [name: string, value: string])[];
-  /** Shown in every run. */
+  /** Remarks for the user. Unlike `facts`, they are shown without `--dry-run` too. */
   readonly notes: readonly string[];
   /** What `--create` adds, unless the cluster has an object of that name. */
   readonly schema: readonly SchemaObject[];

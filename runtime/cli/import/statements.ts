@@ -14,7 +14,7 @@ export interface Part {
   readonly sql: string;
   readonly values: readonly Value[];
   readonly items: readonly Item[];
-  /** Whether the part before has the same items, and has written some of them. */
+  /** Whether this is the second of two statements for the same items: the first updates rows that exist, and this adds the rest. */
   readonly isSecond?: boolean;
 }
 

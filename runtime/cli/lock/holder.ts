@@ -1,4 +1,4 @@
-/** The process that holds the lock of `patina lock`, and runs its command. */
+/** The child process of `patina lock`. It gets a `Job`, acquires the lock, runs the command, and sends its parent `Report`s. */
 import { once } from "node:events";
 import { constants } from "node:os";
 import {
@@ -30,7 +30,7 @@ export interface Report {
   readonly error?: ConstructorParameters<typeof PatinaError>;
 }
 
-/** Its reason is the name of a signal. */
+/** Aborted if a signal arrives before the command starts, or the parent is gone. The abort's reason is the signal's name. */
 const cancelled = new AbortController();
 let pid: number | undefined;
 /** The POSIX sessions of the command and its descendants. Once a parent has ended, nothing links its children to the command. */

@@ -22,7 +22,7 @@ interface Saved {
   readonly ports: readonly number[];
   /** For each node, a port for each of `listenerKeys`. Older releases have saved none. */
   readonly listenerPorts?: readonly number[];
-  /** Keeps out the nodes of another folder that have taken over a port. */
+  /** A random cluster id, so that another folder's nodes that have taken over a port cannot join this cluster. */
   readonly clusterId: number;
 }
 

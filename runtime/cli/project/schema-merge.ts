@@ -27,7 +27,7 @@ import { errorAt } from "../shell/error-place.ts";
 /** An object of the schema, or a column or constraint of a table. */
 interface Item<T> {
   readonly key: string;
-  /** The key before a rename. */
+  /** The item's `key` before it was renamed; null if it declares no rename. */
   readonly was: string | null;
   /** Equal for items that differ only in formatting. */
   readonly text: string;
@@ -102,7 +102,7 @@ function matches<T>([
     const former = item.was === null || inFile.has(item.was) ? null : item.was;
     const old = called(base, item.key) ?? called(base, former);
     const other = called(cluster, item.key) ?? called(cluster, former);
-    // The shell may have renamed it.
+    // The item may have been renamed in the cluster, for example with `patina sql`.
     const heir = old === undefined ? undefined : inCluster(old);
     return {
       base: old,

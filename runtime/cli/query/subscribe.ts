@@ -118,7 +118,6 @@ async function showTable(client: PatinaClient, statement: Sql, terminal: Termina
 export interface PictureOptions {
   /** Why the rows may be stale. */
   readonly trouble: string | null;
-  /** The terminal's height in lines. */
   readonly height: number;
   readonly terminal: Pick<Terminal, "paint">;
 }

@@ -20,7 +20,7 @@ export interface Judgement {
   readonly steps: number;
   /** Whether the run has gone exactly as recorded. Otherwise it has only followed the recorded order of events. */
   readonly exact: boolean;
-  /** The step at which a node diverged from the recording, or why the clients and checks did. */
+  /** Where the replay left the recording: the step at which a node did, or a text that says why. Null if it never did. */
   readonly divergence: Divergence | string | null;
   /** The violations of the real run; null if the recording lacks the result of its checks. */
   readonly recorded: readonly Violation[] | null;

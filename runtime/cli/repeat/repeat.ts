@@ -35,7 +35,6 @@ import { isOk, verdictLines, verdictOf } from "./verdict.ts";
 
 const shrunkName = "shrunk.json";
 
-/** What the parts of the command share. */
 interface Job {
   readonly subject: Subject;
   readonly setup: Setup;
@@ -120,7 +119,7 @@ function withEarlierShrink(job: Job, whole: Judgement): Judgement {
   return { ...whole, schedule, violations, run, trace };
 }
 
-/** What an earlier command has shrunk this recording to. */
+/** The minimal failing schedule (order of events) that an earlier `patina repeat` saved for this recording; null if none. */
 function earlierShrink({ subject, out }: Job, whole: Judgement): ScheduleFile | null {
   const path = join(out, shrunkName);
   if (!existsSync(path)) return null;

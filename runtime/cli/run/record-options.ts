@@ -1,4 +1,4 @@
-/** Where `patina run` records, and the command that repeats a recording. */
+/** Sets up the recording that `patina run` makes of its nodes, from which `patina repeat` can replay the run. */
 import { accessSync, constants, mkdirSync, readdirSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { shellWord } from "../../../core/base/shell-word.ts";

@@ -1,3 +1,4 @@
+/** `patina schema`: shows, plans, applies and undoes changes of the cluster's schema. */
 import { shellWord } from "../../../core/base/shell-word.ts";
 import { planLines } from "../../client/wire/plan-lines.ts";
 import { readSchemaFiles } from "../../engine/config/schema-files.ts";

@@ -137,7 +137,7 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
       // A terminal of its own, which does not paint over the previous query's table.
       const screen = processTerminal({ quiet: false });
       await followQuery(client, query, isTable ? null : objectText, screen);
-      // A signal closes the client.
+      // Ctrl-C ended the query by closing the client, so the session needs a new one.
       session.interrupt();
     },
   },

@@ -21,7 +21,7 @@ const warmUp: SimModule = {
   }),
 };
 
-/** Call before the module is loaded. Returns the function that ends the count. */
+/** Starts measuring. Call it before the module is loaded. The returned function stops, and gives the lines that never ran. */
 export function startCoverage(): () => Lines {
   // V8 puts slow counters into every function that it compiles from now on, so the simulator is compiled first.
   runScenario({ ...swarmScenario(1), durationMs: 1000 }, { seed: 1, use: warmUp });

@@ -17,11 +17,11 @@ import { CliError, exitCodes, systemReason, usageError } from "../common/exit-co
 import { hookUserImports, loadError } from "../../engine/config/user-module.ts";
 import type { RunPlan } from "./run-task.ts";
 
-/** Taken before any module is loaded. */
+/** The names of the globals that exist before any module is loaded. */
 const builtInGlobals = new Set(Object.getOwnPropertyNames(globalThis));
 
 const loaded = new Map<string, Promise<SimModule>>();
-/** For each module, the files that it imported or read while it loaded, each with a name that has no folder. */
+/** For each module, maps the files that it imported or read while loading to their base names ("" for the module itself). */
 const filesOf = new Map<string, Map<string, string>>();
 
 /** The loaded modules that have code for nodes, such as a protocol, by path. */

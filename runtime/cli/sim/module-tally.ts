@@ -17,11 +17,11 @@ export interface ModuleTotals {
   /** For each `sometimes` property, the number of runs in which it was true. */
   readonly sometimes?: Readonly<Record<string, number>>;
   readonly outcomes?: Outcomes;
-  /** Computed over the runs that have a value; null if none has. A shard also has the `values`. */
+  /** Each metric over the runs that have a value; null if none has. A shard (part of a sweep) keeps all `values`, for merging. */
   readonly metrics?: Readonly<Record<string, MetricSummary | null>>;
-  /** The measures of a workload, as `metrics`. */
+  /** A workload's availability, latencies and messages per call, summarized like `metrics`. */
   readonly workload?: Readonly<Record<string, MetricSummary | null>>;
-  /** How many runs tested nothing, by reason. */
+  /** How many runs were vacuous (tested nothing), by reason. */
   readonly untested?: UntestedCounts;
   readonly timers?: RunResult["timers"];
   /** How many runs were lengthened to outlast one of the protocol's timeouts, and the longest such timeout. */

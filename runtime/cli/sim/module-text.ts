@@ -154,7 +154,7 @@ function timesText({ made, ok, medianMs, p99Ms }: CallCounts | OperationCounts):
   return `; median ${formatDuration(medianMs)}, 99th percentile ${formatDuration(p99Ms)}${of}`;
 }
 
-/** @param untested the texts of a run, or the counts of a sweep */
+/** @param untested the reasons why runs were vacuous: texts for a single run, or counts for a sweep (many runs) */
 function untestedFacts(untested: Untested | UntestedCounts | undefined, paint: Paint): Fact[] {
   if (untested === undefined) return [];
   const lines = Object.entries<string | number>(untested).map(([reason, found]) =>

@@ -61,7 +61,7 @@ async function loadAgain(file: string): Promise<{ module: SimModule; urls: Set<s
       const source =
         typeof loaded.source === "string" ? loaded.source : new TextDecoder().decode(loaded.source);
       urls.add(url);
-      // Code from the compile cache has no counters.
+      // A unique comment makes V8 compile the file again: code from its compile cache has no coverage counters.
       return { ...loaded, source: `${source}\n// ${randomUUID()}` };
     },
   });

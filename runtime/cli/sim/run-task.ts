@@ -37,7 +37,7 @@ export interface RunPlan {
   readonly source: ScenarioSource;
   readonly nodes: NodeRange;
   readonly store: string;
-  /** The module's path as typed. */
+  /** The value of `--use`: the path of the user's test module, or null if there is none. */
   readonly use: string | null;
   /** The values of `--program`. */
   readonly program?: readonly string[];
@@ -45,9 +45,9 @@ export interface RunPlan {
   /** Whether Patina takes the place of the module's protocol. */
   readonly baseline?: boolean;
   readonly tolerates?: "minority" | "nothing";
-  /** A name or a path, as typed. */
+  /** The value of `--strategy`, which chooses the faults: a built-in strategy's name, or a path. */
   readonly strategy?: string;
-  /** Whether the runs of a sweep report what they have reached, so that later ones can branch from them. */
+  /** Whether each run reports the situations (kinds of cluster state) that it reached, so that later runs can branch from there. */
   readonly learns?: boolean;
   readonly trace: string | null;
   readonly dump: string | null;
@@ -71,7 +71,7 @@ export type TaskResult = RunResult & {
   readonly run?: number;
   readonly course?: Course;
   readonly reached?: Reached;
-  /** Present if some nodes stayed broken in the default scenario. */
+  /** How the module fared under permanent faults. Present only if the run injected one (see `withLastingTrial`). */
   readonly lasting?: LastingCounts;
   readonly doublecheck?: Doublecheck;
   /** The command that repeats a run which failed without a violation. */
@@ -162,7 +162,7 @@ const noFiles: Files = { trace: null, dump: null };
 interface SeedRun {
   readonly scenario: Scenario;
   readonly result: TaskResult;
-  /** Makes the module as this run began with it. */
+  /** Creates a fresh instance of the user's module, in the state in which this run started it. */
   readonly newModule: () => SimModule | undefined;
 }
 
@@ -171,7 +171,7 @@ async function runOnce(...given: Parameters<typeof runSeed>): Promise<TaskResult
   const { scenario, result, newModule } = await runSeed(...given);
   const hasThrown = result.violations.some(({ check }) => check === "module");
   if (result.detection === undefined || plan.measure === true || hasThrown) return result;
-  // Clients and fault scripts stay. Properties may rely on the detector, and one that throws would end the run.
+  // For comparison, run again with Patina's own failure detector. Omit the properties, which may throw without the module's.
   const module = { ...newModule(), detector: undefined, always: {}, sometimes: {} };
   const subject = { module, measureDetection: true };
   const builtIn = await despiteSuspension(() =>
@@ -229,7 +229,7 @@ export async function runSeed(
   };
 }
 
-/** A module that declares no tolerance is tried with permanent faults too, but fails only if it does so without them. */
+/** Adds a permanent fault for some seeds. A module that does not declare `tolerates` fails only if it also fails without it. */
 async function withLastingTrial(
   usual: Scenario,
   module: SimModule,

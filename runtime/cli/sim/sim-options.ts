@@ -54,7 +54,6 @@ export interface SimFlags extends PlotFlags {
   readonly quiet?: true;
 }
 
-/** One scenario of the command line. */
 export interface PlannedScenario {
   readonly plan: RunPlan;
   readonly name: string;
@@ -70,7 +69,7 @@ export interface PlannedScenario {
   readonly notes: readonly string[];
 }
 
-/** By the name of the variant, if any. */
+/** The user's test module for each `--variant`, by the variant's name. Without variants, the only key is undefined. */
 type Modules = Map<string | undefined, SimModule | undefined>;
 
 /** Runs per cell (combination of `--vary` values) of a study, unless `--runs` is given. */

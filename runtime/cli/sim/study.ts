@@ -84,7 +84,7 @@ export async function studyCommand(
   return report.ok;
 }
 
-/** Checks the flags, and returns what writes the plot of a single run. */
+/** Checks the flags, and returns a function that writes the plot of a single run. */
 export function runPlotter(
   path: string,
   flags: PlotFlags,

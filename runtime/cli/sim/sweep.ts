@@ -1,4 +1,4 @@
-/** Runs a sweep for `patina sim`: many seeds of one scenario, on all cores. */
+/** Runs a sweep for `patina sim`: many seeds of one scenario, on all cores. Shard I of N makes every Nth run, starting with run I. */
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import type { Worker } from "node:worker_threads";
@@ -73,7 +73,9 @@ class Sweep {
   readonly #tally: SweepTally;
   readonly #search: Search | null;
   readonly #progress: SweepProgress;
-  /** Results are taken in the order of their runs, so that the first failure and the saved state do not depend on threads. */
+  /**
+   * Results that wait for earlier runs. Counting them in order keeps the first failure and the saved state independent of threads.
+   */
   readonly #early = new Map<number, TaskResult>();
   #taken = 0;
   readonly #found = new AbortController();

@@ -18,7 +18,7 @@ export interface RevokeFlags extends NodeFlags {
   readonly keepWrites?: true;
 }
 
-/** A revocation usually takes two. The node proposes the cut (the last valid versions) again if its signature came too late. */
+/** A revocation usually takes two signatures. If one comes too late, the node proposes the member's last valid versions again. */
 const maxSignatures = 4;
 const hint = "run the command on an issuer, or give --dir, or --signer-key and --signer-cert";
 

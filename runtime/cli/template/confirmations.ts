@@ -15,7 +15,7 @@ const askEveryMs = 500;
 /** The pause after a refusal, which means that the node is of an older release, has no catalog, or denies the token access. */
 const refusedPauseMs = 30_000;
 
-/** Runs until the signal aborts. */
+/** Polls the node for unconfirmed maintenance changes, lets the template catch up, and confirms them in the next poll. */
 export async function confirmChanges(
   file: string,
   template: Confirming,

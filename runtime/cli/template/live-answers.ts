@@ -115,7 +115,7 @@ export class LiveAnswers {
   }
 }
 
-/** Without ORDER BY, the same rows may come in another order. */
+/** Serializes rows for comparison. They are sorted, because without ORDER BY the same rows may come in another order. */
 function sortedText(rows: readonly RowObject[]): string {
   const texts = rows.map((row) => Buffer.from(toValueJson(row)).toString());
   return texts.sort().join();

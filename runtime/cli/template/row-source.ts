@@ -85,7 +85,7 @@ export class RowSource<Client extends Node = PatinaClient> {
     return doubted;
   }
 
-  /** An emptied node without bootstrap nodes founds a new cluster, and clients may then write to it. */
+  /** Says why the node may have lost its rows, or null. A wiped node need not be empty: it may have started a new cluster. */
   #doubtOf(status: Status): string | null {
     const last = this.#last;
     if (last !== null && isSame(status, last)) return null;

@@ -149,7 +149,7 @@ class LiveTemplate {
   #retry: NodeJS.Timeout | undefined;
   readonly #backoff = new Backoff(firstRetryMs, longestRetryMs);
   #isFirst = true;
-  /** Counts the changes that called for the command, so that only the latest repeats it. */
+  /** Counts the file changes that triggered the user's command, so that only the latest one retries a failed command. */
   #changes = 0;
   /** How many renderings have begun, and the number of the last that has succeeded. */
   readonly #renderings = { begun: 0, succeeded: 0 };

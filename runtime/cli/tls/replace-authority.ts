@@ -208,7 +208,7 @@ function certifiedUnder(root: string, { tls, dbPath }: OwnFiles): string[] {
     .map(({ name }) => name);
 }
 
-/** Pauses once more at the end, so that a node that has just changed its files has time to use them. */
+/** Polls `isDone` for up to `patienceMs`. Pauses once more at the end, so that a node has time to load files that just changed. */
 async function within(isDone: () => boolean | Promise<boolean>): Promise<boolean> {
   for (const untilMs = performance.now() + patienceMs; performance.now() < untilMs; ) {
     const wasDone = await isDone();

@@ -29,7 +29,6 @@ const copiesHint =
   "the node reads copies made by systemd (LoadCredential=); run systemctl reload patina " +
   "(systemd 260 or later) or systemctl restart patina to update them";
 
-/** The files of a certificate and its key. */
 interface Paths {
   readonly cert: string;
   readonly key: string;

@@ -1,4 +1,4 @@
-/** What TypeScript cannot say of a JSON value. The API's OpenAPI document, which is made from its types, says it. */
+/** Type aliases that give a JSON value a more precise format in the OpenAPI document, which is generated from the API's types. */
 
 /** A whole number. */
 export type Integer = number;

@@ -90,7 +90,7 @@ class Slots {
     leaving(length);
   }
 
-  /** Moves the row to its final slot. @returns its position in the list. */
+  /** Moves row `i` of the new list, whose old index is `was`, to its final slot. @returns its position in the list. */
   put(i: number, was: number): number {
     if (this.#stays[i] === 0) {
       if (was >= 0) this.#add(this.#before[was] as number, -1);

@@ -3,7 +3,7 @@ import type { Integer } from "./json-types.ts";
 
 export type LockAction = "open" | "acquire" | "renew" | "release";
 
-/** In seconds. The TTL is also the delay before an expired lock is granted again, and a recovery of the voters waits out 60. */
+/** A lock's TTL in seconds, and also the delay before an expired lock is granted again. Recovered voters wait for the maximum. */
 export const lockTtl = { least: 2, usual: 15, most: 60 } as const;
 
 /** How many versions a request may list in `wrote`. */

@@ -3,7 +3,7 @@
 export interface TransactionId {
   readonly node: string;
   readonly version: number;
-  /** Null for the actor under which the node now writes the tables of all regions. */
+  /** Identifies the actor (writer id) that wrote it. Null for the node's present actor for tables that are not regional. */
   readonly mark: string | null;
 }
 

@@ -72,7 +72,7 @@ export function rowText(row: readonly Value[]): string {
   return `${text}]`;
 }
 
-/** Whether a REAL gives these digits back. Any 15 fit, and so do more if they were printed from a double. */
+/** Whether this decimal number survives storage as a REAL. Any 15 digits do, and so do more if they were printed from a double. */
 export function isExact(digits: string): boolean {
   if ((digits.length < 16 && !/e/i.test(digits)) || /^-?1e999$/.test(digits)) return true;
   const [real, wanted] = [Number(digits), significant(digits)];

@@ -29,7 +29,7 @@ export async function startAdminSocket(service: ClientService, path: string): Pr
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
-    // After an error the socket closes, so the error needs no handling.
+    // An error closes the socket, and needs no other handling.
     socket.on("error", () => {});
     void serve(service, socket);
   });

@@ -40,7 +40,6 @@ export class InputBudget {
 /** Limits the memory of unread answers. These cannot be refused, so the clients that have lagged longest are dropped. */
 export class Backlogs {
   readonly #maxBytes: number;
-  /** The oldest is first. */
   readonly #held = new Map<object, { readonly bytes: number; readonly drop: () => void }>();
   readonly #readers = new WeakMap<Buffer, Set<ServerResponse>>();
   #bytes = 0;

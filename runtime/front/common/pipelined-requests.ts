@@ -10,7 +10,7 @@ import { Backlogs } from "./client-memory.ts";
 
 /** The memory of a waiting request, apart from its text. */
 const requestBytes = 2048;
-/** A connection is not read further while this much waits. One read may still bring thousands of requests. */
+/** Reading from a connection pauses while its waiting requests take this much memory. One read may still bring thousands. */
 const aheadBytes = 64 * 1024;
 /** The memory limit for the waiting requests of all connections together. */
 const maxBytes = 24 * 1024 * 1024;

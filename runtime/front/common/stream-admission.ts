@@ -6,7 +6,7 @@ import { TaskQueue, watchConnections } from "../../base/process/time-slice.ts";
 
 /** Slots for streams that are admitted and have no answer yet. More would only queue in the live query process. */
 const maxSlots = 8;
-/** A stream without an answer after this long is waiting for a reader, and gives up its slot. */
+/** A stream without an answer after this long is presumed to wait for a reader process, and gives its slot to the next stream. */
 const slotMs = 25;
 /** A long statement gets one more slot, and one more `slotMs`, per this many bytes. */
 const bytesPerSlot = 32 * 1024;

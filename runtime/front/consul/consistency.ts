@@ -7,7 +7,7 @@ import { parseDuration } from "../../engine/catalog/definitions/fields.ts";
 import type { NodeService } from "../../engine/service/node-service.ts";
 import { Refusal, type Reply, withoutLeader } from "./reply.ts";
 
-/** As long as a server of Consul holds a request while it has no leader. */
+/** How long a read waits to catch up. A Consul server without a leader holds a request for the same time. */
 const timeoutMs = 7000;
 
 /** Consul's clients recognise these words. */
@@ -18,9 +18,9 @@ type Node = Pick<NodeService, "withoutMajorityMs" | "catchUpWithMajority">;
 export class Consistency {
   readonly #node: Node;
   readonly #catalog: Pick<Catalog, "showStored">;
-  /** The latest round of questions to the members, whatever its result. */
+  /** The latest round of catching up with a majority of the members. It resolves even if the round fails. */
   #last: Promise<unknown> = Promise.resolve();
-  /** The round that has yet to begin. A request cannot use an earlier one, but all that arrive meanwhile share this. */
+  /** The next round, shared by all waiting requests. A round that began before a request arrived could miss writes it must see. */
   #next: Promise<void> | null = null;
 
   constructor(node: Node, catalog: Pick<Catalog, "showStored">) {

@@ -159,7 +159,7 @@ export async function startConsulApi(
     }
   };
 
-  // A blocking query would go on to answer from a copy that is not the cluster's.
+  // Fail the blocking queries if the node no longer has a complete copy of the data, or they would return wrong answers.
   const discardGate = service.node.onReadable?.(() => {
     const { unreadable } = service.node;
     if (unreadable !== null) queries.refuseHeld(new Refusal(500, `not ready: ${unreadable}`));

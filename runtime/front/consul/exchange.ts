@@ -84,7 +84,7 @@ export class Exchange {
     });
   }
 
-  /** Also called after the response was sent. */
+  /** Calls `listener` when the client disconnects, and also after the response has been sent. */
   onAbandoned(listener: () => void): void {
     if (this.#response.destroyed) listener();
     else this.#response.once("close", listener);

@@ -1,4 +1,4 @@
-/** What a route of Consul's API consists of. */
+/** Types for the routes of Consul's API. A route is either a read that can block (`QueryRoute`) or a plain call (`CallRoute`). */
 import type { Catalog } from "../../engine/catalog/catalog.ts";
 import type { CatalogTable } from "../../engine/catalog/rights.ts";
 import type { Principal } from "../../engine/rights/authenticator.ts";
@@ -14,7 +14,7 @@ export interface Asked {
   /** The rest of the path, decoded: a name, an id or a key. */
   readonly name: string;
   readonly parameters: URLSearchParams;
-  /** The limit on JSON that is written without a pause: an instance, or an answer of the agent or the leader. */
+  /** The longest JSON text that may be built in one step, which blocks other clients: one instance, or one uncached answer. */
   readonly maxJsonLength: number;
 }
 
@@ -40,13 +40,13 @@ interface Path {
   readonly method: "GET" | "PUT" | "DELETE";
   /** Under `/v1/`. A name follows if it ends with a slash. */
   readonly path: string;
-  /** What the name is, if it must not be empty. */
+  /** Set if the name in the path is required: what to call it in the error, such as "service ID". */
   readonly needs?: string;
   /** The query parameters that the route takes besides the common ones. */
   readonly parameters?: readonly string[];
   /** Parameters of similar routes, which clients send here too and Consul ignores. */
   readonly ignores?: readonly string[];
-  /** The name that is meant, if it may differ from the one in the path. @throws Refusal */
+  /** Normalizes the name in the path, for example by removing doubled slashes from a key. @throws Refusal */
   readonly resolve?: (asked: Asked) => string;
   /** Returns the handler to use instead, if the request must go to the voters' leader. */
   readonly agreed?: (asked: Asked) => AgreedHandler | null;
@@ -54,7 +54,7 @@ interface Path {
 
 /** A read that can block. */
 export interface QueryRoute extends Path {
-  /** A token that may not read all of these gets the answer without any item. */
+  /** The tables that the route reads. A token that may not read all of them gets an empty answer. */
   readonly reads: readonly CatalogTable[];
   /** The prefixes of the keys that this token's answer may have. @throws ServiceError */
   readonly scope?: (principal: Principal, asked: Asked) => readonly string[];

@@ -12,7 +12,7 @@ const keptMs = 15 * 60_000;
 
 export class InstanceAddresses {
   readonly #state: CatalogState;
-  /** By address in hex, then by the key of the row that has it. */
+  /** Service names, by IP address in hex, and then by the primary key of the instance that has the address. */
   readonly #services = new Map<string, Map<string, string>>();
   readonly #addressOf = new Map<string, string>();
   /** Null while the addresses are not followed. */

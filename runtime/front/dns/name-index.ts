@@ -14,7 +14,7 @@ export class NameIndex {
   readonly #state: CatalogState;
   /** The nodes by lower-case name. Built on first use, as `#owners` is. */
   #nodes: Map<string, NodeRecord> | null = null;
-  /** What follows a dot in a node's name. Built with `#nodes`. */
+  /** The parent domains of dotted node names: `b.c` and `c` for `a.b.c`. Built with `#nodes`. */
   readonly #parents = new Set<string>();
   /** The names of nodes, by address in hex. */
   #owners: Map<string, string> | null = null;
@@ -34,7 +34,7 @@ export class NameIndex {
     this.#instances.discard();
   }
 
-  /** "parent" if only longer names of nodes end in this one. */
+  /** Finds a node by its lower-case name. Returns "parent" if there is none, but the name is a parent domain of a node's name. */
   node(name: string): NodeRecord | "parent" | undefined {
     if (this.#nodes === null) {
       this.#nodes = new Map();

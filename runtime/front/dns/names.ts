@@ -1,4 +1,4 @@
-/** What a DNS name asks for, by Consul's rules. */
+/** Parses a DNS name by Consul's rules. `apex` is the domain itself, `server` its name server, and `foreign` is outside our zone. */
 
 export type Asked =
   | {

@@ -34,17 +34,17 @@ interface Cached {
   readonly groups: readonly (readonly Listed[])[];
   /** A, AAAA and CNAME. Empty only if there is no SRV record either. */
   readonly byType: ReadonlyMap<string, Tiers>;
-  /** Null until they are asked for. */
+  /** The SRV records; null until they are asked for. */
   services: Tiers | null;
 }
 
-/** Tags and forms of the name for which one service's records are kept. */
+/** The most record sets cached for one service. There is one set for each combination of tag and order. */
 const maxCached = 64;
 
 export class ServiceRecords {
   readonly #catalog: Pick<Catalog, "state" | "distances" | "config">;
   readonly #cache = new WeakMap<readonly Listed[], Map<string, Cached>>();
-  /** By the node or the instance whose address it is. They outlast the changes of a service's other instances. */
+  /** SRV target names, by the node or instance that owns the address. They stay cached when other instances change. */
   readonly #targets = new WeakMap<object, string | null>();
 
   constructor(catalog: Pick<Catalog, "state" | "distances" | "config">) {
@@ -150,7 +150,7 @@ export class ServiceRecords {
   #services(groups: Cached["groups"]): Tiers {
     const ttl = this.#catalog.config.dns.ttlSeconds;
     const seen = new Set<string>();
-    /** A packet has each target's address once, and knows it by its identity. */
+    /** One address record for each target, because `writeReply` removes duplicate glue records by object identity. */
     const glues = new Map<string, RecordData>();
     const encode = ({ instance, status }: Listed, target: string, host: string): Answered => {
       const { port, weights } = instance;
@@ -191,7 +191,7 @@ export class ServiceRecords {
     return target;
   }
 
-  /** Only one region, because resolvers reorder addresses. Nodes within a ms of each other share the load. */
+  /** Groups the nearest region's instances by round trip, in whole ms. Other regions are omitted, since resolvers reorder answers. */
   #nearestRegion(healthy: readonly Listed[]): Listed[][] {
     const { distances } = this.#catalog;
     const [nearest = []] = ranked(healthy, ({ node }) => distances.ofRegion(node.region));

@@ -44,7 +44,7 @@ export interface OpenStream {
   end(why: ApiError): void;
 }
 
-/** Returns what is to be sent as JSON, or a promise of that, unless it takes the response over. */
+/** A route's handler. Its result is sent as JSON, unless it calls `exchange.takeOver()` to write the response itself. */
 export type Handler<Answer = unknown> = (
   ctx: ApiContext,
   exchange: Exchange,

@@ -32,7 +32,6 @@ export class JobProcess<Api> {
     return this.#process?.child.pid ?? null;
   }
 
-  /** Runs the job after the earlier ones. */
   enqueue<T>(job: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const { jobs, idleMs } = this.#options;
     if (this.#waiting >= maxWaiting) {

@@ -14,7 +14,6 @@ import type { SpanOptions } from "../../engine/observe/spans.ts";
 import { ApiWorkers, maxWorkers } from "./api-workers.ts";
 
 export interface ApiFrontOptions extends Omit<ApiOptions, "handOver" | "handed"> {
-  /** The path of the database file. */
   readonly path: string;
   readonly cores: number;
   readonly logged: NodeConfig["log"] & { readonly name: string };

@@ -17,7 +17,6 @@ export interface ApiWorkerOptions {
   readonly scrape: () => Promise<string>;
   /** Called when the worker is ready for connections. */
   readonly up: () => void;
-  /** Called when its counts of requests and connections have changed. */
   readonly countsChanged: () => void;
   /** Called when it has exited. @param left connections that had not been handed over yet. */
   readonly ended: (left: readonly Socket[]) => void;
@@ -35,7 +34,6 @@ export class ApiWorker {
     counts: noCounts,
     metrics: null,
   };
-  /** The worker's metrics, as last reported. */
   metrics: CountedMetrics = [];
   /** Its requests and connections, which count against the node's limits. */
   counts: Counts = noCounts;
@@ -96,7 +94,6 @@ export class ApiWorker {
     return this.counts.connections + this.#given;
   }
 
-  /** How many connections are still being handed over. */
   get handing(): number {
     return this.#handing.size;
   }

@@ -339,7 +339,7 @@ export class ApiWorkers {
     });
   }
 
-  /** See `ClientService.tokenUses`. It covers the workers that have ended too. */
+  /** Collects the latest use of each API token from all workers, including those that have exited. */
   async tokenUses(): Promise<TokenUses> {
     for (const worker of this.#up) worker.send({ type: "noteOpenRequests" });
     await endsWithin(Promise.all(this.#up.map((worker) => worker.poll(true, false))), scrapeMs);

@@ -31,11 +31,10 @@ import type { TokenUses } from "../../engine/rights/token-uses.ts";
 import type { Overlay } from "../../engine/readers/overlay.ts";
 
 export interface WorkerOptions {
-  /** The path of the database file. */
   readonly path: string;
   /** The configuration at the node's start. */
   readonly config: ApiConfig;
-  /** See `ClientServiceOptions`. */
+  /** Whether the API may serve clients without a token while no API token exists. */
   readonly mayBeOpen: boolean;
   /** The certificate as the main process has read it: the files may be about to change. */
   readonly tls: TlsPem | null;
@@ -45,7 +44,7 @@ export interface WorkerOptions {
   readonly timeouts: Partial<ClientTimeouts>;
 }
 
-/** Node state that is available without waiting. */
+/** The properties of `NodeService` that are read synchronously. A worker keeps a copy, which the main process updates. */
 export interface NodeFacts {
   readonly actorId: string;
   readonly unready: string | null;
@@ -147,6 +146,7 @@ export type ToWorker =
   | { readonly type: "certificate"; readonly tls: TlsPem }
   | { readonly type: "level"; readonly level: NodeConfig["log"]["level"] }
   | {
+      // The requests, connections and readers of all other processes, which count against the limits that they share.
       readonly type: "elsewhere";
       readonly counts: Counts;
       readonly readers: number;
@@ -163,5 +163,6 @@ export type ToWorker =
   /** Polls the worker's load. @param isScraped the poll is for a metrics scrape. */
   | { readonly type: "poll"; readonly wantsMetrics: boolean; readonly isScraped: boolean }
   | { readonly type: "readerTooLarge"; readonly pid: number }
+  /** Closes this many connections after their next response, so that their clients reconnect to another process. */
   | { readonly type: "closeAfterAnswer"; readonly connections: number }
   | { readonly type: "close"; readonly graceMs: number };

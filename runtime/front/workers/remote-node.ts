@@ -156,7 +156,6 @@ export class RemoteNode implements NodeService {
     return () => this.#memberListeners.delete(changed);
   }
 
-  /** Stops serving queries. */
   close(): void {
     this.#isStopping = true;
     this.#readers.close();

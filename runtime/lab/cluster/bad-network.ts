@@ -27,7 +27,6 @@ export interface BadNetwork {
   connect(gossip: readonly string[]): void;
   /** Partitions the network into these groups. Every node must be in one of them. */
   cut(groups: readonly (readonly number[])[]): void;
-  /** Sets the loss and delay between all nodes. */
   weather(weather: Weather): void;
   /** Removes all partitions, loss and delay. */
   heal(): void;

@@ -82,7 +82,7 @@ export class LocalCluster {
 
   /** @throws NodeStartError */
   start(i: number, args: readonly string[] = [], launch = this.launch): Promise<NodeProcess> {
-    // The caller may never start the others. Another program may not know the setting.
+    // Let a first start found the cluster, since the caller may never start the others. Other releases may lack the setting.
     const mayFound = !this.#processes.has(i) && this.isOfThisRelease(launch);
     return this.#start(i, mayFound ? [...newCluster, ...args] : args, launch);
   }

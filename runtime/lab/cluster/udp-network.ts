@@ -16,6 +16,7 @@ const queueMs = 200;
 
 type WeatherByLink = (from: number, to: number) => Weather;
 
+/** The proxy in front of one node. Peers send to its `port`. */
 interface Door {
   readonly socket: Socket;
   readonly port: number;

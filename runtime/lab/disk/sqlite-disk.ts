@@ -118,8 +118,8 @@ class DiskStore extends SqliteStore {
   readonly #path: string;
   readonly #functions: VirtualFunctions;
   readonly #queries: SimulatedQueries;
+  /** The versions that were held in full at the last checkpoint, and so survive a power loss. */
   safe: readonly VersionRange[] = [];
-  /** The schema that the file currently has. */
   schema: readonly string[];
 
   constructor(options: DiskStoreOptions, prepare?: SqliteStoreOptions["prepare"]) {
@@ -259,12 +259,10 @@ class DiskStore extends SqliteStore {
   }
 }
 
-/** The path of the copy made at the last checkpoint. */
 function safeCopyPath(path: string): string {
   return `${path}.safe`;
 }
 
-/** The versions held in full, as ranges. */
 function heldWhole({ actor, head, gaps, partial }: ActorHoldings): VersionRange[] {
   const missing = IntervalSet.of(gaps);
   for (const { version } of partial) missing.add(version);
@@ -320,7 +318,7 @@ export class SqliteDisk {
     return { store, nodeId: store.nodeId, lastEpoch, fresh, aside };
   }
 
-  /** Replaces this disk's file with that of `image`, a copy of another disk. */
+  /** Replaces this disk's file with `image`, a snapshot of another disk. The next `open` returns the old file as `aside`. */
   adopt(image: object): void {
     assert(
       this.#store === null && image instanceof SqliteDisk,

@@ -25,8 +25,8 @@ export interface CompiledFile extends Edited {
 }
 
 /**
- * @param isWatched says which scopes get probes
- * @param former is returned if the code would be the same
+ * @param isWatched says which scopes are instrumented to report their variables (`probes.ts`)
+ * @param former an earlier compilation, which is reused if the code would be the same
  */
 export function compile(
   source: Source,

@@ -21,7 +21,6 @@ export const defaultVariable = "$patinaDefault";
 export class Links {
   /** The files to evaluate first, in order. */
   readonly requested = new Set<string>();
-  /** By local name. */
   readonly imports = new Map<string, Binding>();
   /** For each exported name, a local name or another file's export. */
   readonly exports = new Map<string, string | Binding>();

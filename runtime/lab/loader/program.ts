@@ -32,7 +32,7 @@ export class Program {
   readonly #natives = new Map<string, Namespace>();
   readonly #json = new Map<string, string>();
   readonly #resolved = new Map<string, string>();
-  /** By the text of a function. */
+  /** Caches the results of `isForeign`, by the source text of the function. */
   readonly #foreign = new Map<string, boolean>();
   readonly #dependencies = new Map<string, Set<string>>();
   readonly #exports = new Map<string, ReadonlyMap<string, Binding>>();
@@ -44,7 +44,7 @@ export class Program {
 
   /**
    * @param entry a file that Node.js has imported, and so has checked
-   * @param isWatched whether the files get probes
+   * @param isWatched whether the files are instrumented to report their variables (`probes.ts`)
    */
   static async load(entry: string, isWatched: boolean): Promise<Program> {
     const program = new Program(entry, isWatched);

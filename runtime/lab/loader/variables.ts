@@ -7,7 +7,7 @@ import { exposingBoundValues } from "./snapshot.ts";
 export type Declaration = readonly [name: string, read: () => unknown, isAssigned: boolean];
 
 export interface Variable {
-  /** The same in every copy. */
+  /** Identifies the variable across all processes' copies of the module. */
   readonly key: string;
   readonly name: string;
   /** The file whose evaluation has made it. For a closure, that need not be the file with its code. */
@@ -71,7 +71,7 @@ export class Variables {
     return count > limit ? null : `${series} ${count}`;
   }
 
-  /** Called when a scope is entered. Its functions report to the result. */
+  /** Registers a scope's variables when it is entered. Its functions call `use` on the result. Null if it is not tracked. */
   declare(
     list: () => readonly Declaration[],
     scope?: { readonly url: string; readonly id: number },

@@ -9,11 +9,11 @@ import { pairClasses } from "./twins.ts";
 import { type Variable, Variables } from "./variables.ts";
 
 /**
- * - `channel`: one side changes the variable, and the other only reads it, as with a monitor.
+ * - `channel`: one side (the nodes or the observer) changes the variable, and the other only reads it, as with a monitor.
  * - `both`: each side changes its own. It may be a common log, or only a cache.
  * - `identity`: a node shows an object of the variable, which the observer may compare with its own.
- * - `unseen`: both sides use the variable, and it has not changed visibly. But it holds state that cannot be seen, or
- *   it might have changed if the nodes had shared their other variables.
+ * - `unseen`: both sides use the variable, and it has not changed visibly. But it holds state that cannot be seen, or it might
+ *   have changed if the nodes had shared their other variables.
  */
 export type CrossingKind = "channel" | "both" | "identity" | "unseen";
 
@@ -34,7 +34,7 @@ interface Family {
   readonly nodes: Watched[];
   /** Whether a node has shown one of the variable's objects. */
   isShown: boolean;
-  /** How many values may be compared before a use goes unchecked. */
+  /** The budget for comparing values. Each use adds to it, and uses go unchecked while it is spent. */
   credit: number;
 }
 
@@ -94,7 +94,7 @@ export class Watch {
     });
   }
 
-  /** Call when the run is over. */
+  /** The variables that seem meant to carry state between the nodes and the observer. Call when the run is over. */
   crossings(): Crossing[] {
     const used = [...this.#families.values()].filter(({ observer }) => observer?.variable.isUsed);
     if (used.length > 0) this.#findShown();

@@ -118,7 +118,6 @@ function trimmed(value: number): string {
   return String(Number(value.toPrecision(3)));
 }
 
-/** Grid lines, numbers and names of both axes. */
 export function drawAxes(panel: Panel, box: Box, x: Scale, y: Scale): string {
   const right = box.left + box.width;
   const bottom = box.top + box.height;

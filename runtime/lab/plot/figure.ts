@@ -4,7 +4,7 @@ import type { Shape } from "./palette.ts";
 export interface Figure {
   readonly title: string;
   readonly subtitle: string;
-  /** The number of panels in each row. */
+  /** The number of panels in each row of the grid. */
   readonly columns: number;
   readonly panels: readonly Panel[];
 }

@@ -7,7 +7,7 @@ import type { MessageReport } from "./reports.ts";
 const lostAfterUs = 3_000_000;
 
 export class MessageLog {
-  /** False if all losses are reported. */
+  /** Whether a message that does not arrive in time counts as lost. A replay turns this off, since it reports every loss. */
   infersLosses = true;
   readonly #world: SimWorld;
   /** The messages of which only one end has reported; null for those whose fate has been entered. */

@@ -48,7 +48,7 @@ export interface Output {
 
 export interface MachineOptions {
   readonly n: number;
-  /** Differs for each process of the cluster. */
+  /** Identifies this start of the node's process. It is unique in the cluster, and is part of each message's id. */
   readonly boot: number;
   readonly seed: string;
   readonly scenario: ClusterPort["scenario"];

@@ -65,12 +65,12 @@ export interface OutputLine {
   readonly tape: Tape;
   /** The receiver of each message. */
   readonly sent: readonly number[];
-  /** See `summaryOf`. */
+  /** What the step did, in words. `checksum` also covers the values, and lets a replay detect that it has diverged. */
   readonly text: string;
   readonly checksum: number;
 }
 
-/** The lines of the watching run. Times count from its start. */
+/** The lines of the test driver: the reports that it `heard`, and each `advance` of its clock. Times count from its start. */
 export type RunLine =
   | {
       readonly k: "run";
@@ -84,7 +84,7 @@ export type RunLine =
       readonly n: number;
       readonly atUs: number;
       readonly heardUs: number;
-      /** The reports, or the `reportsKey` of the step that makes them again. */
+      /** The node's reports, or, if replaying one of its steps produces them again, the `reportsKey` of that step. */
       readonly reports: string | readonly Report[];
     }
   | { readonly k: "advance"; readonly toUs: number; readonly orders: number }

@@ -90,7 +90,7 @@ export class RemoteNode extends OwnNode {
     this.#link.order({ type: "cuts", cuts });
   }
 
-  /** Holds up the final checks until the process answers. They would miss one that is starting, or hangs. */
+  /** Pings the process, and delays the final checks until it answers. They would otherwise overlook one that is starting or hung. */
   awaitAnswer(): void {
     if (this.runState !== "running") return;
     const { world, code } = this.#run;
@@ -105,7 +105,7 @@ export class RemoteNode extends OwnNode {
     });
   }
 
-  /** Holds faults back while a node starts. `swarm` expects instant restarts, and would keep a slow machine's nodes down. */
+  /** Whether to hold faults back while a node starts. The fault `swarm` expects instant restarts, and would keep slow nodes down. */
   #nemesisRests(): boolean {
     const { nodes, scenario } = this.#run.world;
     return (

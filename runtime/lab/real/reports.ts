@@ -24,6 +24,7 @@ export interface MessageReport {
   readonly from: number;
   readonly to: number;
   readonly message: Message;
+  /** Why the message was dropped, if it was. */
   readonly cut?: CutReason | "loss" | null;
 }
 

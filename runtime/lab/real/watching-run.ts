@@ -21,7 +21,7 @@ export function clientsOnly(module: SimModule): SimModule {
 export class WatchingRun {
   readonly run: Run;
   readonly messages: MessageLog;
-  /** A checksum of all orders so far. */
+  /** A checksum of all commands sent to the nodes so far. A replay compares it with the recording to detect divergence. */
   orders = 0;
   readonly #nodes: readonly RemoteNode[];
   readonly #heard: { readonly atUs: number; readonly enter: () => void }[] = [];
@@ -64,7 +64,10 @@ export class WatchingRun {
     }
   }
 
-  /** A call's recorded span contains its real one, so the checker never sees an order that did not hold. */
+  /**
+   * Applies the reports heard so far, and advances the run to `toUs`. A call's recorded interval contains its real one, so the
+   * checker never sees a real-time order that did not hold.
+   */
   advance(toUs: number): void {
     const { run } = this;
     const { world, phase } = run;

@@ -92,7 +92,7 @@ class Follower {
   /** Runs the workload's checker, which holds for any part of a run. */
   checkCalls(): void {
     this.#run.step(this.#run.nowUs + momentUs);
-    // A mended protocol may refuse all calls that shrinking has left.
+    // A fixed protocol may refuse all the calls that shrinking has left, and there is then nothing to check.
     if (!this.#cluster.isOver && hasServed(this.#run)) this.#workload?.atEnd();
   }
 
@@ -147,8 +147,8 @@ class Follower {
   }
 
   /**
-   * A node without steps counts as paused. As in the simulator, it may read the messages that it has missed before its
-   * timers fire, but nothing else: a lease that a timer ends must not outlive that timer.
+   * Fires the overdue timers that must precede a step. A node that had no steps counts as paused, so, as in the simulator, only
+   * the messages that it has missed may come first. Otherwise it could act on a lease that a timer should have ended.
    */
   #fireOverdue(node: HeldNode, { waitedUs = 0 }: Step, message?: HeldMessage): void {
     const comesFirst = ({ dueUs, overdueIn = Infinity }: HeldTimer): boolean =>

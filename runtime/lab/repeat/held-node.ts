@@ -30,7 +30,7 @@ export class HeldNode implements Controls {
   readonly n: number;
   readonly messages: HeldMessage[] = [];
   readonly requests: Of<Input, "request">[] = [];
-  /** Null unless a process is about to start. */
+  /** The pending input that starts the node's process; null unless it is about to start. */
   start: Of<Input, "start"> | null = null;
   /** When its latest step ends. */
   busyUntilUs = 0;
@@ -113,7 +113,7 @@ export class HeldNode implements Controls {
     this.start = null;
   }
 
-  /** A step keeps its random numbers when others are removed. */
+  /** The clocks and random numbers of a step. Its random numbers depend only on the step, so removing others does not change them. */
   #readings({ id, random, took }: Step, nowUs: number): Readings {
     let drawn = 0;
     let more: Rng | undefined;

@@ -53,14 +53,14 @@ export type Step = Action & {
   readonly n: number;
   /** The time since the previous step. */
   readonly afterUs: number;
-  /** Timers that have been due for less than this come after the step. */
+  /** How long the input was queued on the real node. Timers that became due during that time fire after the step. */
   readonly waitedUs?: number | undefined;
-  /** Without it, no time passes within the step, as in the simulator. */
+  /** How long the handler ran. If absent, no time passes within the step, as in the simulator. */
   readonly took?: Duration | undefined;
   readonly random?: readonly number[] | undefined;
   /** The messages sent in this step that never arrive. */
   readonly lost?: readonly (readonly [to: number, nth: number])[] | undefined;
-  /** Present if the process is killed within the handler. */
+  /** If the process is killed within the handler: how many of the handler's writes reach the disk. */
   readonly killedAfterWrites?: number | undefined;
 };
 

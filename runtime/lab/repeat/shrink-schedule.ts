@@ -1,5 +1,6 @@
 /**
- * Shrinks a failure of a real run, by searching for a shorter schedule of steps that fails in the same way. The search is
+ * Shrinks a failure of a real run, by searching for a shorter schedule of steps that fails in the same way. It cuts off the end,
+ * drops details of timing, tries random variants (`variants.ts`), and then removes the remaining steps that it can. The search is
  * deterministic.
  */
 import { createRng } from "../../../sim/kernel/rng.ts";
@@ -22,7 +23,7 @@ const stepsPerRun = 200;
 const patience = 60;
 const nearRuns = 200;
 
-/** Null if the schedule does not have the failure. */
+/** Returns the shortest failing schedule found; null if the given one does not reproduce the `wanted` failure. */
 export function shrinkSchedule(
   subject: Subject,
   schedule: Schedule,

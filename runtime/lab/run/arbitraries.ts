@@ -94,7 +94,10 @@ export function clusters(constraints: ClusterConstraints = {}): fc.Arbitrary<Sce
   return clustersWith(programAims, usualDurationMs, constraints);
 }
 
-/** @param aims what its faults of calls are drawn from @param leastMs the duration of a run without long faults */
+/**
+ * @param aims the kinds of calls and strikes that `call` faults are drawn from @param leastMs the duration of a run without long
+ *   faults
+ */
 export function clustersWith(
   aims: readonly Aim[],
   leastMs: number,

@@ -5,7 +5,6 @@ import type { LatencyMatrix } from "../../../sim/scenario/scenario.ts";
 import { textOf } from "../../engine/config/read-text.ts";
 
 interface Line {
-  /** The line number, from 1. */
   readonly number: number;
   readonly cells: readonly string[];
 }

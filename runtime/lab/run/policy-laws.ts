@@ -25,7 +25,6 @@ interface Start {
   readonly edits: number;
 }
 
-/** How far a test has gone. */
 export interface LawsTested {
   readonly edits: number;
   readonly largestBytes: number;
@@ -65,7 +64,7 @@ export async function assertLaws(
   await testPolicy(policy, options);
 }
 
-/** `assertLaws`, with a result. */
+/** Runs the same tests as `assertLaws`, and returns how many edits were made and how large the values grew. */
 export async function testPolicy(
   policy: CustomPolicy,
   options: Parameters<typeof assertLaws>[1] = {},

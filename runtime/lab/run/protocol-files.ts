@@ -74,7 +74,7 @@ export class ProtocolFiles {
       ...(sources.some((source) => usesGlobalObject(source, builtInGlobals)) ? [ofGlobal] : []),
     ];
 
-    // Two copies show which objects belong to neither, and which scopes hold state.
+    // Loading two copies shows which objects they have in common, such as those of packages, and which scopes hold state.
     const watch = this.#newWatch(false);
     const variables = watch.observerVariables();
     new Copy(program, variables).load();
@@ -90,7 +90,7 @@ export class ProtocolFiles {
     return this.#evaluate(this.#newWatch(false), shared);
   }
 
-  /** As `module`, but watched, and for one run. */
+  /** As `module`, but for one run, with a `watch` that detects variables which nodes and properties expect to share. */
   instance(shared: ReadonlySet<string> = new Set()): Instance {
     const watch = this.#newWatch(true);
     const module = this.#evaluate(watch, shared);

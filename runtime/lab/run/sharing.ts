@@ -17,7 +17,7 @@ export interface Sighted<Result> {
   readonly untested: Untested;
 }
 
-/** @param isTrial whether the run only answers a question, and so must write no files */
+/** @param isTrial whether the run only tests the effect of sharing, and so must write no files */
 type Attempt<Result> = (instance: Instance, isTrial: boolean) => Promise<Result>;
 
 /**
@@ -100,7 +100,7 @@ class Sharing {
     return null;
   }
 
-  /** A hash of what the nodes do. It is taken without properties, since one that fails would end the run. */
+  /** The trace hash of a trial run with these files shared. It runs without properties, since one that fails would end it. */
   async #courseOf(shared: ReadonlySet<string>): Promise<string> {
     const instance = this.#files.instance(shared);
     const module = { ...instance.module, always: {}, eventually: {}, finally: {}, sometimes: {} };

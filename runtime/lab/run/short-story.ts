@@ -152,7 +152,7 @@ function linesOf(
           return line(ranks.message);
         const usual =
           call.answer?.ok === false && !call.answer.mayHaveRun ? ranks.failedCall : ranks.call;
-        // The last client's many tries matter only as the cause of states and messages.
+        // The many retries of the client that makes the final calls matter only as the cause of states and messages.
         const other = call.client === finalName ? ranks.state : usual;
         const rank = conflicts.includes(call.id) ? ranks.conflict : other;
         if (typeof call.data?.op !== "string") return line(rank);

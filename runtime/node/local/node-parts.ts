@@ -76,7 +76,7 @@ export class NodeParts {
   isStopping = false;
   handedOver: HandedOver | null = null;
 
-  /** @param node may not be used until this returns */
+  /** @param node is still under construction, so the parts may keep it but must not call it until this constructor returns */
   constructor(node: LocalNode, options: LocalNodeOptions) {
     this.state = new ReportedState(options.net.gossip.region);
     this.options = options;

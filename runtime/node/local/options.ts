@@ -20,7 +20,7 @@ export interface LocalNodeOptions {
   readonly liveRoom: LiveRoom;
   /** Implements `reload`: the service itself reads no configuration files. */
   readonly reload: () => Promise<readonly string[]>;
-  /** See `StoreHealthOptions`. Default: 10 s. */
+  /** A writer that has work but uses no processor time for this long counts as hung. Default: 10 s. */
   readonly hungAfterMs?: number;
   /** How many times the node was rebuilt in this process. */
   readonly rebuilds: number;

@@ -8,9 +8,12 @@ export const needsRebuild = "the node must be rebuilt from a peer's snapshot";
 export class ReportedState {
   /** Null until the database is open and the node listens. */
   started: Started | null = null;
+  /** Whether the database has held all of the cluster's data at some time. */
   isComplete = false;
   needsRebuild = false;
+  /** Whether the node sheds load, because its timers or its peers' answers are late. */
   sheds = false;
+  /** How far the host's clock is ahead of most peers' clocks (negative: behind); null if it is close to them. */
   clockOffSeconds: number | null = null;
   isClockWrong = false;
   withoutMajoritySinceMs: number | null = performance.now();

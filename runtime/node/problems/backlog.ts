@@ -4,7 +4,7 @@ import type { NodeStatus } from "../../engine/service/node-service.ts";
 import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import { longWaitMs } from "./writes.ts";
 
-/** So many versions may be on their way while the lag still reflects an outage that is over. */
+/** Up to this many missing versions are normal even if the measured lag is high, since that may reflect a past outage. */
 const usualBacklog = 100;
 
 export class Backlog {

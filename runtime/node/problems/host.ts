@@ -13,7 +13,7 @@ import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
 export const lowDiskBytes = 1e9;
 const largeWalBytes = 1e9;
 const lateSeconds = 2;
-/** By then a node that may found a cluster has done so. Any other waits for an operator. */
+/** A node that is still joining after this long needs an operator: if it were able to found a cluster, it would have done so. */
 const joinSeconds = 45;
 /** Renewal begins long before a certificate ends, so an issuer may be away for a day. */
 const overdueSeconds = 86_400;

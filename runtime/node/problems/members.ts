@@ -96,7 +96,7 @@ export function* olderMemberProblems(names: readonly string[]): Generator<NodePr
   );
 }
 
-/** @param nodes see `OldNodes.list` */
+/** @param nodes the peers that were refused because their release is too old, from `OldNodes.list` */
 export function* oldNodeProblems(nodes: readonly string[]): Generator<NodeProblem> {
   if (nodes.length > 0)
     yield problem(
@@ -106,7 +106,7 @@ export function* oldNodeProblems(nodes: readonly string[]): Generator<NodeProble
     );
 }
 
-/** Only for nodes whose names identify them: by default, all nodes of one machine have its host name. */
+/** Reports running nodes that share a name. Call it only if names must be unique: by default, a node's name is its host's. */
 export function* sharedNameProblems(members: readonly Member[]): Generator<NodeProblem> {
   const alive = members.filter(({ state }) => state === "alive");
   const byName = Map.groupBy(alive, ({ name }) => name);

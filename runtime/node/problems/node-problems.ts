@@ -97,7 +97,7 @@ export class NodeProblems {
     };
   }
 
-  /** Files are usually edited and then applied, without a reload. */
+  /** Compares the schema files with the cluster's schema again, since they may have been edited and applied without a reload. */
   async #unlikeNow(unlikeLoaded: readonly string[]): Promise<readonly string[]> {
     if (unlikeLoaded.length === 0 || this.config === null) return unlikeLoaded;
     const { version } = this.#node.schema();

@@ -3,7 +3,7 @@ import type { PurgeDelay } from "../../../core/purge/schedule.ts";
 import { type NodeProblem, problem } from "../../engine/observe/problem.ts";
 import { type NamedMember, withNames } from "../purge-report.ts";
 
-/** A cause arrives as text, also from members of the last release. */
+/** The remedy for each cause of a delay. Causes are matched as text, the form in which members of the last release send them too. */
 const remedies: readonly (readonly [cause: RegExp, remedy: string])[] = [
   [/upgraded$/, "upgrade them, or run patina members forget NAME for a host that is gone for good"],
   [

@@ -4,7 +4,7 @@ import { listed, type NodeProblem, problem } from "../../engine/observe/problem.
 import type { MemberInfo } from "../../engine/service/node-service.ts";
 import type { OpenMigrationLock } from "../../engine/service/migration-lock/fences.ts";
 
-/** Most migrations are over by then. */
+/** A migration is reported once it has held the lock for this long. Most finish sooner. */
 const longHoldMs = 5000;
 
 export function* stallProblems(

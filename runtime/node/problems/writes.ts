@@ -6,7 +6,7 @@ import { listed, type NodeProblem, problem } from "../../engine/observe/problem.
 import type { RosterEntry } from "../../engine/writer/messages.ts";
 import { nameOfActor } from "../member-list.ts";
 
-/** A lost message is made up for well within this time. */
+/** A version that has waited this long is reported. Recovery from a lost message takes much less time. */
 export const longWaitMs = 10_000;
 
 const moduleRemedy = "correct db.merge_modules or its files, and restart the node";

@@ -1,4 +1,4 @@
-/** Draws the events of the whole-node workload `erasure`, which stores and deletes marked values, which a purge must erase from all files. */
+/** Draws the events of the whole-node workload `erasure`, which checks that a purge erases deleted values from all files. */
 import type { WorkloadPlan } from "./plan.ts";
 
 export const erasurePlan: WorkloadPlan = {

@@ -2,7 +2,7 @@
 import { pick } from "../../kernel/rng.ts";
 import type { Plan, WorkloadPlan } from "./plan.ts";
 
-/** A node that lags is the one that must wait for the last holder's writes. Others usually have them in time anyway. */
+/** Faults that make a node lag, so that it must wait for the last holder's writes. Other nodes usually have them in time anyway. */
 const lagging = ["long-write", "hung-writer", "file-lock", "slow-writer"] as const;
 
 /** Pauses a node long enough for the others to go on without it, and resumes it while the programs still run. */

@@ -21,7 +21,7 @@ export interface WorkloadPlan {
   readonly alone?: boolean;
   draw(plan: Plan): void;
   /**
-   * For a seed that happens to have no other workload: a course of events that other faults would spoil.
+   * Replaces `draw` if the seed has drawn no other workload. It plans a course of events that other faults would spoil.
    * @returns false if the seed is to be drawn as usual
    */
   drawUndisturbed?(plan: Plan): boolean;
@@ -49,7 +49,7 @@ export type Planned = OfFile<Exclude<Fault, { kind: "random" }>> & { readonly at
 const lastStartMs = 7000;
 
 export class Plan {
-  /** Only a workload that is alone may change it. */
+  /** The length of the run. A workload may change it only if the run has no other workload. */
   durationMs = 15_000;
   /** How many nodes the run begins with. */
   readonly nodes: number;

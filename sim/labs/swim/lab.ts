@@ -243,7 +243,6 @@ export class SwimLab {
     return this.#index.get(of) ?? -1;
   }
 
-  /** The nodes that are running. */
   *running(): Generator<LabNode & { membership: Membership }> {
     for (const node of this.nodes) {
       if (node.membership !== null) yield node as LabNode & { membership: Membership };

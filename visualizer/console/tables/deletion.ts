@@ -19,7 +19,7 @@ export interface Doomed {
   reread(): Promise<TableRow>;
 }
 
-/** Others may write while the question is open. If that changes what the delete does, the user is asked once more. */
+/** Returns whether the user confirms. If other writes change what the delete does while the dialog is open, asks once more. */
 export async function confirmDeletion(client: PatinaClient, doomed: Doomed): Promise<boolean> {
   const { table, name } = doomed;
   const where = table.kind === "replicated" ? "on every node" : "on this node";

@@ -40,7 +40,7 @@ export function parentFilters(
   });
 }
 
-/** What becomes of a row that refers to a deleted one. If it does so twice, the earlier entry counts. */
+/** What each ON DELETE action does to a referring row. A `fate` is an index here; if several apply, the lowest counts. */
 const fates = [
   [/CASCADE/, "will be deleted with it"],
   [/NO ACTION|RESTRICT/, "would be left without a parent, which prevents the delete"],

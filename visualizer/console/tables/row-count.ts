@@ -22,7 +22,7 @@ export const unknown: Counts = { total: null, before: null };
 
 const recountMs = 3000;
 
-/** The counts that may be shown beside this page. The page is live, so it corrects or voids what contradicts it. */
+/** Returns the counts to show beside a page. The page is more current, so counts that contradict it are corrected or dropped. */
 export function reconciled(counted: Counts, { rows, isFirst, isLast }: PageFacts): Counts {
   if (isFirst && isLast) return { total: rows, before: 0 };
   const before = isFirst ? 0 : counted.before === 0 ? null : counted.before;

@@ -163,7 +163,7 @@ export class ValueField {
     return this.#isTouched;
   }
 
-  /** Choosing a type is the way to store a value that does not fit the column. */
+  /** Whether input is checked against the declared type, such as DATE. Choosing a storage type turns the check off. */
   get #isChecked(): boolean {
     return this.#kind !== undefined && !this.#isTypeChosen;
   }

@@ -39,6 +39,7 @@ export class TraceBuilder {
   #versions = new VersionBuilder();
   #rows = new RowBuilder();
   #sendLines = new Map<number, number>();
+  /** By message id: its send event. */
   #sendOf = new IndexMap();
   #kindOf = new IndexMap();
   #unknownKinds = new Map<string, number>();
@@ -46,25 +47,23 @@ export class TraceBuilder {
   #headOffsets = new IntList();
   #headActor = new IntList();
   #headVersion = new IntList();
-  /** By node: the head of each actor that it last reported. */
+  /** By node: the head (highest version) of each actor that it last reported. Only changes of these are stored. */
   #headsOf: IndexMap[] = [];
   /** By node: the actors in its last state. */
   #namedBy: number[][] = [];
-  /** By actor: the last line that had its head. */
+  /** By actor: the number of the last `state` line that listed it. */
   #namedAt = new IndexMap();
 
   readonly #originUs: number;
   #header: TraceHeader | null = null;
+  /** The beginning of a line whose end has not arrived yet. */
   #carry: Uint8Array | null = null;
   #lines = 0;
   #bytes = 0;
   #problem: Problem | null = null;
   #ended = false;
 
-  /**
-   * @param originUs subtracted from every time: the start of a live trace that has dropped its
-   * oldest events.
-   */
+  /** @param originUs subtracted from every time: the start of a live trace that has dropped its oldest events. */
   constructor(originUs = 0) {
     this.#originUs = originUs;
     for (const [code, name] of kindNames.entries())
@@ -86,6 +85,7 @@ export class TraceBuilder {
     return this.#header !== null;
   }
 
+  /** Reads the next piece of the input, which may begin and end in the middle of a line. */
   push(bytes: Uint8Array): void {
     let start = 0;
     while (this.#problem === null) {
@@ -105,10 +105,7 @@ export class TraceBuilder {
     if ((this.#carry?.length ?? 0) > maxLineBytes) this.#stop("damaged", "a line is too long");
   }
 
-  /**
-   * Call at the end of input: handles a last line without a newline. `cut` says why the stream
-   * broke off, if it did.
-   */
+  /** Call at the end of input, to handle a last line without a newline. `cut` says why the stream broke off, if it did. */
   end(cut: string | null = null): void {
     const rest = this.#carry;
     this.#carry = null;
@@ -122,6 +119,7 @@ export class TraceBuilder {
     else if (this.#header === null) this.#stop("damaged", "the file is empty");
   }
 
+  /** Returns a copy of what has been read so far. Reading may continue afterwards. */
   snapshot(): Trace {
     const { count, t, kind, node, peer, label, value, ref, aux } = this.#columns;
     return {

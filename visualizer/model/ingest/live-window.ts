@@ -20,7 +20,7 @@ export interface Shift {
 export const noShift: Shift = { events: 0, us: 0 };
 
 interface Block {
-  /** Lines that describe the state before this block. */
+  /** A checkpoint: the lines that restore the nodes' state if all earlier blocks are dropped. */
   readonly present: readonly string[];
   readonly bytes: Uint8Array[];
   events: number;

@@ -18,6 +18,7 @@ export interface Relevance {
   readonly isIdle: boolean;
 }
 
+/** Classifies each step. Goes backwards in time, so that a needed message can mark the step that sent it as needed too. */
 export function relevanceOf(
   trace: Trace,
   module: ModuleEvents,
@@ -35,7 +36,7 @@ export function relevanceOf(
   const horizon = (failure?.calls.size ? targets.at(-1) : failure?.event) ?? Infinity;
 
   const needed = new Set(targets.map((i) => stepOf[i]));
-  /** By node: the message behind its next change, and who else has sent one of that kind. */
+  /** By node, going backwards in time: the message that causes its next change, and all senders of that kind of message. */
   const quorums = new Map<number, { label: number; send: number; senders: Set<number> }>();
   const relevance: Relevance[] = [];
   for (let s = steps.length - 1; s >= 0; s--) {

@@ -67,7 +67,7 @@ function syncsUs({ header }: Trace, average: "syncMs" | "lateSyncMs"): number {
   return 4 * 1000 * (Number(header.options[average]) || 0);
 }
 
-/** The trace does not say where a handler ends, and a sync delays its effects, so time decides. */
+/** Whether event `i` belongs to the step. The trace does not say where a handler ends, so this is guessed from the times. */
 function isEffectOf(
   trace: Trace,
   { t: beganUs, events }: Step,

@@ -35,7 +35,7 @@ export type Verdict =
   | "included"
   /** A delete of a row that has another generation now. */
   | "undone"
-  /** Not here yet. */
+  /** The node has not received the write yet. */
   | "not received";
 
 export interface Candidate {
@@ -228,7 +228,7 @@ function valueText(reader: RowReader, held: HeldIndex, cell: WrittenCell): strin
   return signed(formatValue(added));
 }
 
-/** Detects an insert. A named generation tells its version; in the common slot, the actor held no other write of the generation. */
+/** Whether the write is an insert: its generation is named after its version, or (if unnamed) its actor held no other write of it. */
 function beginsGeneration(trace: Trace, held: HeldIndex, { row, write }: WrittenCell): boolean {
   const { writeStart, writeVersion, writeLength, writeSlot, cellStart, tables, table } = trace.rows;
   if (writeSlot[write] !== 0) {
@@ -295,7 +295,7 @@ function sameValue(reader: RowReader, column: number, a: number, b: number): boo
   return x === null || y === null ? x === y : compareValues(x, y) === 0;
 }
 
-/** Among the writes at these causal lengths that the vision (set of versions) has, whether `w` has the largest rank. */
+/** Whether `w` has the latest timestamp among the writes at these causal lengths that the vision (set of versions) has. */
 function isLatest(
   reader: RowReader,
   row: number,

@@ -45,7 +45,7 @@ export function sicknessOf({ kind, factor }: JsonObject): string | null {
   return sicknessWords[name] ?? (isSickness(name) ? name : null);
 }
 
-/** Null for the faults that any simulated node can have, apart from sickness. */
+/** Describes a fault or event on a host. Returns null for basic faults such as a crash, whose names say enough. */
 export function hostFaultText(fault: JsonObject, host: string): string | null {
   const sickness = sicknessOf(fault);
   if (sickness !== null) return `${host} is sick: ${sickness}`;

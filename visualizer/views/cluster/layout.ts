@@ -24,7 +24,7 @@ interface Spots {
 }
 
 export interface Places extends Spots {
-  /** Names have room beside all nodes. */
+  /** Whether there is room to show the name of every node. */
   readonly named: boolean;
   /** The widest name that overlaps none of its neighbours. */
   readonly nameWidth: number;
@@ -141,7 +141,7 @@ function placeMap(loaded: Loaded, frame: Box, { x, y, radius }: Spots): void {
   moveApart(loaded.lanes, { x, y, radius });
 }
 
-/** Neighbouring regions give each other room, and stay near their places. */
+/** Pushes overlapping nodes apart, while keeping each near its place on the map. */
 function moveApart(lanes: readonly number[], { x, y, radius }: Spots): void {
   const bodies: SimulationNodeDatum[] = lanes.map((n) => ({
     x: x[n] as number,
@@ -160,7 +160,7 @@ function moveApart(lanes: readonly number[], { x, y, radius }: Spots): void {
   }
 }
 
-/** Events counted for the pull between nodes, at most; spread over the run. */
+/** The most events that are sampled, evenly over the run, to find how strongly two nodes attract each other. */
 const maxCounted = 200_000;
 const ticks = 160;
 

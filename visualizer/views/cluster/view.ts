@@ -38,7 +38,7 @@ interface Look {
   readonly state: StateName;
   readonly status: NodeStatus | "up";
   readonly incarnation: number;
-  /** What really ails it, whatever the observer believes; empty if nothing. */
+  /** Why the node works badly, such as "disk full", whatever the observer believes; empty if it is healthy. */
   readonly sickness: string;
 }
 

@@ -83,7 +83,7 @@ export class HistoryView extends CanvasView {
   }
 }
 
-/** The cursor in milliseconds; while it is on the failure, a fixed time or none, so that the picture holds still. */
+/** The time in ms around which calls are shown: the cursor's, but fixed or none during the failure, to keep the picture still. */
 function aroundOf({ loaded: { failure }, state: { t, event } }: Scene): number | undefined {
   if (failure === null || failure.calls.size === 0) return t / 1000;
   const still = failure.isStall ? failure.from / 1000 : undefined;

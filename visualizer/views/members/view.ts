@@ -1,6 +1,6 @@
 /**
- * Membership matrix: a row for each observer, a column for each subject, and in each cell the
- * observer's view of the subject.
+ * The Membership view: a matrix in which each cell shows what one node (the observer, a row) believes about another (the subject,
+ * a column), such as alive, suspect or down.
  */
 import { getOrAdd } from "../../../core/base/get-or-add.ts";
 import { wrapped } from "../../../sim/picture/svg.ts";
@@ -25,6 +25,7 @@ interface Grid {
 }
 
 const maxCell = 104;
+/** The cell sizes, in pixels, from which a cell shows a symbol, also the incarnation number, and also the state's name. */
 const glyphCell = 13;
 const textCell = 34;
 const wordCell = 66;

@@ -12,7 +12,7 @@ import { maxLines, type VisibleMessages, visibleMessages } from "./messages.ts";
 export interface Detail {
   /** Empty if messages are hidden. */
   readonly messages: VisibleMessages;
-  /** From 0, hidden, to 1. */
+  /** The opacity of messages, from 0 (hidden) to 1. They fade as they become more crowded. */
   readonly opacity: number;
   /** The events that are drawn on the lanes. */
   readonly marks: ReadonlyMap<Sort, readonly number[]>;
@@ -59,7 +59,7 @@ export function detailOf(loaded: Loaded, { from, to, planes }: AppState, width: 
       if (withMessages.includes(sort) || (isCrowded && sort !== "violation")) marks.delete(sort);
     }
   const hidden = sorts.filter((sort) => !marks.has(sort));
-  // The calls that conflict are drawn in any crowd, and on top of it.
+  // The calls that a violation names are drawn however crowded the view is, and on top of the others.
   const conflict = [...(loaded.failure?.calls ?? [])].filter(
     (call) => call < all.last && (loaded.index.module.otherEnd.get(call) ?? Infinity) >= all.first,
   );

@@ -18,7 +18,7 @@ import { byKind, lineOf } from "./draw-messages.ts";
 import type { Geometry } from "./geometry.ts";
 
 const height = 12;
-/** With less of a lane than this for each call, only those that succeeded are labelled, or none. */
+/** The lane width that a call's label needs. If there is less, only successful calls are labelled, or none. */
 const callPx = 70;
 /** Above this many calls or notes, or messages of one kind, only every k-th is tried. */
 const maxTried = 120;
@@ -95,7 +95,7 @@ export function drawLabels(
   const room = (g.lanes * (g.right - g.left)) / callPx;
   for (const i of [others, served].find(({ length }) => length <= room) ?? [])
     beside(i, "call", callText(i), palette.ink);
-  // A crowd gets few labels, far apart; its colours tell the rest.
+  // The more messages there are, the further apart equal labels must be. Colours identify the unlabelled ones.
   const apart = Math.min(260, (messages.outcomes.length * 800) / (g.right - g.left));
   for (const [label, events] of byKind(trace, messages.outcomes).reverse()) {
     const text = fitStart(ctx, trace.labels[label]?.msg ?? "", 130);

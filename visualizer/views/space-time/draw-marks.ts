@@ -170,7 +170,7 @@ export function noteShape(ctx: Ctx, x: number, y: number): void {
   ctx.closePath();
 }
 
-/** Each stands off its lane on a stem, clear of the commits. */
+/** Draws the badges of rare events such as purges, each on a short stem, so that it does not cover the commits on its lane. */
 function drawMilestones(
   ctx: Ctx,
   { trace, index, laneOf }: Loaded,

@@ -44,13 +44,10 @@ export function lineOf(loaded: Loaded, event: number, g: Geometry): Line | null 
   return { x0, y0, x1: x0 + lean, y1: y0 + (y1 - y0) * share };
 }
 
-/**
- * Cached, because a side may have a thousand nodes and is asked for each lost message in each
- * frame.
- */
+/** Cached, because one side of a partition may have a thousand nodes, and is searched for each lost message in each frame. */
 const setOf = memoizeWeakly((group: readonly number[]): ReadonlySet<number> => new Set(group));
 
-/** How far a dropped message gets: to a dead receiver, to the wall of a partition, or else between two lanes. */
+/** The share of its line that a dropped message gets: up to a dead receiver, up to a partition's wall, or else about half. */
 function dropShare({ trace, index, lanes, laneOf }: Loaded, drop: number): number {
   const why = dropReasons[trace.value[drop] as number];
   const sender = trace.node[drop] as number;

@@ -102,10 +102,7 @@ export function drawLocals(
   }
 }
 
-/**
- * Above the lanes, each where it happened and as far as there is room: violations, faults,
- * convergence, notes.
- */
+/** Draws captions for violations, faults, convergence and notes above the lanes, at their times, as far as there is room. */
 export function drawCaptions(ctx: Ctx, loaded: Loaded, g: Geometry, palette: Palette): void {
   const { trace, index } = loaded;
   const captions = new Captions(ctx, g);

@@ -1,4 +1,4 @@
-/** Evaluates the texts that a query's bytecode computes from constants, such as `'n' || 'ow'`, for `nondeterminism.ts`. */
+/** Constant folding on a query's bytecode, so that `nondeterminism.ts` sees that `date('n' || 'ow')` reads the current time. */
 import Database from "better-sqlite3";
 import type { Instruction, Program } from "./bytecode.ts";
 

@@ -46,7 +46,7 @@ export class OpenedTables {
   /** Views by their folded name, and triggers by that of their table. */
   readonly #views: ReadonlyMap<string, readonly Definition[]>;
   readonly #triggers: ReadonlyMap<string, readonly Definition[]>;
-  /** Whether some view or trigger has CTEs, or joins that hide a table. */
+  /** Whether some view or trigger may have a CTE (`#namesInSchema`), or a USING or NATURAL join (`#hidesInSchema`). */
   readonly #namesInSchema: boolean;
   readonly #hidesInSchema: boolean;
 
@@ -89,8 +89,8 @@ export class OpenedTables {
   }
 
   /**
-   * The names that may be tables in the statement, its views and its triggers.
-   * @returns `joined`: those in texts with USING or NATURAL.
+   * Finds the names that may be tables in the statement, its views and its triggers.
+   * @returns `sources`: all these names. `joined`: those that occur in SQL with USING or NATURAL.
    */
   #sourcesOf(sql: string, writes: ReadonlySet<string>): Record<"sources" | "joined", Set<string>> {
     const [sources, joined] = [new Set<string>(), new Set<string>()];

@@ -9,8 +9,8 @@ const loopHead =
   /^(?:Idx(?:GT|GE|LT|LE|Rowid)|DeferredSeek|SeekHit|Rowid|Column|RealAffinity|S?Copy|Noop|Explain)$/;
 
 /**
- * Functions of which one call may take long. The number has a bit for each argument that must be constant to rule that
- * out: the pattern of a search, the replacement, the format.
+ * Functions of which one call may take long. Each has a bit mask of the arguments (bit 0 is the first) that must be constant for
+ * the call to be fast: the pattern of a search, the replacement, the format.
  */
 const slowUnlessConstant = new Map([
   ...["like", "glob", "printf", "format"].map((name) => [name, 0b1] as const),
@@ -30,7 +30,7 @@ export function findUnstoppable(program: Program, check: string): string | null 
   if (slow !== undefined) return `${functionOf(slow)}() with a computed argument`;
   const cursorsOf = (opcodes: RegExp): ReadonlySet<number> =>
     new Set(program.filter(({ opcode }) => opcodes.test(opcode)).map(({ p1 }) => p1));
-  // The stored rows of a subquery have no description of a key, unlike an IN list.
+  // A temporary table without a key description in `p4` holds a materialized subquery. One with it holds an IN list.
   const stored = program.filter(({ opcode, p4 }) => opcode === "OpenEphemeral" && p4 === null);
   const tables = cursorsOf(/^(?:OpenRead|ReopenIdx|OpenAutoindex)$/).union(
     new Set(stored.map(({ p1 }) => p1)),

@@ -1,7 +1,7 @@
 /**
  * Implements PostgreSQL's arrays in SQLite. A column stores an array in PostgreSQL's text form. Within a statement arrays are JSON
  * arrays of the stored values, so that `json_each` reads them; bytes are hexadecimal strings there, and documents are strings that
- * hold their text. An array of another shape than one dimension from 1 stays text.
+ * hold their text. An array with several dimensions, or a lower bound other than 1 (`hasOtherShape`), keeps its text form.
  */
 import { parseJson, stringOf } from "./json.ts";
 import { notSupported, PgError, quoted, trimmed } from "./pg-error.ts";

@@ -35,7 +35,7 @@ function add(a: Fixed, b: Fixed, sign: bigint): Fixed {
   return { units: unitsAt(a, scale) + sign * unitsAt(b, scale), scale };
 }
 
-/** `round` takes a half away from zero. */
+/** Divides integers. `mode` is round (halves away from zero), trunc, floor or ceil. */
 function quotient(a: bigint, b: bigint, mode: string): bigint {
   if (mode === "round") return (2n * a) / b - a / b;
   const sign = a < 0n === b < 0n ? 1n : -1n;
@@ -112,7 +112,7 @@ function rootAt(x: Fixed, scale: number): string {
   return written({ units: (root + 1n) / 2n, scale });
 }
 
-/** Text that sorts as the numbers do. */
+/** Text that sorts as the numbers do: a class (0 to 4, from -Infinity up), the exponent, the digits; complemented if negative. */
 export function numericKey(n: Numeric): string {
   if (isInfinite(n)) return Number(n) < 0 ? "0" : "4";
   const { negative, digits, point } = decimalOf(numericText(n)) as Decimal;

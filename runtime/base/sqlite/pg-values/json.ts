@@ -8,7 +8,7 @@ import { PgError, quoted } from "./pg-error.ts";
 export interface Json {
   /** The text as it was written. */
   readonly text: string;
-  /** Set instead of the parts, if `text` is already that of `jsonbText`. */
+  /** Set if `text` is already in `jsonb`'s normal form (`jsonbText`). `items` and `members` are then absent. */
   readonly isNormal?: true;
   readonly items?: readonly Json[];
   /** Of a repeated key, the last value counts. */
@@ -36,7 +36,7 @@ export function checkJson(text: string): string {
   }
 }
 
-/** @param normal replaces the parts that have been read by their text */
+/** Parses a document into a tree. @param normal if given, collapses each finished subtree into its text, to save memory */
 export function parseJson(text: string, normal?: (parts: readonly Json[]) => Json): Json {
   let at = 0;
   /** Skips white space, and the sign if it follows. */

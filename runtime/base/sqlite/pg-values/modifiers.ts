@@ -18,7 +18,7 @@ export interface Modifier {
   readonly keepsPadding?: boolean;
 }
 
-/** Marks a column of text or JSON in which SQLite converts whatever looks like a number, and an array without a size. */
+/** A pseudo-modifier for a text or JSON column whose affinity makes SQLite convert numeric text, and for an array without a size. */
 export const numericAffinity: Modifier = { size: -1, scale: null };
 
 /** @returns null if the type takes no such modifier */

@@ -22,7 +22,7 @@ const refused = (what: string): PgError =>
     "docs/reference/postgres-sql.md lists the syntax.",
   );
 
-/** By how they are written, and as RE2 reads them between brackets. */
+/** Maps each of PostgreSQL's character classes to its equivalent inside RE2's brackets. */
 const classes: Readonly<Record<string, string>> = {
   "[:alpha:]": "\\p{Alphabetic}",
   "[:alnum:]": "\\p{Alphabetic}0-9",
@@ -93,7 +93,7 @@ class Translation {
     [this.source, this.size] = this.#alternatives(0);
   }
 
-  /** @returns "" if the rest does not begin so */
+  /** Consumes and returns the start of the remaining pattern if it matches; otherwise returns "". */
   #take(start: RegExp): string {
     const [token = ""] = start.exec(this.#rest) ?? [];
     this.#rest = this.#rest.slice(token.length);

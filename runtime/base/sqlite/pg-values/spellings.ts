@@ -22,8 +22,8 @@ const julianDay = (instant: bigint): number => (Number(instant / 1000n) + 210_86
 const maxOffset = 16n * hour;
 
 /**
- * The three ways to store a time. Each gives a value below (`side` -1) or above (1) all that mean the instant. A text
- * begins with its local date.
+ * For each of the three ways to store a time, a lower (`side` -1) or upper (1) bound on all stored values that mean the instant. A
+ * text begins with its local date, so its bounds must allow for any offset.
  */
 export const timeBounds = {
   text(instant: bigint, side: bigint): string {

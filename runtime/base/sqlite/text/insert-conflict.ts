@@ -8,7 +8,7 @@ export type OnConflict = "abort" | "ignore" | "replace";
 
 export interface InsertConflict {
   readonly or: OnConflict;
-  /** Whether it has an ON CONFLICT … DO clause. */
+  /** Whether the INSERT has an ON CONFLICT … DO clause. */
   readonly upserts: boolean;
   /** Whether a row that breaks any constraint is skipped. */
   readonly ignores: boolean;

@@ -23,7 +23,8 @@ export function localTrigger(object: SchemaObject): string {
 }
 
 /**
- * Like `localTrigger`, but also reports the trigger's progress to `trigger-frames.ts` where that is needed.
+ * Like `localTrigger`, but a trigger that fires on DELETE, may fire other triggers or may set a counter also calls SQL functions
+ * that tell the store which trigger and statement are running (`trigger-frames.ts`).
  * @param stirring folded names of the tables whose changes may fire triggers
  * @param counters folded names of the counter columns
  */

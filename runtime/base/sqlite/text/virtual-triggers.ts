@@ -40,7 +40,7 @@ export class VirtualTriggers {
     );
   }
 
-  /** The statements that create a schema trigger. @param local builds the part that runs only on the writing node. */
+  /** The CREATE statements for a user's trigger: two if it is split. @param local builds the part for the writing node only. */
   make(object: SchemaObject, local = localTrigger): readonly string[] {
     const text = this.#texts.get(foldCase(object.name));
     const isKept = ({ writes }: { readonly writes: string | null }): boolean =>

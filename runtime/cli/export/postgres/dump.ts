@@ -82,7 +82,7 @@ async function* copyRows(
     }),
   );
   const broken: string[] = [];
-  /** Both by column: the first value that does not fit, and a query for text that may not be UTF-8. */
+  /** By column: `misfits` says why a value does not fit, and `suspects` has a query for text that may not be UTF-8. */
   const [misfits, suspects] = [new Map<string, string>(), new Map<string, string>()];
   let [text, current]: [string, ExportedTable | null] = ["", null];
   const tables = [conflicts, ...copies.keys()];
@@ -143,7 +143,7 @@ async function* copyRows(
   return broken;
 }
 
-/** A constraint that rows of these tables break is added for new rows only. */
+/** If `sql` adds a CHECK or foreign key to one of `tables`, makes it fall back to NOT VALID when existing rows break it. */
 function tolerant(sql: string, tables: readonly string[]): string {
   const [, table] =
     /^ALTER TABLE ((?:"[^"]*")+) ADD (?:CONSTRAINT (?:"[^"]*")+ )?(?:CHECK|FOREIGN)/.exec(sql) ??

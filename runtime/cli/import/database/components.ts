@@ -3,7 +3,7 @@
 export interface Components {
   /** All nodes. A component's nodes are adjacent, and come after all that they have edges to. */
   readonly order: Int32Array;
-  /** The index in `order` after each component. */
+  /** For each component, the index in `order` just past its last node. */
   readonly ends: Int32Array;
 }
 

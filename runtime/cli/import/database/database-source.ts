@@ -1,4 +1,7 @@
-/** A SQLite database, SQL text or the output of pg_dump as the source of an import. */
+/**
+ * Imports a SQLite database, SQL text or the output of pg_dump. The last two are first run into a scratch SQLite database. The
+ * schema is then rewritten for the cluster, the rows are checked, and they are read in an order that their foreign keys allow.
+ */
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
@@ -31,7 +34,7 @@ const portionBytes = 64 * 1024;
 
 const triggersOff = "PRAGMA fire_triggers = OFF";
 
-/** @throws CliError, PatinaError */
+/** Opens the source. In this file, `model` is an empty in-memory copy of the cluster's schema. @throws CliError, PatinaError */
 export async function openDatabase(
   format: "sqlite" | "sql" | "pg_dump",
   opening: Opening,

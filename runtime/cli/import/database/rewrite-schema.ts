@@ -48,7 +48,7 @@ export class SchemaRewrite {
   /** Virtual tables that were left out, and whose data no other table is known to hold. */
   readonly leftOutData: string[] = [];
   readonly leftOutRules: LeftOutRule[] = [];
-  /** What was left out, and why. */
+  /** Messages for the user on what was left out, and why. */
   readonly omissions: string[] = [];
   readonly #source: Db;
   readonly #model: Db;

@@ -1,6 +1,6 @@
 /**
- * Reads an imported database's rows in an order that their foreign keys allow. Tables come after those that they refer to. Where
- * tables refer to themselves or to each other, the same holds for their rows, and rows in a cycle share a transaction.
+ * Reads an imported database's rows in the topological order of their foreign keys. Tables come after those that they refer to.
+ * Where tables refer to themselves or to each other, the same holds for their rows, and rows in a cycle share a transaction.
  */
 import { skipUnchangedComment } from "../../../../core/schema/parse-table.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
@@ -29,7 +29,7 @@ export class RowOrder {
   readonly #tables: readonly TableCopy[];
   readonly #overwrites: boolean;
 
-  /** @param overwrites whether the source's values replace those of existing rows. */
+  /** @param model an empty copy of the cluster's schema @param overwrites whether the source's values replace existing ones */
   constructor(source: Db, model: Db, tables: readonly TableCopy[], overwrites: boolean) {
     this.#source = source;
     this.#model = model;
@@ -130,7 +130,7 @@ export class RowOrder {
       );
   }
 
-  /** The rows of `tables` are numbered from 0, one table after the other. */
+  /** The strongly connected components of the graph of references between rows. Rows are numbered from 0, table after table. */
   #rowComponents(tables: readonly TableCopy[]): Components {
     const starts = startsOf(tables);
     const node = (table: TableCopy, row: string): string =>

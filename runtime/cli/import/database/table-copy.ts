@@ -19,7 +19,7 @@ import { hasRow } from "./source-file.ts";
 import { isSerialType } from "../../../../core/schema/sequences.ts";
 
 export interface TableCopy {
-  /** The table in the source, and its name in SQL. */
+  /** `name` is the table's name in the source, and `from` is that name as it is written in a FROM clause. */
   readonly name: string;
   readonly from: string;
   readonly target: Target;
@@ -32,7 +32,7 @@ export interface TableCopy {
   readonly count: number;
 }
 
-/** @param ignored columns to leave out. @throws CliError */
+/** @param model an empty database with the cluster's schema @param ignored columns to leave out @throws CliError */
 export function tableCopy(
   source: Db,
   model: Db,

@@ -11,7 +11,7 @@ export interface Layout {
   readonly headerLine: number | null;
   /** Whether the header may really be a row: only its position marks it as the header, as in a file with nothing but text. */
   readonly mayHeaderBeRow: boolean;
-  /** Lines before the header, or before the first row. */
+  /** The number of lines before the header, or before the first row. */
   readonly skipped: number;
   /** Null if quotes are ordinary characters. */
   readonly quote: '"' | null;
@@ -19,7 +19,7 @@ export interface Layout {
   readonly isSpaced: boolean;
   /** Whether the first rows are written as `patina export` writes them, and other programs seldom do. */
   readonly isLikeExport: boolean;
-  /** Also true if other programs would write them alike, or if only their line ends differ. */
+  /** Whether `patina export` may have written the first rows, although other programs would write them alike or line ends differ. */
   readonly mayBeExport: boolean;
 }
 
@@ -47,7 +47,7 @@ const titleLines = 30;
 const isFigure = (cell: string): boolean => /^\s*[-+]?\d[\d.,:/ T-]*$/.test(cell);
 const isNames = ({ cells }: Line): boolean => !cells.some(isFigure);
 
-/** @param columns those of the table, if it exists. @throws CliError */
+/** Chooses the delimiter that finds the most of the table's `columns`, or else splits lines most evenly. @throws CliError */
 export function layoutOf(
   input: Input,
   isTsv: boolean,

@@ -12,7 +12,7 @@ export class Envelope {
   list: string | null = null;
   /** The paths of the arrays so far, and whether each has an object. */
   readonly lists = new Map<string, boolean>();
-  /** Values that have begun at the top level. */
+  /** The number of objects and arrays that have begun at the top level. */
   count = 0;
   /** The first keys at the top level. */
   readonly keys: string[] = [];

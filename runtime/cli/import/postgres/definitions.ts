@@ -18,7 +18,7 @@ import {
   type Table,
 } from "../../../front/postgres/ddl/definitions.ts";
 
-/** These define nothing that affects rows or queries. */
+/** The kinds of statement that define nothing that affects rows or queries. */
 const withoutEffect =
   /^(?:Transaction|Drop|Dropdb|Createdb|AlterDatabase(?:Set)?|AlterOwner|Comment|SecLabel|CreateSchema|CreateExtension|(?:Create|Alter)Stats|RefreshMatView)Stmt$/;
 const storageCommands =

@@ -117,7 +117,7 @@ async function write(call: AgreedCall, verb: "set" | "delete"): Promise<Reply> {
   return result.is === "behind" ? notGrantedYet(jsonReply("false")) : jsonReply("false");
 }
 
-/** The agreed keys go first, since that is the step more likely to fail. */
+/** Deletes a prefix that has both agreed and ordinary keys. The agreed keys go first, since that step is more likely to fail. */
 async function deleteAcross(call: AgreedCall): Promise<Reply> {
   modeOf(call);
   await call.caughtUp();

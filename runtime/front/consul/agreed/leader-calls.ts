@@ -1,4 +1,4 @@
-/** Forwards Consul API requests to the voters' leader. No answer is cached or shared: each is confirmed after its request. */
+/** Forwards Consul requests for agreed keys and sessions to the consensus leader. To stay linearizable, it caches no answer. */
 import type {
   Bounded,
   Failure,
@@ -58,7 +58,7 @@ function refusalOf({ code, why }: Failure): Refusal {
   return new Refusal(statuses[code] ?? 500, why);
 }
 
-/** Refuses, since an empty list would mean that nobody holds a lock. The caller filters the answer. @throws ServiceError */
+/** Refuses a read that the token may not make: an empty answer would claim that no lock is held. @throws ServiceError */
 function requireRight(exchange: Exchange, read: Read): void {
   const principal = exchange.principal();
   if (read.op === "get") requireKeyRight(principal, "read", read.key);
@@ -69,12 +69,12 @@ function requireRight(exchange: Exchange, read: Read): void {
 interface Held {
   readonly read: Read;
   readonly exchange: Exchange;
-  /** The prefix of the ordinary keys that it waits for too. */
+  /** If set, a change of an ordinary (not agreed) key with this prefix also ends the blocking read. */
   readonly prefix: string | undefined;
   readonly ended: AbortController;
 }
 
-/** Ends a wait, but not its request. */
+/** The abort reason that ends a blocking read's wait without an error. The request then reads the current state. */
 const woken = new Error("woken");
 
 const smallBytes = 32 * 1024;

@@ -8,10 +8,10 @@ import { serfHealthId } from "../shapes.ts";
 import { groupOf, type LeaderCalls } from "./leader-calls.ts";
 import { checksOf, type Details, detailsOf, isRenewedByNode } from "./session-details.ts";
 
-/** The session of a dead node ends after twice this time, which leaves a live one time to restart. */
+/** The TTL of sessions that this node renews itself. They end after twice this time, which leaves the node time to restart. */
 export const innerTtlMs = 15_000;
 const renewEveryMs = innerTtlMs / 5;
-/** Far below the limit on waiting requests. */
+/** How many sessions are handled at once. This is far below the limit on waiting requests. */
 const batchSize = 512;
 
 export const needsKeeper = (details: Details): boolean =>
@@ -76,7 +76,7 @@ export class SessionKeeper {
     void this.#tend(id, kept);
   }
 
-  /** What fails is tried again in the next round. */
+  /** Destroys the session if a check failed; otherwise renews it or checks that it exists. The next round retries a failure. */
   async #tend(id: string, { hasFailed, details }: Kept): Promise<void> {
     const op = hasFailed ? "destroy" : isRenewedByNode(details) ? "renew" : "sessions";
     const result = await this.#leader.ask({ op, id }).catch(() => null);

@@ -14,7 +14,7 @@ import {
   type Topic,
 } from "./watched-answer.ts";
 
-/** Longer than clients pause between two blocking queries: an answer that was discarded wakes its client once. */
+/** How long an unused answer is kept. If it were discarded between a client's queries, that client would be woken needlessly. */
 const keptMs = 15 * 60_000;
 /** The memory of an answer without any item. A filter with a regular expression adds `patternBytes` for its compiled form. */
 const baseBytes = 2048;
@@ -25,7 +25,7 @@ const smallBytes = 1024 * 1024;
 export interface Waiter {
   /** The catalog's index when the request arrived. Its reply has all changes up to there. */
   readonly arrivedAt: number;
-  /** It waits for an answer with a higher index than this. */
+  /** The request waits for an answer whose index (Consul's change counter) is higher than this. 0 accepts any answer. */
   above: number;
   send(reply: Reply): void;
   fail(error: unknown): void;
@@ -36,7 +36,7 @@ export interface Kept {
   readonly answer: Answer;
   readonly waiters: Set<Waiter>;
   readonly baseBytes: number;
-  /** As counted in the total. */
+  /** The memory that this entry was last counted with in the cache's total. */
   bytes: number;
   usedAtMs: number;
   isQueued: boolean;
@@ -75,7 +75,7 @@ export class Answers {
   }
 
   /**
-   * The answer, made current if one slice of time is enough.
+   * Returns the cache entry for a query, creating it if necessary. Brings it up to date if one time slice is enough.
    * @param key is equal for equal queries
    * @throws Refusal or ServiceError
    */
@@ -86,7 +86,7 @@ export class Answers {
     return kept;
   }
 
-  /** Call only when the answer has completed a round. */
+  /** Returns the HTTP reply. Call only after `Answer.advance` has completed a round of updates. */
   reply(kept: Kept): Reply {
     const reply = kept.answer.reply();
     this.#weigh(kept);

@@ -1,7 +1,8 @@
 /**
- * Keeps the answer to one of Consul's blocking queries current, incrementally. A change marks the rows that it touched, and only
- * those are rendered again. The answer's index (`X-Consul-Index`) rises only if the result differs, or a row that it summarizes. A
- * marked row carries its values, because the database may already hold later ones.
+ * Maintains the answer to one of Consul's blocking queries as an incremental materialized view. A change marks the catalog rows
+ * that it touched as dirty. A round then renders those rows into items (pieces of JSON), from which the reply is assembled. The
+ * answer's index (`X-Consul-Index`) rises only if the result, or a row that it summarizes, has changed. A marked row carries its
+ * values, because the database may already hold later ones.
  */
 import { compareText } from "../../../../core/crdt/value-order.ts";
 import { TimeSlice } from "../../../base/process/time-slice.ts";
@@ -18,7 +19,7 @@ export interface Row {
   readonly name: string;
   /** The id of the instance or the check; otherwise "". */
   readonly id: string;
-  /** The instance, or the one that the check belongs to. */
+  /** The service instance with its node and checks. For a check, this is the instance that it belongs to. */
   readonly placed?: Placed | null;
   readonly key?: Key | null;
 }
@@ -34,7 +35,7 @@ export function checkRows({ node, placed, checks }: InstanceUpdate): Row[] {
   return checks.map(({ id }) => ({ kind: "check", name: node, id, placed }));
 }
 
-/** The rows that a query depends on. */
+/** Names a set of catalog rows. A query is told only of changes to the rows in its topics. */
 export type Topic =
   | "nodes"
   | "instances"
@@ -47,7 +48,7 @@ export type Topic =
 
 /** A piece of an answer. Several rows may give the same one, such as a service's name; it is listed once. */
 export interface Item {
-  /** Identifies the item, and gives its place. */
+  /** The item's unique key, by which the items of the reply are sorted. */
   readonly order: string;
   readonly json: string;
   /** The node or the service that it belongs to. */
@@ -56,7 +57,7 @@ export interface Item {
 
 export interface Query {
   readonly topics: readonly Topic[];
-  /** All rows that may give items now, read as they are taken. A null is no row, and only lets the caller pause. */
+  /** Lazily yields all rows that may contribute items now. A null is not a row: it only gives the caller a chance to pause. */
   rows(): Iterable<Row | null>;
   /** The items that a row contributes to the answer; none if it is gone or does not match. */
   items(row: Row): readonly Item[];
@@ -67,25 +68,25 @@ export interface Query {
   changedAt?(row: Row, hasItems: boolean): number | undefined;
   /** @param items sorted */
   reply(items: readonly Item[]): Reply;
-  /** The answer's index, where a row has one that clients may block on. */
+  /** The index to report, if the answer is a single row with its own index, such as a key's `ModifyIndex`. */
   index?(): number | undefined;
-  /** The reply is assembled again, under the same index, when this returns another object. */
+  /** Returns the data that the sort order depends on. When that changes, the reply is rebuilt without raising its index. */
   readonly sortedBy?: (() => unknown) | undefined;
 }
 
 interface Counted {
   item: Item;
-  /** How many rows give it. */
+  /** The reference count: how many rows contribute this item. */
   rows: number;
 }
 
-/** The rows that were marked up to one index. Rendering them may take several slices. */
+/** One pass over the rows that were marked up to the catalog's `index`. It may take several time slices. */
 interface Round {
   readonly index: number;
   readonly rows: Iterator<Row | null>;
-  /** For a round that reads all rows: those of the answer that it has not met yet. Otherwise null. */
+  /** In a full scan, the answer's rows that it has not seen yet; those left at the end are gone. Null in other rounds. */
   readonly unmet: Set<string> | null;
-  /** What those rows gave before. Released last, so that an item which only moves to another row is no change. */
+  /** The former items of the rendered rows. They are released last, so that an item which moves to another row is not a change. */
   readonly released: Counted[];
   hasChanged: boolean;
 }
@@ -105,7 +106,7 @@ export class Answer {
   readonly #state: Pick<CatalogState, "index" | "indexOfRead">;
   readonly #byRow = new Map<string, { given: readonly Counted[]; changedAt: number | undefined }>();
   readonly #byOrder = new Map<string, Counted>();
-  /** In order but for the newest, and may still have items that are gone. */
+  /** The items as last sorted, followed by newer ones. `reply` sorts them again, and drops those that no row contributes. */
   #listed: Counted[] = [];
   #marked = new Map<string, Row>();
   #markedBytes = 0;
@@ -115,9 +116,9 @@ export class Answer {
   #reply: Reply | null = null;
   #sortedBy: unknown;
   #itemBytes = 0;
-  /** When the answer last changed, or when it was first asked for. */
+  /** The catalog's index at which the answer last changed, or was first asked for. */
   index: number;
-  /** It has all changes up to this index. */
+  /** The answer reflects all changes up to this index of the catalog. 0 until the first round is complete. */
   completeTo = 0;
 
   constructor(query: Query, state: Pick<CatalogState, "index" | "indexOfRead">) {
@@ -130,7 +131,6 @@ export class Answer {
     return this.#round === null && this.#marked.size === 0 && !this.#isAllMarked;
   }
 
-  /** An estimate of its memory. */
   get bytes(): number {
     const indentation = Math.max(0, (this.#reply?.body.length ?? 0) - this.#itemBytes / 2);
     return (

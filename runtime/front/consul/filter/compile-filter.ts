@@ -51,7 +51,7 @@ const zeroValues = { string: "", number: 0, boolean: false };
 
 const isList = (shape: Shape): shape is readonly [Shape] => Array.isArray(shape);
 
-/** The test of a value that the first `depth` names of the selector lead to. */
+/** Compiles the rest of a selector such as `Service.Tags`, for the value that its first `depth` names lead to. */
 function select(match: Match, depth: number, shape: Shape, patterns: Patterns): Test {
   const name = match.selector[depth];
   if (name === undefined) {

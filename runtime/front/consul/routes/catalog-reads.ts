@@ -108,7 +108,7 @@ function ofAll({ catalog: { state } }: Asked, hasChecks = false): Scope {
   };
 }
 
-/** @param countsAll also instances that give no item, such as those without checks */
+/** Makes any change to an instance or its node raise the answer's index. @param countsAll even if the instance gives no item */
 function changedAt(countsAll = false): NonNullable<Query["changedAt"]> {
   return ({ placed }, hasItems) => {
     if (!placed?.host.record || !(hasItems || countsAll)) return undefined;
@@ -183,7 +183,7 @@ function checks(
   };
 }
 
-/** An item for each name and for each of its tags. */
+/** The query for `catalog/services`. It has an item for each service name, and one for each of the service's tags. */
 function services(asked: Asked): Query {
   const [find, matches] = [listingOf(asked), filterOf(asked, shapes.flatFields)];
   const hasFilter = asked.parameters.has("filter");
@@ -224,7 +224,7 @@ function nodes(asked: Asked): Query {
   };
 }
 
-/** The first item is the node itself. */
+/** The query for one node with its services. The first item is the node itself. */
 function nodeWithServices(asked: Asked, form: "object" | "list"): Query {
   const { state, config } = asked.catalog;
   const matches = filterOf(asked, shapes.serviceFields);

@@ -62,7 +62,7 @@ function oneKey(asked: Asked): Query {
   const { name, parameters } = asked;
   const { state } = asked.catalog;
   requireKey(name);
-  /** As it was last rendered. */
+  /** The key's value and indexes as last rendered; null if the key does not exist. */
   let record: Key | null = null;
   return {
     topics: [`key:${name}`],

@@ -1,4 +1,8 @@
-/** `POST /v1/locks/ACTION`: locks, made of agreed keys and sessions. Every request may be repeated, at any node. */
+/**
+ * `POST /v1/locks/ACTION`: cluster-wide locks, as in Consul or Chubby. A lock is an agreed key (one decided by consensus) that a
+ * session holds as a lease. A client opens a session, then acquires, renews and releases the lock. Every request is idempotent,
+ * and may go to any node.
+ */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
@@ -25,9 +29,9 @@ import { jsonBody } from "../body/json-body.ts";
 import { callerOf, type Exchange } from "../exchange.ts";
 import type { Answers } from "./answers.ts";
 
-/** The end of a lock delay changes no key, so no read can block for it. */
+/** The polling interval during a lock delay (the pause after a lost lock). Its end changes no key, so it wakes no blocking read. */
 const delayRetryMs = 250;
-/** Enough for a host's name and a process id. */
+/** How much of the holder's value a waiting client is shown: enough for a host name and a process id. */
 const holderBytes = 300;
 
 const seconds = (least: number, most: number) =>
@@ -60,7 +64,7 @@ export const lockBody = v.object({
   ),
 });
 
-/** Returns null if `until` ends the request. A grant waits up to `waitMs` for the last holder's writes. */
+/** Sends a command to the voters. Returns null if `until` aborts it. A grant waits up to `waitMs` for the last holder's writes. */
 type Ask = (
   command: Command,
   options?: { readonly until?: AbortSignal; readonly waitMs?: number },

@@ -52,7 +52,6 @@ export const statement = {
   ],
 };
 
-/** A response in JSON. */
 export function json(name: keyof Answers, description: string): object {
   const schema = { $ref: `#/components/schemas/${name}` };
   return { description, content: { "application/json": { schema } } };

@@ -43,7 +43,7 @@ export async function queries(ctx: ApiContext, exchange: Exchange): Promise<void
     timeoutMs: timeoutMsOf(timeout ?? usualMs.query / 1000),
     version:
       least === null ? null : { ...least, waitMs: timeoutMsOf(timeout ?? usualMs.wait / 1000) },
-    // `lineOf` has the exact limit. This one keeps a row that is far longer out of this process.
+    // `lineOf` enforces the exact limit. This looser one keeps the reader process from sending us a far longer row at all.
     maxRowBytes: 4 * longestRow(ctx.config),
     allowIncomplete: allow_incomplete,
     lines: { infinity, maxRowBytes: longestRow(ctx.config) },

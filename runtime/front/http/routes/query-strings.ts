@@ -1,6 +1,6 @@
 /**
- * The parameters in each route's query string. These descriptions validate them, and give their part of the OpenAPI
- * document. A message completes "NAME must be".
+ * The parameters in each route's query string. These descriptions validate them, and give their part of the OpenAPI document. Each
+ * error message here completes the sentence "NAME must be …".
  */
 import * as v from "valibot";
 import { memoizeWeakly } from "../../../../core/base/memoize.ts";
@@ -23,7 +23,10 @@ function valueOf(given: QueryString[string], schema: v.ObjectEntries[string]): u
   return numberForm.test(given) ? Number(given) : given;
 }
 
-/** `read` throws ApiError. @param missing the message for a required parameter */
+/**
+ * Describes a route's parameters. The result's `read` parses them, or throws ApiError. @param missing the message for a required
+ * parameter
+ */
 function parameters<Entries extends v.ObjectEntries>(entries: Entries, missing?: string) {
   const schema = v.object(entries, missing);
   const parse = (query: QueryString): v.InferOutput<typeof schema> => {

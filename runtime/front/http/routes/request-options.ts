@@ -8,7 +8,7 @@ import { type ApiError, HttpError } from "../api-error.ts";
 
 export type QueryString = Readonly<Record<string, string | readonly string[] | undefined>>;
 
-/** The body as text. @throws ApiError */
+/** @throws ApiError */
 export function bodyText(request: ApiRequest): string {
   return utf8Text(bodyOf(request));
 }

@@ -9,7 +9,7 @@ import * as queryStrings from "./query-strings.ts";
 export async function status({ service }: ApiContext, exchange: Exchange): Promise<Status> {
   const principal = service.permissions.principalOf(callerOf(exchange));
   const { all_heads: listsAllHeads, ask_members } = queryStrings.status.read(exchange);
-  // First, so that what arrives meanwhile does not count as missing.
+  // Ask the members for their latest versions first, so that a version which arrives meanwhile does not count as missing.
   const asked = ask_members ? await askForHeads(service) : null;
   const found = await service.node.status(false, listsAllHeads);
   const actors = [

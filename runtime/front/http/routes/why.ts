@@ -8,7 +8,7 @@ import { type ApiRequest, callerOf } from "../exchange.ts";
 import * as queryStrings from "./query-strings.ts";
 import { keyIn } from "./tables.ts";
 
-/** Those of the view `catalog_health`. */
+/** The tables behind the view `catalog_health`. A caller must be allowed to read them to ask about a service. */
 const catalogTables = ["catalog_nodes", "catalog_instances", "catalog_checks", "catalog_members"];
 
 export async function why(

@@ -58,7 +58,7 @@ export function admit(
       },
     );
   }
-  // Any site may link to the console and the visualizer.
+  // Skip the origin check for pages, because any site may link to the console and the visualizer.
   if (access === "open" && headers.accept?.includes("text/html") === true) return null;
   const foreign = whyForeign(headers, ctx.config.corsOrigins, isStream && ctx.service.tokens.open);
   if (foreign !== null) return foreign;

@@ -44,12 +44,11 @@ export class LineStream {
     });
   }
 
-  /** Whether the response has ended or the reader has disconnected. */
+  /** Whether the response has ended or the client has disconnected. */
   get closed(): boolean {
     return this.#closed;
   }
 
-  /** Bytes that the reader has not read yet. */
   get queuedBytes(): number {
     return this.#response.writableLength;
   }

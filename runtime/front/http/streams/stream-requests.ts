@@ -56,7 +56,7 @@ function groupOf({ url = "", headers, httpVersionMajor, socket }: IncomingMessag
   return `${socket.remoteAddress} ${headers.authorization} ${what}`;
 }
 
-/** Removes numbers, ids and quoted strings. */
+/** Removes numbers, ids and quoted strings, so that requests which differ only in those fall into one group. */
 function withoutConstants(text: string): string {
   return text.slice(0, comparedBytes).replace(/'[^']*'|[\da-f-]{36}|\d+/g, "");
 }

@@ -29,7 +29,7 @@ export interface AnswerOptions {
   readonly framing: Form["framing"];
   /** A client that reads nothing for this long is disconnected. */
   readonly stalledMs: number;
-  /** Called when the client is gone. */
+  /** Called when the client has disconnected. */
   readonly closed: () => void;
   /** Called with the socket if it was detached from the HTTP server. */
   readonly taken: (socket: Socket) => void;

@@ -85,7 +85,7 @@ function begun(found: LiveSubscription, start: Pick<LiveStart, "from" | "skipRow
   return isFromNow ? { ...found, eventId: `${found.id}:${found.change}` } : found;
 }
 
-/** Starts over if an EventSource's position is no longer available: a refusal would close it permanently. */
+/** Resumes an EventSource's stream, or starts a new one if its position is gone: an error would close it for good. */
 function orRestart(resumed: Begin, restart: Begin, bringsRows: boolean): Begin {
   return async (...how) => {
     try {
@@ -284,7 +284,6 @@ function headersOf({ id, hash }: LiveSubscription, byEvents: boolean): Record<st
   };
 }
 
-/** Forwards a live query's events to a client. */
 class QuerySink implements LiveSink {
   readonly #subscriber: SubscriberStream;
   /** Whether changes are followed by an event that lists the versions they include. */

@@ -4,7 +4,7 @@ import { textOf, type Tokens, wordsOf } from "../../../../core/sql/token-lists.t
 import { outlineColumn, withoutName } from "../../../../core/sql/outline-table.ts";
 
 interface Clause {
-  /** Its first word after the name. NOT NULL is NULL, and GENERATED is AS. */
+  /** The clause's first keyword, such as "DEFAULT" or "CHECK". NOT NULL has the kind "NULL", and GENERATED has "AS". */
   kind: string;
   /** What follows CONSTRAINT, as it is written; empty if it has no name. */
   name: string;

@@ -9,7 +9,7 @@ export interface ColumnType {
   /** PostgreSQL's name, without its schema. */
   readonly name: string;
   readonly declared: string;
-  /** Types of one family store equal values alike. */
+  /** A group of types that store equal values in the same way. For example, "int" covers `int2`, `int4` and `int8`. */
   readonly family: string;
   /** The decimal places of a `numeric` or a time. */
   readonly scale?: number | undefined;
@@ -30,7 +30,7 @@ export interface ColumnType {
   readonly isText?: boolean;
 }
 
-/** The types that a dump defines, by their qualified names. */
+/** The user-defined types of a dump or a client's schema, by their qualified names. */
 interface OwnTypes {
   readonly enums: ReadonlyMap<string, readonly string[]>;
   readonly domains: ReadonlyMap<string, ColumnType>;

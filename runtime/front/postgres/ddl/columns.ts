@@ -65,7 +65,7 @@ function typeNamed(draft: Draft, name: Pg.TypeName): ColumnType {
   });
 }
 
-/** @returns false if the statement is skipped */
+/** Checks that the column name is free. @returns false if IF NOT EXISTS makes the statement do nothing */
 export function claimColumn(
   draft: Draft,
   table: string,
@@ -146,9 +146,10 @@ function isWidening(from: ColumnType, to: ColumnType): boolean {
   return !b || (a?.scale === b.scale && a.size <= b.size);
 }
 
-/** A cast among these type families never gives one row the old value of another, and the old affinity does not alter its result. */
+/** A cast among these families cannot collide with another row's unconverted value, and the old affinity keeps its result intact. */
 const exactFamilies = ["int", "text", "uuid", "enum"];
 
+/** ALTER COLUMN … TYPE: converts the rows with an UPDATE if needed, changes the declaration, and checks the constraints again. */
 export function changeType(
   draft: Draft,
   table: string,

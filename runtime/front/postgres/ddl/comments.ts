@@ -5,7 +5,7 @@ import { type Comment, commentsIn, listsIn } from "../schema-marks.ts";
 import { as, strings, unsupported } from "../sql/tree.ts";
 import { type Draft, same } from "./draft.ts";
 
-/** The parts of the name in DROP, COMMENT or RENAME. */
+/** The parts of a qualified name in DROP, COMMENT or RENAME. */
 export const namesIn = (node: Pg.Node | undefined): string[] =>
   strings(as(node, "List")?.items ?? as(node, "TypeName")?.names ?? (node && [node]));
 

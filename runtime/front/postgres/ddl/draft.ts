@@ -41,7 +41,7 @@ import type { Scope } from "./expressions.ts";
 /** What a transaction keeps between its statements. */
 export interface DraftState {
   readonly objects: readonly SchemaObject[];
-  /** Null if the writer has been sent this schema. Otherwise the new tables that the writer lacks, which therefore have no rows. */
+  /** Null unless the schema has edits that the writer has not been sent. Then it names the new tables among them, which are empty. */
   readonly unsent: ReadonlySet<string> | null;
 }
 
@@ -55,7 +55,7 @@ export interface DraftHost {
 export const same = (a: string | null | undefined, b: string): boolean =>
   foldCase(a ?? "") === foldCase(b);
 
-/** The statement that gives the writer a schema. Tables and columns keep their rows if they keep their names. */
+/** The statement that replaces the writer's whole schema. Tables and columns keep their rows if they keep their names. */
 export function schemaStatement(objects: readonly SchemaObject[]): Statement {
   return { sql: changeSchemaSql, parameters: objects.map(withoutIds) };
 }
@@ -321,11 +321,11 @@ export class Draft extends Definitions implements DraftState {
       );
     this.apply();
     this.steps.push({ sql: "PRAGMA fire_triggers = OFF", parameters: [] }, update);
-    // The next change of the schema ends the pragma.
+    // Force another schema change, which turns the triggers on again.
     this.unsent = new Set();
   }
 }
 
-/** An older `was` comment could be taken for a rename. */
+/** An object's SQL without its `was` comments, which record former names. The writer could take an old one for a new rename. */
 export const withoutIds = ({ kind, sql }: SchemaObject): string =>
   kind === "table" ? withIds(sql, new Map()) : sql;

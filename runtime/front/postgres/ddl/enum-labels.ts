@@ -29,7 +29,7 @@ interface Column {
   readonly column: string;
 }
 
-/** A column that an object may use. */
+/** A column that the expressions of a table, index or view can refer to. `holdsLabels`: whether it stores the enum. */
 interface Visible extends Column {
   readonly holdsLabels: boolean;
 }

@@ -34,7 +34,7 @@ import { clockTerm, inUtc, isInstant, mixesZones, shifted, type TimeType } from 
 export interface Scope {
   readonly dump: Definitions;
   readonly place: "default" | "index" | "row" | "view";
-  /** By name; in a view also as `table.column`. */
+  /** The columns that the expression may use, by name; in a view also as `table.column`. */
   readonly columns: ReadonlyMap<string, Term>;
 }
 
@@ -403,7 +403,7 @@ function exact(sql: string, scale: number): Term {
   return { sql: scale === 0 ? sql : `round(${sql}, ${scale})`, family: "numeric", scale };
 }
 
-/** A call with the families of its arguments; SQLite's function, if it has another name; the result, if not the first argument's. */
+/** Functions that SQLite has too: the signature, SQLite's name if it differs, and the result type if not the first argument's. */
 const functions: readonly (readonly [call: RegExp, name?: string | null, family?: string])[] = [
   [/^(?:char_|character_)?length\((?:text|bpchar|bytea)\)/, "length", "int"],
   [/^octet_length\((?:text|bytea)\)/, null, "int"],
@@ -417,7 +417,10 @@ const functions: readonly (readonly [call: RegExp, name?: string | null, family?
   [/^sum\((?:int|float8)\)/],
 ];
 
-/** Counts an array's elements as JSON5, where comments hide the quoted ones. Each of those is counted twice at first. */
+/**
+ * SQL that counts the elements of an array literal such as `{a,"b,c"}`. It rewrites the text as a JSON5 list, in which quoted
+ * elements become comments that hide their commas. Each quoted element is then counted twice, so their number is subtracted.
+ */
 function cardinality(array: string): string {
   const replaced = (sql: string, [from = "", to = ""]: readonly string[]): string =>
     `replace(${sql}, ${quoteText(from)}, ${quoteText(to)})`;

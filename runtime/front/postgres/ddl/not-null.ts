@@ -1,7 +1,7 @@
 /**
- * Sets and drops a column's NOT NULL and default. Another node may have written rows that this one has not seen, and SQLite's NOT
- * NULL would turn their NULLs into 0 or ''. So on an existing table it is used only with a constant default, which then stays in
- * the schema even if it is dropped. Otherwise a CHECK takes the place of NOT NULL.
+ * Sets and drops a column's NOT NULL and default. Another node may have written NULLs that this one has not seen yet, and under
+ * SQLite's NOT NULL ("strict" here) the merge would turn them into 0 or ''. So an existing table gets that clause only with a
+ * constant default, which stays in the schema even if the client drops it. Otherwise a CHECK takes the place of NOT NULL.
  */
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { constantOf } from "../../../engine/store/schema/expression-defaults.ts";

@@ -4,7 +4,7 @@ import { marked, withoutGuards } from "../marked-expressions.ts";
 /** SQLite's one way to fail with "integer overflow" (sqlite.org/lang_corefunc.html#abs). */
 const overflow = "abs(-9223372036854775807 - 1)";
 
-/** @param isOutside gets the expression without its operands' guards, which would double the text at each level */
+/** Adds a range check (a guard). `isOutside` builds it from `sql` without inner guards, which would double the text per level. */
 function guarded(sql: string, isOutside: (value: string) => string): string {
   const test = isOutside(withoutGuards(sql));
   // Older versions of SQLite parse only about 100 levels of parentheses.

@@ -55,7 +55,7 @@ function renameRelation(draft: Draft, former: string, name: string): void {
   draft.put(former, sql.slice(0, at) + identifier(name) + sql.slice(end));
 }
 
-/** SQLite carries the name into checks, indexes, views and foreign keys. @param column null for the table itself */
+/** Lets SQLite rename it in a copy of the schema, which updates all references too. @param column null for the table itself */
 function renameInTable(draft: Draft, table: string, column: string | null, name: string): void {
   draft.refuseBuiltIn(table);
   if (same(column ?? table, name)) {
@@ -88,7 +88,7 @@ function renameInTable(draft: Draft, table: string, column: string | null, name:
   draft.unsent = null;
 }
 
-/** Leaves out the tables, with their indexes, that neither refer to this one nor are read by a view or trigger. */
+/** The objects that a rename may affect: all but the tables (and indexes) that no view, trigger or foreign key ties to it. */
 function objectsAround(objects: readonly SchemaObject[], table: string): SchemaObject[] {
   const needed = new Set([
     foldCase(table),

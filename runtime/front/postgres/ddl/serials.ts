@@ -141,7 +141,7 @@ export function leaveSequence(
   });
 }
 
-/** A sequence that is named by its column's constraint, or has no column, gets a new identity with its new name. */
+/** Renames a serial column's own sequence. Others are refused: under a new name they would count as different sequences. */
 export function renameSequence(draft: Draft, former: string, name: string): void {
   const { columns } = sequenceNamed(draft, former);
   const [owner] = columns;

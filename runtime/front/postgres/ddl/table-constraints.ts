@@ -35,7 +35,7 @@ export const referencesTo = (draft: Draft, table: string): ForeignKey[] =>
 export const referenced = (draft: Draft, { to, parent }: ForeignKey): readonly (string | null)[] =>
   to.length > 0 ? to : (primaryKey(draft, parent)?.columns ?? []);
 
-/** The keys and indexes that a foreign key can rest on. */
+/** The parent table's unique keys and indexes on exactly the columns that a foreign key refers to. */
 function keysFor(draft: Draft, key: ForeignKey): Constraint[] {
   const to = referenced(draft, key).map(String).toSorted().join();
   return draft.constraints(key.parent).filter((one) => {
@@ -199,7 +199,6 @@ export function dropReferences(draft: Draft, { table, name }: Constraint, cascad
   for (const key of keys.toReversed()) renameConstraint(draft, key, null);
 }
 
-/** Drops a constraint or an index. */
 export function dropConstraint(draft: Draft, one: Constraint, cascades: boolean): void {
   const { table, name, kind } = one;
   dropReferences(draft, one, cascades);

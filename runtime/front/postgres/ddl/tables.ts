@@ -79,7 +79,7 @@ function addElements(
 const withoutEffect =
   /^AT_(?:ChangeOwner|ClusterOn|DropCluster|ReplicaIdentity|(?:Res|S)et(?:Statistics|Storage|Compression|(?:Rel)?Options|(?:Un)?Logged))$/;
 
-/** PostgreSQL runs a statement's commands in passes. */
+/** Sorts the commands of one ALTER TABLE as PostgreSQL does: drops, type changes, new columns, SET NOT NULL, and then the rest. */
 const passOf = ({ subtype = "AT_AddColumn", def }: Pg.AlterTableCmd): number =>
   subtype === "AT_ColumnDefault" && !def
     ? 0

@@ -4,7 +4,7 @@ import { unsupported } from "../sql/tree.ts";
 export interface Term {
   /** SQL that can be used as an operand without further parentheses. */
   readonly sql: string;
-  /** As in `ColumnType`. */
+  /** The family of its type, as in `ColumnType`, such as "int". It is "unknown" for a quoted constant, and "null" for NULL. */
   readonly family: string;
   readonly isLocal?: boolean | undefined;
   readonly ignoresCase?: boolean | undefined;

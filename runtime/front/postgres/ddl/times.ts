@@ -37,7 +37,7 @@ export function shifted(time: TimeType, clock: Clock, operator: string, by: Term
   });
 }
 
-/** Begins a column's value under `AT TIME ZONE 'UTC'`, which changes its type although SQLite sees no difference. */
+/** The comment that marks a value under `AT TIME ZONE 'UTC'`, which changes its PostgreSQL type but not its value in SQLite. */
 export const inUtcMark = "/* AT TIME ZONE 'UTC' */";
 
 /** @param zone a spelling of UTC */

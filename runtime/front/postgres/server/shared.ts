@@ -38,7 +38,7 @@ export class Shared {
   };
   /** The limit on a message, a pipeline and the data of a COPY. */
   readonly maxBytes: number;
-  /** The limit on what they become: translated, converted, and with a copy of a parameter for each use. */
+  /** The limit on the same data after translation and conversion, when a parameter is copied for each use. */
   readonly maxExpandedBytes: number;
   readonly offload: Offload;
   readonly logins = new LoginLimit();

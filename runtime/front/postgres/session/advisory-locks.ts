@@ -30,13 +30,13 @@ export class AdvisoryLocks {
   readonly migrationLock: SessionMigrationLock;
   readonly #table: LockTable<LockOwner>;
   readonly #session: LockingSession;
-  /** The session-level locks, with the number of times that each was taken. */
+  /** How often each session-level lock was taken. A lock's name is "x" (exclusive) or "s" (shared), followed by its key. */
   readonly #ofSession = new Map<string, number>();
   /** The transaction-level locks, in the order in which they were taken. */
   readonly #ofTransaction = new Set<string>();
   /** The cluster's grant for each lock, of either level, that also holds on other nodes. */
   readonly #grants = new Map<string, Grant>();
-  /** Whether the schema lock is among the transaction's, but free for others. */
+  /** Whether `suspend` has lent the schema lock to other sessions. It stays listed in `#ofTransaction` until `resume`. */
   #isSuspended = false;
 
   constructor(
@@ -56,12 +56,12 @@ export class AdvisoryLocks {
     );
   }
 
-  /** A position for `releaseFrom`. */
+  /** How many transaction-level locks are held. A savepoint records this, so that `releaseFrom` can release the later ones. */
   get position(): number {
     return this.#ofTransaction.size;
   }
 
-  /** @returns the function's result @throws PgError, TransactionError */
+  /** Runs a function such as `pg_advisory_lock`, and returns its result ("" for void). @throws PgError, TransactionError */
   async call(
     { name, key }: AdvisoryCall,
     timeoutMs: number | null,
@@ -118,7 +118,6 @@ export class AdvisoryLocks {
       this.#release(lock, this.#ofTransaction);
   }
 
-  /** Releases the session's locks. */
   unlockAll(): void {
     for (const lock of this.#ofSession.keys()) this.#release(lock, this.#ofSession);
   }
@@ -144,7 +143,7 @@ export class AdvisoryLocks {
       timeoutMs,
       signal,
       waiting: () => this.migrationLock.waitsForLock(),
-      // Any other holder may be the very one that keeps the writer busy.
+      // If this node stalls, end only a session that migrates. Any other holder may be the one whose work keeps the writer busy.
       stalled: (member) => {
         if (!this.migrationLock.isMigrating) return;
         const why = `its node is stalled, and node ${member} is waiting for advisory lock ${key}`;

@@ -5,7 +5,9 @@ import type { LockTables } from "../sql/statement.ts";
 import { ownPortal } from "./queries.ts";
 import type { SessionState } from "./state.ts";
 
-/** For each of PostgreSQL's modes, the weakest one in `core/locks/lock-table.ts` that excludes as much. */
+/**
+ * PostgreSQL's modes from ACCESS SHARE (no lock) upwards, each as the weakest in `core/locks/lock-table.ts` that excludes as much.
+ */
 const modes = [null, "k", "k", "n", "t", "x", "x", "x"];
 
 /** @throws PgError, ServiceError */

@@ -22,7 +22,7 @@ function takeMigrationLock(session: SessionState): Promise<void> {
   });
 }
 
-/** As `takeMigrationLock`, and no other session of the node migrates meanwhile. @throws PgError, ServiceError */
+/** Takes the migration lock, and also keeps this node's other sessions from migrating. @throws PgError, ServiceError */
 export async function takeMigrationLockAlone(session: SessionState): Promise<void> {
   const { transaction, interrupt, settings } = session;
   const timeoutMs = settings.milliseconds("lock_timeout");
@@ -69,7 +69,7 @@ export function belongsToMigration(session: SessionState, statement: Write): boo
   return !isAlone && shared.service.permissions.principalOf(caller).admin;
 }
 
-/** A write makes the transaction a migration, with the statements that it has run. @throws PgError, ServiceError */
+/** A write turns the transaction so far into a migration; a read only fences its tables. @throws PgError, ServiceError */
 export async function joinMigration(
   session: SessionState,
   { verb, table, reads = [] }: Write & Pick<Query, "reads">,
@@ -90,7 +90,10 @@ export async function joinMigration(
   transaction.setDraft({ ...draftSchema(statements), objects, unsent: null });
 }
 
-/** See `SessionMigrationLock.checkCurrent`. @throws ServiceError */
+/**
+ * Fails if another node's migration has outdated what the session read. See `SessionMigrationLock.checkCurrent`. @throws
+ * ServiceError
+ */
 export function checkCurrent(
   session: SessionState,
   inserted: string | null,

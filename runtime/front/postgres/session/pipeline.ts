@@ -17,9 +17,9 @@ export interface Step {
   readonly statements?: () => readonly Statement[] | Promise<readonly Statement[]>;
   /** Whether `statements` translates again if the schema has changed. */
   readonly followsSchema?: boolean;
-  /** The tables of FOR UPDATE. */
+  /** The tables in which the step takes explicit locks, as with SELECT … FOR UPDATE or LOCK TABLE. */
   readonly locks?: readonly string[];
-  /** Gets a result for each of the statements. */
+  /** Sends the step's answer to the client. It is given one result for each of the step's statements. */
   readonly reply: (results: readonly StatementResult[]) => void | Promise<void>;
   /** Adds to the error of the step's statements what only the step knows. */
   readonly detailed?: (error: unknown, failed: Statement | undefined) => unknown;
@@ -75,7 +75,6 @@ export class Pipeline {
     }
   }
 
-  /** Drops the waiting steps. */
   clear(): void {
     this.#take();
   }
@@ -157,7 +156,7 @@ export class Pipeline {
       }
       if (unconfirmed !== null) throw unconfirmed;
       if (cause !== null) {
-        // A failed commit has undone the statements before this one.
+        // The failed statement, if it can be run again to explain the error. It cannot if a failed commit undid earlier ones.
         const failed =
           !isLast || (isFirst && results.length === 0) ? statements[results.length] : undefined;
         throw (await steps[answered]?.detailed?.(cause, failed)) ?? cause;

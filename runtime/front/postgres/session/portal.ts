@@ -40,7 +40,7 @@ export interface Result {
   readonly rows: Rows;
   /** Null if the values are already in the wire's format. */
   readonly columns: readonly Column[] | null;
-  /** Gets the number of rows that the last Execute sent. */
+  /** Builds the command tag, such as "SELECT 3", from the number of rows that the last Execute sent. */
   readonly tag: (rows: number) => string;
   /** The source of the rows that follow `rows`. */
   readonly more?: OpenAnswer;
@@ -227,7 +227,6 @@ export class Named<T> {
     return this.#entries.get(name)?.value;
   }
 
-  /** Removes the entries that pass the test. */
   remove(test: (value: T) => boolean): void {
     for (const [name, { value }] of this.#entries) if (test(value)) this.set(name, null);
   }

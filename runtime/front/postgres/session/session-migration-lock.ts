@@ -1,7 +1,9 @@
 /**
- * A session's use of the cluster's migration lock. A migration tool takes an advisory lock, reads its history table (the list of
- * applied migrations), migrates, and records that in the table. So the migration lock lasts as long as the advisory lock, and a
- * tool fails if what it has read is outdated (TU12, TU13). A session is "declared" if it has `patina.migration = on`.
+ * Decides when a PostgreSQL session holds the cluster's migration lock, which lets one node at a time migrate. A migration tool
+ * takes an advisory lock, reads its history table (the list of applied migrations), migrates, and records that in the table. Tools
+ * on two nodes could both find a migration missing, and both run it. So the migration lock lasts as long as the advisory lock, and
+ * a migration fails if another node's migration has outdated what the session read, as in optimistic concurrency control (TU12,
+ * TU13). A session is "declared" if it has `patina.migration = on`.
  */
 import { machineMs } from "../../../base/process/clock.ts";
 import type { Statement } from "../../../engine/service/node-service.ts";
@@ -16,7 +18,7 @@ import { type HasChanged, type Read, SessionReads } from "./session-reads.ts";
 
 /** How long an idle session keeps the migration lock. It may hold its advisory lock, or stay in a pool, indefinitely. */
 const idleMs = 10_000;
-/** Time for a tool to connect again, so that no other node outdates what it has just read. */
+/** How long the lock outlives a session that only read, so that its tool can reconnect before another node migrates. */
 const reconnectMs = 300;
 /** A client that waits this long is told why. */
 const noticeMs = 2000;
@@ -30,18 +32,18 @@ export class SessionMigrationLock {
   #inherited: LastLook["reads"];
   #hasChangedAnything = false;
   readonly claim: Claim;
-  /** See `MigratingClient`. */
+  /** Whether the session's last migration changed the schema, but has not been recorded in the history table yet. */
   owesRecord = false;
   readonly #shown = new Set<string>();
-  /** The number of other nodes' changes when the transaction began, and when the first advisory lock was taken. */
+  /** How many migrations of other nodes had arrived when the transaction began, and at the first advisory lock (null if none). */
   #atBegin = 0;
   #atLock: number | null = null;
   #locks = 0;
-  /** The tables that this transaction has found outdated. Under the migration lock, no others become so. */
+  /** Caches the tables whose reads `checkCurrent` found outdated. While the migration lock is held, no others can become so. */
   #reviewed: { readonly migrations: number; readonly tables: readonly string[] } | null = null;
   /** Whether the current transaction has taken the migration lock. */
   #isTaken = false;
-  /** How much longer it keeps the migration lock between transactions, and since when that time has been running. */
+  /** How much longer the session may keep the migration lock between transactions, and when it last became idle. */
   #leftMs = 0;
   #idleSinceMs = 0;
   /** Whether the session has just read or written a history table under its advisory lock. A migration follows, after any pause. */
@@ -114,12 +116,12 @@ export class SessionMigrationLock {
 
   /** Call when a session that may migrate reads a history table. Without an advisory lock, it may just check the version. */
   readsHistory(): void {
-    // A program that holds a lock for life may check its version again and again.
+    // Only the first read counts: a program that never releases its advisory lock may check its schema version repeatedly.
     if (this.#locks === 0 || this.#hasReadHistory) return;
     this.#hasReadHistory = this.#hasUsedHistory = true;
   }
 
-  /** Call when a statement has found no table of this folded name. */
+  /** Call when a statement has failed because this table (named in lower case) does not exist. */
   missed(table: string): void {
     this.#reads.missed(table, this.#readOf([table]));
   }
@@ -208,7 +210,6 @@ export class SessionMigrationLock {
     this.#timer = setTimeout(() => this.end(), this.#leftMs).unref();
   }
 
-  /** Call when the connection has closed. */
   closed(): void {
     // Only a declared session keeps the migration lock without an advisory lock.
     const hasOnlyLooked = this.#leftMs > 0 && !this.#hasChangedAnything;

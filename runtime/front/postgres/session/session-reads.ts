@@ -12,9 +12,9 @@ const maxQueries = 256;
 const maxQueryBytes = 2048;
 
 export interface Read {
-  /** Folded names. Null if they are not known, or are system catalogs. */
+  /** The tables that the query read, in lower case. Null if they are not known, or are system catalogs. */
   readonly tables: readonly string[] | null;
-  /** A `machineMs` time, and how many migrations of other nodes the node had by then. */
+  /** When the query ran (`machineMs`). `migrations` is how many migrations of other nodes had arrived by then. */
   readonly atMs: number;
   migrations: number;
 }
@@ -25,11 +25,11 @@ export type HasChanged = (table: string, sinceMs: number) => boolean;
 export class SessionReads {
   /** The last run of each query. */
   readonly #queries = new Map<string, Read>();
-  /** By table, or "" if that is not known, the first of the queries that are not listed. */
+  /** For queries that exceed the limits of `#queries`: the earliest one on each table. The key is "" if the table is unknown. */
   readonly #unlisted = new Map<string, Read>();
   /** By table, the last query. */
   readonly #last = new Map<string, Read>();
-  /** By table, the last query that found it missing or ran in an earlier session, unless it has been read since. */
+  /** By table, a query that found it missing, or a read inherited from an earlier session. Reading the table removes the entry. */
   readonly #missed = new Map<string, Read>();
 
   get tables(): string[] {
@@ -76,7 +76,7 @@ export class SessionReads {
    * @returns whether there were any, and the tables whose last read is outdated. These stay so until they are read again
    */
   review(migrations: number, hasChanged: HasChanged): { hadOutdated: boolean; tables: string[] } {
-    /** A read that proves current need not be looked at again before the next migration. */
+    /** Also stamps a read that is still current, so that it is not checked again until the next migration arrives. */
     const isOutdated = (read: Read): boolean => {
       // Some tools record a migration after its commit, so the record may arrive by itself.
       if (read.migrations === migrations && !read.tables?.some(isHistoryTable)) return false;

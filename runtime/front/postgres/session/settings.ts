@@ -376,7 +376,6 @@ export class Settings {
   }
 }
 
-/** The names of the columns of SHOW. */
 export function shownColumns(key: string): string[] {
   return key === "all" ? ["name", "setting", "description"] : [definitions.get(key)?.name ?? key];
 }

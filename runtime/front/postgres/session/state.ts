@@ -28,7 +28,7 @@ export class SessionState implements SessionFacts {
   readonly caller: Caller;
   readonly shared: Shared;
   readonly user: string;
-  /** Whatever the client has named: a node has one database. */
+  /** The database name that the client gave. Any name is accepted, because a node has only one database. */
   readonly database: string;
   readonly processId: number;
   readonly settings: Settings;
@@ -209,7 +209,7 @@ export class SessionState implements SessionFacts {
     try {
       await this.pipeline.settle(true);
     } catch (error) {
-      // Only the draft has the names of its constraints.
+      // Convert the error with the uncommitted schema (the draft), since only that has the names of the new constraints.
       const { draft } = this.transaction;
       this.transaction.rollback();
       throw draft === null ? error : this.shared.errorOf(error, draft);

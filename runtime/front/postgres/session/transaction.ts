@@ -65,7 +65,7 @@ export class Transaction {
   /** The size of the notifications, and of the settings that savepoints keep. */
   #bytes = 0;
   #open: OpenTransaction | null = null;
-  /** Both are set once the transaction is a migration. */
+  /** Set once the transaction becomes a migration: its statements, and its uncommitted schema (the draft). */
   #migration: Migration | null = null;
   #draft: Drafted | null = null;
   #changesAtStart: Changes;
@@ -98,7 +98,7 @@ export class Transaction {
     return this.#settings.get("transaction_read_only") === "on";
   }
 
-  /** Whether reads must go through `run` too. */
+  /** Whether reads must go through `run` too, so that they see the transaction's writes and are checked again at its commit. */
   get isLogging(): boolean {
     if (this.#draft !== null) return true;
     if (this.#open === null && this.#isolation === "read committed") return false;
@@ -192,7 +192,7 @@ export class Transaction {
     return open.commit(statements, options).finally(() => (this.#open = null));
   }
 
-  /** First gives the writer the part of the draft that no statement has needed yet. */
+  /** Runs statements of a migration. If the draft has edits that the writer process has not been sent, those go first. */
   async #migrate(
     migration: Migration,
     statements: readonly Statement[],
@@ -266,7 +266,7 @@ export class Transaction {
   fail(): void {
     if (!this.isBlock) return this.rollback();
     this.state = "failed";
-    // What no rollback can keep is undone now, so that a deadlock ends without the client.
+    // Undo the work since the last savepoint now, which releases its locks. Otherwise a deadlock would last until ROLLBACK.
     const last = this.#savepoints.at(-1);
     if (last === undefined) this.#dropStatements();
     else this.#undoAfter(last);

@@ -27,7 +27,7 @@ export function sourcesOf(session: SessionState, whole: string): Source[] | Prom
 
 /**
  * @param start where `text` starts in `whole`, in bytes
- * @param tree is weak, because it takes 50 times the memory for which a prepared statement is charged
+ * @param tree the parse tree. It is held weakly, because it takes 50 times the memory that a prepared statement is charged
  */
 function sourceOf(
   session: SessionState,

@@ -25,7 +25,7 @@ export async function truncate(session: SessionState, command: Truncate): Promis
   const referencing = Map.groupBy(foreignKeys, ({ parent }) => foldCase(parent));
   const named = new Set(command.tables.map(foldCase));
   const visited = new Set<string>();
-  /** A table comes after those that refer to it. */
+  /** The DELETE for each table, in the order to run them: a table comes after those whose foreign keys refer to it. */
   const deletes = new Map<string, Awaited<ReturnType<typeof ownPortal>>>();
   const slice = new TimeSlice();
   let hasCycle = false;

@@ -76,7 +76,7 @@ export function orderBy(keys: readonly SortKey[]): string {
 type Apply = (name: string, args: string) => string;
 type Aggregate = (context: Context, apply: Apply, name: string, ...args: Expr[]) => Expr | null;
 
-/** SQLite gives infinity for an overflow, and NULL for NaN. */
+/** Sums or averages floats, and raises an error where SQLite would silently give infinity for an overflow, or NULL for NaN. */
 function ofFloats(apply: Apply, name: string, { sql, type }: Expr): Expr {
   const [result, largest] = [apply(name, sql), apply("max", `abs(${sql})`)];
   const overflow = "pg_fail('22003', 'value out of range: overflow')";

@@ -35,6 +35,7 @@ function familyOf(type: Type): readonly Type[] {
   return [numbers, times, texts].find((family) => family.includes(type)) ?? [type];
 }
 
+/** The least explicit context in which PostgreSQL allows this cast. Each level also allows the casts of the lower levels. */
 function levelOf(from: Type, to: Type): number {
   if (from === to || from === "unknown") return implicit;
   const [fromElement, toElement] = [elementOf(from), elementOf(to)];
@@ -128,7 +129,7 @@ export function settled(context: Context, value: Expr): Expr {
   return now.type === "unknown" || now.type === "record" ? convert(context, now, "text") : now;
 }
 
-/** @param place such as WHERE or LIMIT */
+/** Converts a clause's argument to the type that the clause requires. @param place the clause, such as WHERE or LIMIT */
 export function argumentOf(context: Context, place: string, value: Expr, type: Type): Expr {
   if (levelOf(value.type, type) <= assignment) return convert(context, value, type);
   const types = `must be type ${shown(type)}, not type ${shown(value.type)}`;
@@ -142,7 +143,7 @@ function fitted(context: Context, value: Expr, modifier: Modifier): Expr {
   };
 }
 
-/** A stored product may be rounded if it has no more digits before the point, and so keeps three after it. */
+/** A `numeric` product with at most 12 digits before the point may be rounded to SQLite's 15 digits when it is stored. */
 const productDigits = 12;
 
 export function assigned(

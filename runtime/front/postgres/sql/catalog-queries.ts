@@ -13,7 +13,7 @@ import { pgType } from "./typed.ts";
 const catalogFunctions =
   /^(pg_get_(?!serial_sequence)\w+|pg_\w+_is_visible|pg_encoding_to_char|to_reg\w+|format_type|\w+_description|has_\w+_privilege|current_schemas|information_schema\..*)$/;
 
-/** @throws PgError if it also names a table of the schema, which the catalog's copy has no rows of */
+/** @throws PgError if the query mixes the system catalogs with a write or a user's table, whose rows are not available there */
 export function isCatalogQuery(tree: Node, relations: Relations): boolean {
   const tables: RangeVar[] = [];
   const common = new Set<unknown>();

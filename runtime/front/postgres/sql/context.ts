@@ -50,10 +50,10 @@ export class Context {
   readonly locks = new Set<string>();
   style: StatementStyle = usualStyle;
   setsStyle = false;
-  /** See `Query`. */
+  /** A call that changes a sequence, if there is one, as named in error messages. */
   changesSequence: string | undefined;
   readsSequence = false;
-  /** Known before any part is translated. */
+  /** Whether the statement may call nextval(). This is set before any part is translated. */
   mayCallNextval = false;
   /** Whether the statement is a write with RETURNING. */
   returns = false;
@@ -76,7 +76,7 @@ export class Context {
   isPostponed = false;
   /** The names of the tables in FROM, by their aliases. */
   readonly tables = new Map<string, string>();
-  /** See `Query.reads`. */
+  /** The tables and views that the statement reads, with the case of their names folded. */
   readonly reads = new Set<string>();
   /** What the statement assigns to each column; null for a default or for several values. */
   assigned = new Map<string, Expr | null>();
@@ -164,7 +164,7 @@ export class Context {
     return this.#call("pg_numeric_text", "numeric", [value, this.constant("int4", scale)]);
   }
 
-  /** The inverse of `exact`. */
+  /** The inverse of `exact`: converts a `numeric` to a number that SQLite can compare, and remembers its exact form. */
   numeric(exact: Expr, rounded = false): Expr {
     const number = this.#call("pg_number", "numeric", [
       exact,

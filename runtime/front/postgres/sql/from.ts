@@ -86,7 +86,7 @@ function beside(left: Names, right: Names): Names {
 /** SQLite joins from left to right, and gives a comma the same precedence as JOIN. */
 const nested = ({ sql, isJoin }: Source): string | null => (isJoin ? `(${sql})` : sql);
 
-/** A scope for what stands in FROM. It sees these names, and no others of its own query. */
+/** A scope for an item of FROM or a join condition. Of its own query, it sees only the given tables (`ranges`) and columns. */
 function seeing(scope: Scope, { ranges, columns }: Names, clause: string): Scope {
   const inner = (scope.outer ?? scope).inner();
   return Object.assign(inner, { ranges, columns, clause, commonTables: scope.commonTables });
@@ -116,6 +116,7 @@ export function renamed(
   );
 }
 
+/** A source with one table. Its `witness` is an expression that is NULL only where an outer join found no row of the table. */
 function single(
   sql: string | null,
   range: Omit<Range, "witness">,

@@ -73,7 +73,7 @@ const inZone = (type: Type, { args, make }: Overload): Overload => ({
   make: (context, ...given) => make(context, ...given, ...context.zoneFor(type)),
 });
 
-/** A function of the session. Its arguments must be known before the statement runs. */
+/** A function that the session evaluates, such as now(). Its arguments must be known before the statement runs. */
 function ofSession(
   signature: string,
   get: (session: SessionFacts, ...args: Value[]) => Value,

@@ -10,7 +10,7 @@ import type { RangeColumn, Scope } from "./scope.ts";
 import { isIncrement } from "../../../base/sqlite/text/counter-assignments.ts";
 import { resetFunction } from "../../../base/sqlite/text/counter-reset.ts";
 
-/** SQL for the new values, by the quoted names of their columns. */
+/** SQL for the new values, by the quoted names of their columns. `resets`: the value is wrapped in a call of `resetFunction`. */
 export type Assignments = ReadonlyMap<string, { readonly sql: string; readonly resets: boolean }>;
 
 /** @param valueAt where the values are, if they have been computed before */
@@ -89,7 +89,7 @@ export class JoinedRows {
       return `${start} DELETE FROM ${table} WHERE (${key.join()}) IN (SELECT ${chosen} FROM "#joined")`;
     const set = setList(this.#set, (i, name) => {
       const [value, old] = [`"#joined".s${i}`, `${table}.${name}`];
-      // The store must still see that it is an increment.
+      // Written as `old + difference`, so that the store still recognizes an increment of the counter.
       return this.#added.includes(name) ? `${old} + (${value} - ${old})` : value;
     });
     return `${start} UPDATE ${table} SET ${set} FROM "#joined" WHERE (${key.join()}) = (${chosen})`;

@@ -1,4 +1,8 @@
-/** Translates what takes locks: FOR UPDATE and its relatives, UPDATE and DELETE, and the advisory lock functions. */
+/**
+ * Translates what takes locks: FOR UPDATE and its relatives, UPDATE and DELETE, and the advisory lock functions. The writer runs a
+ * long transaction's statements again at the commit. So `pg_lock_row` locks each row that a statement chooses, and `pg_may_choose`
+ * keeps a rerun to those rows. The modes are "x" (UPDATE), "n" (NO KEY UPDATE) and "s" (SHARE); "!" adds NOWAIT.
+ */
 import type { FuncCall, Node, SelectStmt } from "libpg-query";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
@@ -11,7 +15,7 @@ import type { Range, Rows, Scope } from "./scope.ts";
 import { as, builtInName, constantText, open, unsupported } from "./tree.ts";
 import type { Expr, Named } from "./typed.ts";
 
-/** See `pg-values/row-locking.ts`. */
+/** SQL that calls a function of `pg-values/row-locking.ts` for the row with this primary key. */
 const call = (name: string, how: string, table: string, key: readonly string[]): string =>
   `${name}(${[quoteText(how), quoteText(table), ...key].join(", ")})`;
 

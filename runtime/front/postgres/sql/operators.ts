@@ -147,7 +147,7 @@ export function compare(context: Context, name: string, left: Expr, right: Expr)
   return bool(`(${tests.join(" AND ")})`);
 }
 
-/** Compares a `spelled` column with a constant. Without function calls, a look-up needs no reader process. */
+/** Looks up each text form of a constant in an indexed column. SQL without function calls needs no reader process. */
 function lookUp(context: Context, column: Expr, key: Expr, isNegated: boolean): Expr {
   const { known, type } = key;
   // A literal that fills the column has one spelling, and a partial index may name it.
@@ -279,7 +279,7 @@ export function like(
   return bool(`(${folded(a).sql} ${not}GLOB ${glob.sql})`);
 }
 
-/** A match can be slow, so it is never computed in advance. It sees the padding of a `char(n)`. */
+/** Translates `~` and its variants. A match can be slow, so it is left to SQLite. It sees the padding of a `char(n)`. */
 function matching(context: Context, name: string, text: Expr, pattern: Expr): Expr | null {
   const sql = `(${name.startsWith("!") ? "NOT " : ""}pg_matches($1, $2, ${Number(name.endsWith("*") || text.ignoresCase === true)}))`;
   const subject = text.type === "bpchar" ? { sql: text.sql, type: "text" } : text;

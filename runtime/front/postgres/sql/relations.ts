@@ -47,7 +47,7 @@ export interface RelationColumn {
   readonly sequence: Sequence | undefined;
   /** The column is GENERATED ALWAYS AS IDENTITY. */
   readonly isAlways: boolean;
-  /** The column is the first column of an index. */
+  /** Some index begins with this column. */
   readonly isIndexed: boolean;
   readonly generated: boolean;
   /** The WHERE of an index tests its value. SQLite uses that index only for the very same test. */
@@ -77,14 +77,14 @@ export interface Relation {
   /** The terms of each unique index that has an expression and no WHERE, in SQLite's SQL. */
   readonly uniqueExpressions: readonly (readonly string[])[];
   readonly constraints: readonly Constraint[];
-  /** Each with the names of the parent's columns. */
   readonly foreignKeys: readonly ForeignKey[];
   /** The tables that a view reads; null for a table. */
   readonly reads: readonly string[] | null;
   /** A unique index may ignore case, so writes ask the store to fold all letters. */
   readonly foldsCase: boolean;
-  /** See `SchemaClocks`. */
+  /** For a view that depends on the session's time or zone: itself and the views it reads, which each statement must redefine. */
   readonly sessionViews: readonly SessionView[];
+  /** Names a view or trigger behind this relation that takes the time in UTC instead of the session's zone; null if none does. */
   readonly utcClock: string | null;
 }
 

@@ -17,7 +17,7 @@ export interface RangeColumn extends Named {
 export interface Range {
   readonly name: string;
   readonly columns: readonly RangeColumn[];
-  /** The table's name, if it is one. */
+  /** The name in the schema, if this is a table or view. `name` may be an alias. */
   readonly table?: string;
   /** The positions of the primary key's columns. */
   readonly key?: readonly number[];
@@ -38,12 +38,12 @@ export interface Rows {
   print(expressions: readonly string[]): string;
   /** It has no WITH, ORDER BY or LIMIT, so it can be an operand of UNION as it is. */
   readonly simple: boolean;
-  /** A UNION or the like that yields `columns`, which another can be appended to. */
+  /** If the query is a UNION, INTERSECT or EXCEPT: its SQL, to which a further operand can be appended without nesting. */
   readonly compound?: string;
   /** `one`: exactly one row. `optional`: at most one. */
   readonly size?: "one" | "optional";
   readonly limit?: Expr;
-  /** The rows that ORDER BY and LIMIT keep. */
+  /** With ORDER BY and LIMIT: the first sort key, its direction, and how many rows are needed. See `time-indexes.ts`. */
   readonly end?: End | undefined;
 }
 
@@ -67,7 +67,7 @@ export class Scope {
   /** The clause being translated, which decides whether aggregates are allowed. */
   clause = "FROM";
   hasAggregate = false;
-  /** The rows that each aggregate and window function needs; null for all. */
+  /** For each aggregate and window function, the earliest or latest rows that decide its result; null if it needs all rows. */
   readonly needs: (End | null)[] = [];
   readonly grouping = new Grouping();
   /** How many references were resolved here, and how many passed on to an outer query. */

@@ -323,7 +323,7 @@ function plain(scope: Scope, statement: SelectStmt): Rows {
   return { ...rows, size: isCertain ? "one" : "optional" };
 }
 
-/** The earliest or latest rows by which a query of tables can be answered. None if it needs all rows. */
+/** The earliest or latest rows of time columns that suffice to answer the query, as for max(t). Empty if it needs all rows. */
 function endsNeeded({ needs, ranges }: Scope, statement: SelectStmt, { end }: Rows): End[] {
   if (statement.groupClause || statement.lockingClause || ranges.length > 16) return [];
   if (needs.length > 4 || !ranges.every(({ key = [] }) => key.length > 0)) return [];

@@ -102,7 +102,7 @@ function typedList(
   );
 }
 
-/** Whether `amongTimes` serves a test of these rows, of which the first is the subject. */
+/** Whether an IN test can use a time column's index (`amongTimes`). `rows` has the left side first, and then the candidates. */
 function isTimeLookup({ clause }: Scope, rows: readonly (readonly Expr[])[]): boolean {
   const [column, second] = rows[0] ?? [];
   if (column?.indexed === undefined || second !== undefined || !isTimeColumn(column)) return false;
@@ -233,7 +233,7 @@ function quantified(
   const test = binary(context, name, left[0] as Expr, { sql: `${alias}.c0`, type });
   if (test.type !== "bool")
     throw new PgError("42809", "op ANY/ALL requires operator to yield boolean");
-  // NULL ranks between false and true.
+  // Three-valued logic: with NULL as 0.5, between false and true, ALL is the minimum and ANY is the maximum.
   const rank = `SELECT ${all ? "min" : "max"}(coalesce(${test.sql}, 0.5)) FROM (${rows.print([sql])}) AS ${alias}`;
   return bool(`nullif(coalesce((${rank}), ${Number(all)}), 0.5)`);
 }

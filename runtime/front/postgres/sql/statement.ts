@@ -62,7 +62,7 @@ export interface Fetch {
   readonly verb: "FETCH" | "MOVE";
   readonly name: string;
   readonly direction: "forward" | "backward" | "absolute" | "relative";
-  /** ALL is the largest integer. */
+  /** How many rows to fetch or move over. ALL is given as the largest integer. */
   readonly count: number;
 }
 
@@ -162,7 +162,7 @@ export interface Query {
   readonly columns: readonly Column[] | null;
   /** Present if the query stands in DECLARE or EXPLAIN. */
   readonly use?: Declaration | Explanation | undefined;
-  /** By names in lower case. Absent for a statement that was offloaded. */
+  /** The columns set to a value known in advance, by name in lower case. Absent if another process translated the statement. */
   readonly given?: ReadonlyMap<string, GivenColumn>;
   /** The table that is written. */
   readonly table: string | null;
@@ -186,7 +186,7 @@ export interface Query {
   ) => Iterable<AdvisoryCall | { readonly result: Value }>;
   /** Whether it has such calls, and reads no table. */
   readonly onlyAdvisory?: boolean;
-  /** Absent if `bind` spends no allowance. */
+  /** Lets another process repeat the translation if `bind` exceeds its allowance (cost limit). Absent if `bind` spends none. */
   readonly origin?: Origin;
   /**
    * SQLite's statement. Call it once for each execution, and not before: it carries out set_config() and pg_notify().
@@ -208,9 +208,9 @@ export interface CopyOptions {
 
 export interface CopyIn {
   readonly kind: "copyIn";
-  /** See `aroundInserted`. */
+  /** SQL to put before and after the VALUES list, for example to match the text form of existing keys (`aroundInserted`). */
   readonly around: readonly [string, string];
-  /** See `leftToConvert`. The current time goes between the parts of each one's SQL. */
+  /** Omitted columns for which SQLite's own default would differ. Joining `parts` with the current time gives the default's SQL. */
   readonly defaults: readonly { readonly name: string; readonly parts: readonly string[] }[];
   readonly table: string;
   readonly columns: readonly Column[];

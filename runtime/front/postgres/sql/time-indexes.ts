@@ -19,7 +19,7 @@ const slackOf = ({ type }: Expr): number => Number(type === "date");
 const boundOf = (context: Context, time: Expr, form: string, side: number, slack: number): string =>
   context.call("pg_time_bound", "text", time, form, side, slack).sql;
 
-/** Without statistics on values, SQLite expects a range to be too wide for its index to pay. */
+/** A range test that is declared to match only `share` of the rows. SQLite would otherwise think it too wide for the index. */
 export const within = (
   stored: string | undefined,
   low: string,
@@ -76,7 +76,7 @@ export function amongTimes(context: Context, column: Expr, query: string): strin
   return `(${column.stored} IN (WITH ${keys} (c0) AS MATERIALIZED (${query}) SELECT c0 FROM ${keys} UNION ALL ${spelled}))`;
 }
 
-/** The parts of an index, by the way in which they store times. */
+/** The ranges of an index that hold each format of times (text, Unix time, Julian day), as format, lowest and highest value. */
 const extents = [
   ["text", "''", "x'ff'"],
   ["unix", `${julianDaysBelow}`, "9e999"],
@@ -94,8 +94,8 @@ export interface End {
 }
 
 /**
- * FROM and WHERE for a query that needs only these ends of its rows. It takes `count` rows in the index's order. The true
- * latest are no earlier than the earliest of those, whichever they are.
+ * FROM and WHERE for a query that needs only its latest (or earliest) rows. It first samples `count` rows from that end of the
+ * index. The truly latest rows cannot be earlier than the earliest of the sample, so only the ranges from that time on are read.
  * @param where with its keyword, or empty
  */
 export function nearEnds(

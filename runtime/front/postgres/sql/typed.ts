@@ -37,15 +37,15 @@ export interface Expr {
   readonly multiplied?: boolean;
   /** PostgreSQL's type modifier, if the expression is a column or a cast. */
   readonly typmod?: number | undefined;
-  /** The bare column, if it sorts as the values do and an index may have it. */
+  /** SQL to sort by, so that an index can serve ORDER BY: the plain column, if its stored values sort in the right order. */
   readonly sorted?: string | undefined;
   /** The number of a parameter whose type was not known yet. */
   readonly parameter?: number;
-  /** The bare column, if `sql` normalizes what it holds. */
+  /** SQL for the value as it is stored, if `sql` normalizes it. Results and index searches use this form. */
   readonly stored?: string;
   /** A `character(n)` without its trailing spaces, where an index may have it. */
   readonly unpadded?: string;
-  /** A column of `character(n)` that may be padded, or of `numeric(p, s)` that no index has. */
+  /** SQL for the plain column, if it is a `character(n)` that may be stored with padding, or a `numeric(p, s)` without an index. */
   readonly bare?: string;
   /** An indexed column in which each common spelling of a value (such as a UUID in upper case) is looked up. */
   readonly spelled?: { readonly sql: string; readonly size: number } | undefined;
@@ -85,7 +85,7 @@ export function scaleOf({ type, scale, literal }: Expr): number | undefined {
 /** PostgreSQL's limit for a column. */
 const maxScale = 1000;
 
-/** The type that writes a result column. */
+/** The type that encodes a result column for the client. For a `numeric`, it restores the trailing zeros. */
 export function resultType(value: Expr): PgType {
   const scale = scaleOf(value);
   return scale && !value.exact ? numericWithScale(scale) : pgType(value.type);

@@ -20,6 +20,7 @@ const hasSpellings = ({ type }: RelationColumn): boolean =>
 const of = (table: string, { name }: RelationColumn): string => `${table}.${quoteName(name)}`;
 const [found, newRows, newRow] = ['"#found"', '"#rows"', '"#row"'];
 
+/** The unique keys in which to look for another spelling of the column's value. None if the token may not read the table. */
 function keysWith(
   { style }: Context,
   relation: Relation,
@@ -43,7 +44,7 @@ function rowsWith(table: string, key: Key, written: Written): string {
       tests.push(`pg_interval_us(${stored}) = pg_interval_us(${value})`);
     else if (!hasSpellings(column)) tests.push(`${stored} = ${value}`);
     else {
-      // Without it, every combination of the columns' spellings would be tried.
+      // Tests the earlier columns first. Otherwise every combination of the columns' spellings would be tried.
       if (lists.length > 0)
         shortcuts.push(`(SELECT 1 FROM ${source} WHERE ${tests.join(" AND ")})`);
       lists.push(

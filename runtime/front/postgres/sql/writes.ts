@@ -98,7 +98,7 @@ export function distinctColumns(
   names: readonly string[],
   code = "42701",
 ): RelationColumn[] {
-  // A longer list has a mistake within this many.
+  // A list with more names than the table has columns must repeat a name, or have an unknown one, within this prefix.
   const columns = names
     .slice(0, relation.columns.length + 1)
     .map((name) => columnNamed(relation, name));
@@ -300,7 +300,10 @@ function indexPart(relation: Relation, node: Node): string {
   return `${call}(${quoteName(columnNamed(relation, column).name)})`;
 }
 
-/** The store takes back a losing write to a MAX or MIN column only at the commit, after RETURNING has shown it. */
+/**
+ * For a column with the merge policy MAX or MIN, SQL for the winner of the current and the new value. The store would undo a
+ * losing write only at the commit, after RETURNING had shown it.
+ */
 function beyondCurrent(
   { context }: Scope,
   relation: Relation,
@@ -346,7 +349,7 @@ function assignments(
     }
     const { funcname, args } = as(node, "FuncCall") ?? {};
     if (args?.length === 1 && builtInName(funcname) === resetFunction) {
-      // The store must find the call around all that is added to the value here.
+      // The call must be outermost for the store to recognize it, so `setList` puts it back around the finished value.
       reset.add(column);
       node = args[0];
     }

@@ -172,7 +172,7 @@ export class CatalogDatabase {
     return { code: "54000", message, fields: { hint: "select fewer rows" } };
   }
 
-  /** The transaction stays open for the client's next question, since hiding many tables is slow. */
+  /** Takes on the client's names, rights and settings. The transaction stays open for its next query, as hiding tables is slow. */
   async #become({ session, ...client }: Who): Promise<void> {
     if (!isDeepStrictEqual(client, this.#client)) {
       await this.#db.exec("ROLLBACK; BEGIN");
@@ -221,7 +221,7 @@ export class CatalogDatabase {
     for (const { sql } of unused.rows) await this.#db.exec(sql);
   }
 
-  /** Migration tools take every table in `public` for their own. Dropping these would also drop the views that use them. */
+  /** Hides the service discovery tables, as migration tools claim all tables in `public`. A DROP would take dependent views too. */
   async #hideCatalog(): Promise<void> {
     const moves = catalogIn(objectsOf(this.#statements))
       .filter(({ kind }) => kind === "table" || kind === "view")

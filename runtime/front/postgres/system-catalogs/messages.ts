@@ -15,9 +15,9 @@ export interface Who {
 
 interface CatalogSession {
   readonly processId: number;
-  /** When the transaction began. */
+  /** When the client's transaction began, which now() returns. */
   readonly now: Date;
-  /** By names in lower case. */
+  /** The session's settings, for current_setting(), by name in lower case. */
   readonly settings: Readonly<Record<string, string | null>>;
 }
 

@@ -27,8 +27,8 @@ export function updateBetween(before: Mirror, after: Mirror): MirrorUpdate {
 }
 
 /**
- * Clients hold on to oids, so they follow from names, and not from what the process has seen before. They lie between
- * those of the empty database and those of enums. PostgreSQL skips one that is in use.
+ * The first oid for the objects of a part (a type, relation or foreign key). Clients cache oids, so it is a hash of the name, and
+ * survives restarts. It lies between the oids of the empty database and those of enums. PostgreSQL skips one that is in use.
  */
 export function firstOidOf(part: string): number {
   return 2 ** 20 + (hash("sha256", part, "buffer").readUInt32BE() >>> 3);

@@ -259,7 +259,7 @@ export class CopyReader {
     this.#keep(bytes.subarray(at));
   }
 
-  /** Yields how many bytes it needs next. */
+  /** Parses the binary format as a coroutine: it yields how many bytes it needs next, and is resumed with those bytes. */
   *#readBinary(): Generator<number, undefined, Buffer> {
     const header = yield signature.length + 8;
     if (!header.subarray(0, signature.length).equals(signature))
@@ -287,7 +287,6 @@ export class CopyReader {
   }
 }
 
-/** Adds the line's number to an error. */
 function inLine<T>(line: () => number, read: () => T): T {
   try {
     return read();

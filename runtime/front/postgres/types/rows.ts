@@ -52,7 +52,7 @@ export function transcoded<T extends Cell>(
     // An enum's oid is not among those built in.
     const name = typeOfOid(oids[i] ?? 0)?.name ?? "text";
     if (!/^(text|(var|bp)char|name|json)/.test(name)) return cell;
-    // Only an array has zero bytes, in the lengths that a conversion would change.
+    // A zero byte means a binary array. It contains the lengths of its elements, which a conversion would make wrong.
     if (typeof cell === "string" || !cell.includes(0)) return convert(cell);
     throw notSupported(
       "a binary array of text needs the client encoding UTF8",

@@ -31,7 +31,7 @@ export type TypeName = ScalarName | `${ScalarName}[]`;
 /** A type as it is sent to another process. */
 export interface PlainType {
   readonly name: TypeName | EnumName;
-  /** See `fitting` and `numericWithScale`. */
+  /** The declared size, as in `varchar(20)`, to which input is fitted. `scale` is the least number of decimal places in output. */
   readonly modifier?: Modifier | undefined;
   readonly scale?: number | undefined;
   readonly style?: TimeStyle | undefined;
@@ -53,9 +53,9 @@ export interface PgType extends PlainType {
   readonly oid: number;
   /** `pg_type.typlen`: the size in bytes, or -1 if it varies. */
   readonly length: number;
-  /** Null unless this is an array. */
+  /** The type of the elements; null unless this is an array. */
   readonly element: PgType | null;
-  /** Null if this is an array. */
+  /** The type of an array of this type; null if there is none, as for an array. */
   readonly array: PgType | null;
   fromText(text: string): Value;
   fromBinary(bytes: Buffer): Value;

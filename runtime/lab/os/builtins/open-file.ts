@@ -10,7 +10,6 @@ export const blockBytes = 4096;
 const { O_RDONLY, O_WRONLY, O_RDWR, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, O_SYNC, O_DSYNC } =
   real.constants;
 
-/** By real file descriptor. */
 const openFiles = new Map<number, OpenFile>();
 
 /** @throws EBADF unless the running process has opened the descriptor */
@@ -127,6 +126,7 @@ export class OpenFile {
     real.closeSync(this.descriptor);
   }
 
+  /** Marks the file as unsynced. If synced bytes are about to change, saves them so that a power loss can restore them. */
   #willChange(from: number, size: number): NonNullable<Inode["unsynced"]> {
     running().machine.disk.touch(this.inode);
     const unsynced = (this.inode.unsynced ??= { leastBytes: size, synced: null });

@@ -30,7 +30,7 @@ export class Connection {
   readonly db: Db;
   readonly files: DatabaseFiles;
   readonly iterators = new Set<Iterator<unknown>>();
-  /** SQLite itself must not wait: the holder of the lock runs on the same real thread. */
+  /** The simulated busy timeout. SQLite itself must not wait, since the holder of the lock runs on the same real thread. */
   busyTimeoutMs: number;
   readonly #isFile: boolean;
   readonly #discard: () => void;

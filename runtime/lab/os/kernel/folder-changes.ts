@@ -84,6 +84,7 @@ export class FolderChanges {
     this.#keep(() => true);
   }
 
+  /** Simulates a power loss: undoes all, none or a random number of the latest unsynced changes. */
   lose(rng: Rng): void {
     const { length } = this.#changes;
     const kept = { all: 0, nothing: length, part: rng.below(length + 1) }[drawLoss(rng)];

@@ -65,10 +65,10 @@ export class Machine {
   readonly name: string;
   readonly clock: WallClock;
   readonly disk: Disk;
-  /** Changes what the machine sends to others over TCP, as a program that lies would. */
+  /** If set, rewrites the bytes that the machine sends to others over TCP, to simulate a Byzantine fault. */
   alters: ((bytes: Buffer) => Buffer) | null = null;
   readonly rng: Rng;
-  /** May change while the machine is off. */
+  /** The machine's IP address. It may change while the machine is off. */
   ip: string;
   readonly processes = new Map<number, Process>();
   /** By TCP port, or by the path of a local socket. */

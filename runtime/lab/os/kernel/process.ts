@@ -37,7 +37,6 @@ export class Process {
   /** The pipes that it has inherited, by file descriptor. */
   readonly pipes = new Map<number, Endpoint>();
   cwd: string;
-  /** Null while the process runs. */
   status: ExitStatus | null = null;
   readonly #rng: Rng;
   readonly #watchers: ((status: ExitStatus) => void)[] = [];

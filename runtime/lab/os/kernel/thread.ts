@@ -121,7 +121,7 @@ export class Thread {
     return this.#haltedUs !== Infinity;
   }
 
-  /** Its processor time, as the system reports it to others. A turn that blocks still wakes now and then. */
+  /** Its processor time, as `/proc` reports it. A blocked thread still wakes now and then, so 0.01% of the elapsed time is added. */
   get ranUs(): number {
     const { nowUs } = this.#scheduler;
     const untilUs = this.process.isStopped ? this.startedUs : nowUs;
@@ -163,7 +163,7 @@ export class Thread {
     }
   }
 
-  /** Has the system do `effect` at the time that the turn has reached, unless the thread is killed before. */
+  /** Schedules an effect, such as a send, for the virtual time that the turn has reached. It is dropped if the thread dies first. */
   output(effect: () => void): void {
     if (this.hasHalted) return;
     const atUs = this.nowUs;

@@ -29,7 +29,7 @@ export function importsOfConstant(source: Source, links: Links): string[] | null
   for (const from of links.exports.values()) if (typeof from !== "string") taken.add(from.url);
   const ofProcess = usesOfGlobals(source, "process");
   let mayHaveState = changesConstant(source, isHarmless);
-  // The state of the walk is whether the code only builds something harmless.
+  // The walk's state, `isExcused`, is true within the initializer of a variable that is known to be safe to share.
   const doubt = (isDoubtful: (node: never) => boolean) =>
     ((node: AnyNode, isExcused: boolean, visit: never) => {
       mayHaveState ||= !isExcused && isDoubtful(node as never);

@@ -29,7 +29,7 @@ interface Evaluation {
   readonly links: Link[];
   /** The `module` of a CommonJS file. */
   commonJs?: { exports: unknown };
-  /** While the file is evaluated: the importers in a cycle with it. */
+  /** The importers in a cycle with the file, which are bound again when its exports are complete. Null once it is evaluated. */
   waiting: Bind[] | null;
   done?: Promise<void> | undefined;
 }

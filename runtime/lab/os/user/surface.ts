@@ -33,7 +33,6 @@ export function refusedObject(what: string, remedy?: string): object {
   return refused;
 }
 
-/** Defines a property whose value is made when it is first read. */
 export function defineLazy(target: object, name: string, make: () => unknown): void {
   const plain = { configurable: true, enumerable: true };
   Object.defineProperty(target, name, {

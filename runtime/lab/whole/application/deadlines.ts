@@ -3,7 +3,7 @@ import type { CheckName } from "../../../../sim/host/check.ts";
 import type { Circumstances } from "../nodes/circumstances.ts";
 import type { HostedNode } from "../nodes/hosted-node.ts";
 
-/** Each sort of failure, with its check and the seconds for which it may last. */
+/** For each symptom: the check that it would violate, and the seconds for which it is tolerated. */
 export type Bounds<Symptom extends string> = Readonly<
   Record<Symptom, readonly [CheckName, number]>
 >;
@@ -11,7 +11,7 @@ export type Bounds<Symptom extends string> = Readonly<
 export class Deadlines<Symptom extends string = string> {
   readonly #bounds: Bounds<Symptom>;
   readonly #now: Circumstances;
-  /** Since when each thing has been wrong; null once that has been reported. */
+  /** The time at which each present symptom began, by symptom, node and subject; null once it has been reported. */
   #wrong = new Map<string, number | null>();
   #thisRound = new Map<string, number | null>();
 
@@ -26,7 +26,7 @@ export class Deadlines<Symptom extends string = string> {
   }
 
   /**
-   * Notes that something is wrong in this round.
+   * Notes a symptom in this round (the checker's periodic pass), and reports a violation if it has lasted too long.
    * @param subject tells apart several of one symptom on one node
    * @param forMs how long it has been wrong, if that is known better than by counting rounds
    */
@@ -42,7 +42,7 @@ export class Deadlines<Symptom extends string = string> {
       bridge.inWorld(() => this.#now.report(check, symptom, node, `for ${seconds} s, ${detail}`));
   }
 
-  /** Whatever was not noted since the last call has come right, or is excused. */
+  /** Ends a round. A symptom that was not noted in it is forgotten, so its deadline starts anew if it returns. */
   endRound(): void {
     [this.#wrong, this.#thisRound] = [this.#thisRound, new Map()];
   }

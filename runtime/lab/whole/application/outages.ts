@@ -22,7 +22,7 @@ export class Outages {
     this.#now = now;
   }
 
-  /** Whether all nodes have run and reached each other throughout. They may have been sick. */
+  /** Whether all nodes have run and reached each other throughout. They may have been slow, or unable to store. */
   get areNone(): boolean {
     const now = this.#now;
     const hasHadAny = outageKinds.some((kind) => now.hasHad(kind));

@@ -56,7 +56,6 @@ export class Stage {
     return this.#deadlines.some(({ isUndecided }) => isUndecided);
   }
 
-  /** Reports a violation. @param kind the sort of failure */
   report(check: CheckName, kind: string, node: HostedNode | null, detail: string): void {
     if (check === "no-lost-write") this.lost++;
     this.now.bridge.inWorld(() => this.now.report(check, kind, node, detail));

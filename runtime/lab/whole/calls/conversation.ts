@@ -18,8 +18,9 @@ export const connecting: Asked = {
   mayCommit: false,
 };
 
+/** What the node has sent for a call: its answer, further lines of its stream, or the reason why that stream has ended. */
 export type Heard =
-  /** `opensStream`: further lines follow. `isNew`: only this answer makes it a call. */
+  /** `opensStream`: further lines follow. `isNew`: `sent` did not return this call, as when a statement fails to be prepared. */
   | {
       readonly asked: Asked;
       readonly answer: Answer;

@@ -37,7 +37,7 @@ export class PostgresConversation implements Conversation {
   readonly #fromNode = new Inbox();
   readonly #prepared = new Map<string, string>();
   readonly #portals = new Map<string, Statement>();
-  /** What each ReadyForQuery will answer; where nothing was executed, the text that was prepared, if any. */
+  /** For each ReadyForQuery still to come, the call that it ends. If nothing was executed, the SQL that was prepared, or "". */
   readonly #waiting: (Asked | string)[] = [];
   /** The last text that was prepared since the last Sync. */
   #parsed = "";

@@ -95,7 +95,7 @@ export class Circumstances {
     return present.length < others.length && present.filter(({ isReady }) => isReady).length === 1;
   }
 
-  /** Reports a violation, with the faults in force. Only in an event of the world. @param kind the sort of failure */
+  /** Reports a violation, with the faults in force. Call it within `Bridge.inWorld`. @param kind the sort of failure */
   report(check: CheckName, kind: string, node: HostedNode | null, detail: string): void {
     if (check !== "no-crash" && this.#checks?.includes(check) === false) return;
     const faults = this.inForce.map((fault) => {

@@ -41,7 +41,7 @@ export class HostedNode extends WholeNode {
   readonly file: NodeFile;
   /** The writes that it has acknowledged through `call`. */
   readonly acknowledged: Written[] = [];
-  /** How many of them came before the last loss of its disk, or of commits that it was not to sync; null if there was none. */
+  /** How many `acknowledged` writes preceded the last loss of its disk or unsynced commits, and may be gone; null if none yet. */
   lostDiskAfter: number | null = null;
   /** Whether an operator has begun to take it out of the cluster. */
   isRemoved = false;
@@ -59,7 +59,7 @@ export class HostedNode extends WholeNode {
     this.host = hosting.cluster.addHost(this.name, {}, this.clock);
     this.file = new NodeFile(this.host.machine);
     this.host.logged = (text) => this.#noteWarning(text);
-    // The fault `slow` sets a field.
+    // The fault `slow` sets this node's `slowFactor`, which the machine must follow.
     Object.defineProperty(this.host.machine, "slowFactor", { get: () => this.slowFactor });
   }
 

@@ -28,7 +28,7 @@ export class Reports {
     this.#nodes = nodes;
   }
 
-  /** See `System.tap`. */
+  /** Observes each message that a node's thread posts. @returns true for trace events, which are then not delivered */
   tap(thread: Thread, message: unknown, answer: (command: NetCommand) => void): boolean {
     const node = this.#nodes[thread.machine.n];
     const report = message as NetReport | null;

@@ -52,7 +52,7 @@ export class Ending {
     if (pastMs >= scenario.expect.convergeWithinMs + leaseMs) return true;
     const isYoung = ({ isStarting, startedMs }: Service): boolean =>
       isStarting || nowMs - Math.max(startedMs, scenario.durationMs) < restMs;
-    // One that runs once is meant to end, and one that keeps failing must be seen to do so.
+    // Wait for a one-off program to exit. Wait for one that has just restarted too, so that repeated failures are noticed.
     const isAwaited = (one: Service): boolean =>
       isOneOff(one.spec) || (isYoung(one) && (one.hasFailed || pastMs < busyMs));
     if (active.some(isAwaited)) return false;

@@ -178,7 +178,9 @@ export class Programs implements Supervisor {
   }
 }
 
-/** A pool opens its sockets only when it is used, so those of one from outside a function are simulated, and nothing refuses them. */
+/**
+ * A connection pool made outside the program's function connects lazily, on the simulated network, where its address may be wrong.
+ */
 function realAddressHint({ run }: ProgramSpec, error = ""): string {
   if (run instanceof URL || !/ECONNREFUSED 127\./.test(error)) return "";
   return "\nif this is a pool from outside the function, its address may be of the real machine; make clients and pools within the function";

@@ -24,7 +24,7 @@ export interface Supervisor {
   readonly bridge: Bridge;
   spawn(service: Service, options: ProcessOptions): Process;
   printed(service: Service, line: ProgramLine): void;
-  /** Called in an event of the world. @param thrown the exception that has ended the process */
+  /** Called in the simulator's main loop. @param thrown the exception that has ended the process */
   exited(service: Service, exit: ProgramExit, thrown?: { readonly error: unknown }): void;
 }
 

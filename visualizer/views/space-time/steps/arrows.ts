@@ -11,7 +11,10 @@ import { type Card, dimAlpha, isDimmed } from "./cards.ts";
 import type { StepGeometry } from "./geometry.ts";
 
 export interface Arrow extends Flight, Line {
-  /** An `idle` message arrives in a folded (collapsed) step, and an `aside` in one that is no cause of the violation. */
+  /**
+   * How much the message matters. A `cause` arrives in a step that led to the violation, if there is one, an `aside` in any other
+   * shown step, and an `idle` one in a folded (collapsed) step. A `stub` is cut short, because it is lost or late.
+   */
   readonly sort: "cause" | "aside" | "idle" | "stub";
 }
 

@@ -9,7 +9,7 @@ const maxLaneHeight = 210;
 
 export class StepGeometry extends Geometry {
   readonly axis: StepAxis;
-  /** The window, as places on the axis. */
+  /** The visible window, as positions on the axis of steps (`StepAxis`). */
   readonly start: number;
   readonly end: number;
   /** Pixels for each unit of the axis. Below 1, the cards are too wide for their columns. */

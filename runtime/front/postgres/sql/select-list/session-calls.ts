@@ -28,7 +28,7 @@ export function inTurn(context: Context, call: Expr): Expr {
   return context.bound(call.type, once);
 }
 
-/** If the statement takes or releases a lock, the session makes all its calls, since `lock_timeout` may be set first. */
+/** If a statement uses advisory locks, the session makes all these calls in order, as an earlier one may set `lock_timeout`. */
 export function sessionCallsOf({
   sessionCalls: calls,
   reads,

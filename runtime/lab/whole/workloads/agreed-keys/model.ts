@@ -11,7 +11,7 @@ export interface Step {
   readonly session: string;
   /** The version that the step expects; "" for a missing key. */
   readonly version: string;
-  /** Whether the answer said that a lock delay was running. The model has no clock to know better. */
+  /** Whether the answer said that a lock delay was running. The model has no clock, so it trusts this if a delay is possible. */
   readonly isDelayed: boolean;
 }
 

@@ -6,14 +6,14 @@ export const receiptPrefix = "locks/receipts/";
 
 export interface Asked {
   readonly sort: KeyRequest["sort"];
-  /** See `KeyRequest.input`. */
+  /** The operation that the request may have performed if its outcome is unknown; null if that cannot matter. */
   readonly input?: Input | null;
   /** Set if the request writes a receipt: a new key that nothing overwrites, so that its effect can be checked later. */
   readonly receipt?: string;
 }
 
 export interface Answered extends ConsulAnswer {
-  /** See `KeyRequest.answered`. */
+  /** If the outcome is `ok`: the operation and its `result`, as the linearizability checker's history records them. */
   readonly value?: Input;
   readonly result?: string | boolean;
   /** The keys of all receipts, if it has listed them. */

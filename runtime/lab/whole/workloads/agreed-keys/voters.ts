@@ -67,7 +67,7 @@ export class VotersProgress {
     }
   }
 
-  /** The node itself may be sick, since no request but a grant waits for its database. */
+  /** Whether requests at this node must succeed now. Its database may be stalled, since only the grant of a lock waits for that. */
   mustServe(node: HostedNode): boolean {
     const { now, operator } = this.#stage;
     const hasData = this.#hasBeenReady.has(node) && !node.wasRebuilt;

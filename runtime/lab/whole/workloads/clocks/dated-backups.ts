@@ -16,7 +16,7 @@ const slackMs = 10_000;
 export class DatedBackups {
   readonly #stage: Stage;
   readonly #folder: string;
-  /** Null if the nodes make no backups by themselves. */
+  /** The time between scheduled backups, or null if none are scheduled every minute. */
   readonly #intervalMs: number | null;
   /** The orders that each host's backups have. */
   readonly #saved = new Map<HostedNode, number[]>();
@@ -47,7 +47,7 @@ export class DatedBackups {
     await Promise.all([this.#checkSchedule(node), this.#checkRestore(node)]);
   }
 
-  /** The command may refuse to choose, if it says how to. */
+  /** Checks that `patina restore` picks the newest backup. It may refuse to pick one, if its error suggests `--name`. */
   async #checkRestore(node: HostedNode): Promise<void> {
     const saved = [...(this.#saved.get(node) ?? [])];
     if (saved.length === 0 || node.lostDiskAfter !== null) return;

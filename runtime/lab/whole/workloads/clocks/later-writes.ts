@@ -60,7 +60,7 @@ export const switchesTable = "CREATE TABLE switches (id TEXT NOT NULL PRIMARY KE
 
 export class LaterWrites {
   readonly #stage: Stage;
-  /** By cell. A cell is not judged if a write to it has failed, or was made while a clock was wrong. */
+  /** The last write to each cell. A cell is not checked if a write to it has failed, or was made while a clock was wrong. */
   readonly #last = new Map<string, { readonly node: HostedNode; readonly value: number }>();
   readonly #unjudged = new Set<string>();
 

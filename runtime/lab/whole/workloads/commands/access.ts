@@ -64,7 +64,7 @@ export class Access {
       );
   }
 
-  /** On a host outside the cluster, a node has a token and no certificate. */
+  /** Checks that a node with API tokens but no TLS neither opens its API to the network nor admits a peer. */
   async tryWithoutTls(node: HostedNode): Promise<void> {
     const { simulation } = this.#stage.now.bridge;
     const machine = simulation.addMachine("lone");

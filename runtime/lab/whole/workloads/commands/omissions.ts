@@ -85,7 +85,7 @@ export class Omissions {
     }
   }
 
-  /** The first host has the schema file. */
+  /** Checks that a reload refuses a unique index that existing rows violate. Only the first host has the schema file. */
   async reload(): Promise<void> {
     const node = this.#stage.now.nodes[0] as HostedNode;
     const { disk } = node.host.machine;

@@ -41,7 +41,7 @@ function anyWrite(): string {
 }
 
 async function putKey(): Promise<void> {
-  // The second is agreed if the cluster has voters.
+  // If the cluster has voters, they decide the keys under `locks/` by consensus.
   const key = `${pick(["secrets", "locks"])}/secret-of-${host.name}`;
   const request = { method: "PUT", headers: authorization, body: word() };
   await (await fetch(`${consulUrl}/v1/kv/${key}`, request)).text();

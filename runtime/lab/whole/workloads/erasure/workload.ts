@@ -29,7 +29,7 @@ export const erasure: Workload<readonly number[]> = {
   judge: judgeErasure,
 };
 
-/** Nobody asks for a purge, and nobody deletes. So the history of the node that wrote may keep the value. */
+/** Checks that an overwritten value disappears although nobody asks for a purge. Only the writer's history files may keep it. */
 export const expiry: Workload = {
   tables: ["CREATE TABLE passwords (id INTEGER NOT NULL PRIMARY KEY, name TEXT, password TEXT)"],
   setup: [`INSERT INTO passwords VALUES (1, 'ann', '${wordOf(0)}')`],

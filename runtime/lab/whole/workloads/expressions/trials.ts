@@ -25,7 +25,7 @@ interface Trial {
   readonly query: string;
   /** Statements whose last result must be the query's. */
   readonly schema: string;
-  /** The SQLSTATE by which the schema says false. */
+  /** The SQLSTATE of the constraint violation that corresponds to a query result of false. */
   readonly violation?: string;
 }
 
@@ -123,7 +123,7 @@ function copy(name: string): string {
   return `INSERT INTO ${name} (id, ${names}) SELECT id, ${names} FROM samples`;
 }
 
-/** What Patina refuses, or does not get to run, has no comparison. @throws if the transaction cannot go on */
+/** Yields both results of each trial, except those that Patina refuses. @throws if the transaction cannot go on */
 export async function* compareExpressions(
   run: RunSql,
   draw: Draw,
@@ -156,7 +156,7 @@ const failure = "a data exception";
 const skipsOperands =
   /CASE|coalesce|null|\b(?:AND|OR|IN|IS(?! NOT FALSE FROM)|WHERE(?! id| true))\b/;
 
-/** Null if the statements are refused. */
+/** Runs the statements and returns their result as JSON, `failure` after a data error, or null if they are refused. */
 async function outcomeOf(run: RunSql, sql: string, violation?: string): Promise<string | null> {
   try {
     const values = await run(`SAVEPOINT trial; ${sql}`);

@@ -17,7 +17,7 @@ export interface Follower {
   readonly client: PatinaClient;
   readonly isOrdered: boolean;
   isConnected: boolean;
-  /** Null while it has none. */
+  /** The follower's copy of the query's result, or null before a result has arrived. */
   rows: Rows | null;
 }
 

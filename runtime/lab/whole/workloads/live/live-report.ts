@@ -2,7 +2,7 @@
 
 /** A client's live copy of a query's result that differs from a fresh run of the query. */
 export interface Difference {
-  /** Its interface and its query. */
+  /** Describes the query and the way in which the client follows it. */
   readonly follower: string;
   /** The name of the node that it asks. */
   readonly at: string;

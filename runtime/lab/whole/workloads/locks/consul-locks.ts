@@ -12,7 +12,7 @@ const ttlMs = 10_000;
 const tries = 8;
 const retryMs = 150;
 
-/** A grant that is refused for now is an answer. @returns its text @throws Error */
+/** Sends a request and returns the response's text. A lock that is refused for now is no failure. @throws Error */
 function ask(sort: string, request: ConsulRequest): Promise<string> {
   return expected(`${sort} through Consul's API`, async () => {
     const { outcome, status, text } = await askConsul(consulUrl, request, authorization);

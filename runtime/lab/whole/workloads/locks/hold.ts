@@ -26,7 +26,7 @@ export class Hold {
     report<LocksReport>({ hold: this.id, ...event });
   }
 
-  /** @param askedMs a time of `performance.now`, not after the last renewal of the session was sent */
+  /** Reports the grant. The lock lasts `lastsMs` from `askedMs`, a `performance.now` no later than the last renewal was sent. */
   granted(token: number, askedMs: number, lastsMs: number): void {
     const askedAgoMs = performance.now() - askedMs;
     this.tell({ is: "granted", lock: this.lock, way: this.#way, token, askedAgoMs, lastsMs });
@@ -44,7 +44,7 @@ export class Hold {
     await sleep(below(100));
   }
 
-  /** @returns the version, as `wrote` names it */
+  /** Adds this holder's row. @returns its version as `actor:number`, the form that the `wrote` field of a lock request takes */
   async write(client: PatinaClient): Promise<string> {
     const sql = "INSERT INTO lock_ledger (id, name) VALUES (?, ?)";
     const { actor_id, version } = await client.execute(sql, [this.id, this.lock], { timeout });

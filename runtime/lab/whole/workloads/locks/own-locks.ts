@@ -80,7 +80,7 @@ export function jobWithFailover(): Promise<void> {
   });
 }
 
-/** It works for longer than the TTL, and then often closes the client without a release. */
+/** Holds a lock, often for longer than its TTL, and in half of the cases closes the client without releasing it. */
 export function leaseWithClient(): Promise<void> {
   return withClient(connect({ retries: 0 }), async (client) => {
     const hold = new Hold("lease", "PatinaClient");
@@ -129,7 +129,7 @@ class HttpSession {
     if (state === "held") this.hold.renewed(this.#renewedMs);
   }
 
-  /** Also after a failure, since a request without an answer may have acquired the lock. */
+  /** Must be called after a failure too, since a request that got no answer may have acquired the lock. */
   async release(): Promise<void> {
     if (this.#session === "") return;
     this.hold.tell({ is: "releasing" });
@@ -158,7 +158,7 @@ class HttpSession {
   }
 }
 
-/** Often it sends its statements to another node, at which it first acquires the lock again. */
+/** Does a job under a lock, over HTTP. Its statements often go to another node, where it first acquires the lock again. */
 export async function jobOverHttp(): Promise<void> {
   const node = pick([host.name, otherPeer()]);
   const session = new HttpSession(new Hold("job", `HTTP, with statements at ${node}`, node));
@@ -175,7 +175,7 @@ export async function jobOverHttp(): Promise<void> {
   }
 }
 
-/** It lets the lock expire. It may first renew it, shortly before the end of the TTL. */
+/** Acquires a lock over HTTP and lets it expire, sometimes after one renewal shortly before the end of the TTL. */
 export async function leaseOverHttp(): Promise<void> {
   const session = new HttpSession(new Hold("lease", "HTTP"));
   const isHeld = await session.acquire();

@@ -3,7 +3,7 @@
 export type LockName = "job" | "lease" | "semaphore";
 
 export type HoldEvent =
-  /** @param askedAgoMs how long ago it sent the request that has renewed its session, or an earlier one */
+  /** The client has got the lock. `askedAgoMs` is the time since it sent its session's last renewal, or an earlier request. */
   | {
       readonly is: "granted";
       readonly lock: LockName;

@@ -18,9 +18,9 @@ export const locks: Workload<LocksReport> = {
 
 /** The voters' leader measures a session by its own clock, which may run a little fast. */
 const drift = 0.02;
-/** A session of Consul's API that was renewed in the first seconds must last until about then. */
+/** The length of a long run. A Consul session that was renewed in the first seconds must last about this long. */
 const longRunMs = 23_000;
-/** While all is well, a job is done much more often. */
+/** Without faults, a time this long in which nobody is granted the lock `job` counts as a lack of progress. */
 const idleMs = 6000;
 
 interface Hold extends Extract<HoldEvent, { is: "granted" }>, Origin {
@@ -37,7 +37,7 @@ interface Hold extends Extract<HoldEvent, { is: "granted" }>, Origin {
 
 /** Nobody else gets the lock before this time, unless it is released. */
 const expiryOf = ({ renewedMs, lastsMs }: Hold): number => renewedMs + lastsMs * (1 - drift);
-/** The second half of that time may be a lock delay, during which nobody holds the lock. */
+/** Until when the holder certainly has the lock. The second half of `lastsMs` may be a lock delay, in which nobody has it. */
 const sureUntil = (hold: Hold): number => expiryOf(hold) - hold.lastsMs / 2;
 
 const describe = ({ id, token, way, atMs }: Hold): string =>
@@ -131,7 +131,7 @@ class LocksJudge implements Judge<LocksReport> {
     }
   }
 
-  /** What is wrong between a holder and those that have higher tokens. */
+  /** Lists the violations between one holder and the later holders, which have higher fencing tokens. */
   #wrongAfter(hold: Hold, later: readonly Hold[]): Wrong[] {
     const wrong: Wrong[] = [];
     const [first, expiryMs] = [describe(hold), expiryOf(hold)];

@@ -13,7 +13,7 @@ interface Put {
   readonly number: number;
 }
 
-/** The state of the run when a program began a call. */
+/** The state when a program began a call: each node's boot count, and the writes that the call may be required to see. */
 interface Beginning {
   readonly boots: ReadonlyMap<HostedNode, number>;
   readonly wasInMinority: boolean;
@@ -43,7 +43,7 @@ export class ConfirmationJudge {
     this.#writes.set(node, this.#beginning(node));
   }
 
-  /** @param notes as a transaction of the host's program has seen them */
+  /** Records those of the rows (`notes`) that a transaction has seen which its own host has inserted since it booted. */
   saw(node: HostedNode, notes: readonly Note[]): void {
     this.#seen.set(
       node,

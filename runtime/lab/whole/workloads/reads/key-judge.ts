@@ -5,7 +5,7 @@ import type { Keyed } from "./reads-report.ts";
 
 export class KeyJudge {
   readonly #stage: Stage;
-  /** The first committed attempt, by its receipt (the value that the transaction inserts). */
+  /** The first committed attempt under each idempotency key. Its `receipt` is the value that the transaction inserts. */
   readonly #commits = new Map<string, Keyed>();
   readonly #notRun = new Set<string>();
 

@@ -13,7 +13,7 @@ interface Write {
   version?: number | null;
 }
 
-/** Whether the notes show this write, or one that has overwritten it. */
+/** Whether the notes (the rows of the test tables) show this write, or a later one that has overwritten it. */
 export function shows(notes: readonly Note[], id: string, number: number): boolean {
   return notes.some((note) => note[0] === id && note[1] >= number);
 }
@@ -28,7 +28,7 @@ export async function notesAt(node: HostedNode, headers = {}): Promise<Note[] | 
 
 export class OrderJudge {
   readonly #stage: Stage;
-  /** By the row and its number. */
+  /** All writes that have begun, keyed by the row's id and the write's number. */
   readonly #writes = new Map<string, Write>();
   /** Each actor's acknowledged writes. Each has begun after the one before it was acknowledged. */
   readonly #acknowledged = new Map<string, Write[]>();

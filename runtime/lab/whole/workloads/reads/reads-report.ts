@@ -3,7 +3,7 @@
 /** A row's id, the number of its last write, the text that its insert gave it, and who has replied to it. */
 export type Note = readonly [id: string, number: number, body: string, reply: string | null];
 
-/** The order of a node's writes holds across tables. */
+/** There are two tables, to check that the order of a node's writes holds across tables. */
 export const noteTables = ["notes", "memos"] as const;
 export const allNotes: string = noteTables
   .map((table) => `SELECT id, number, body, reply FROM ${table}`)
@@ -41,7 +41,7 @@ export interface Waited {
   readonly way: string;
   readonly wait: Wait;
   readonly isConfirmed: boolean;
-  /** Null through PostgreSQL's protocol. */
+  /** How many peers were to apply the write, and how many did. Null over PostgreSQL's protocol, which does not report it. */
   readonly peers: { readonly wanted: number; readonly applied: number } | null;
   /** All notes, as the transaction saw them at its end. */
   readonly seen: readonly Note[];
@@ -52,7 +52,7 @@ export interface Keyed {
   /** The value that it inserts into `receipts`. */
   readonly receipt: string;
   readonly outcome: "committed" | "refused" | "not run";
-  /** Of a commit: the rows, and the version. */
+  /** For a committed attempt: the returned rows as JSON, and the version as `actor:number`. */
   readonly rows?: string;
   readonly version?: string;
 }

@@ -4,7 +4,7 @@ import type { Origin } from "../../application/workload.ts";
 import type { HostedNode } from "../../nodes/hosted-node.ts";
 import type { RecoveryReport } from "./recovery-report.ts";
 
-/** Less than the 5 s after which a node that is cut off becomes ready. */
+/** A node that restarts with its data must answer a read this soon, before the 5 s after which it becomes ready when cut off. */
 const firstReadMs = 4000;
 /** A node has this long to meet a reseeded member that it reaches. */
 const contactMs = 8000;
@@ -21,7 +21,7 @@ interface Boot {
 export class CopyJudge {
   /** The edition that all members have confirmed, or to which the cluster was reseeded. */
   edition = 0;
-  /** The nodes that have missed a reseed. Each has the time since which it has reached a reseeded member. */
+  /** The nodes that have missed a reseed, each with the time when it could first reach a reseeded member, or null until then. */
   readonly overlooked = new Map<HostedNode, number | null>();
   readonly #stage: Stage;
   readonly #boots = new Map<HostedNode, Boot>();
@@ -89,7 +89,7 @@ export class CopyJudge {
     }
   }
 
-  /** Only if all others answer is it certain that none of them has the write. */
+  /** Checks that a peer has the last write of a node that has stopped cleanly. A peer that does not answer might have it. */
   async #checkHandOver(node: HostedNode, id: string): Promise<void> {
     const others = this.#stage.now.nodes.filter((other) => other !== node);
     if (others.length === 0 || this.overlooked.has(node)) return;

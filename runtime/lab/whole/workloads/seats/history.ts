@@ -1,7 +1,7 @@
 /**
- * Computes what a row of the workload `seats` may show, given the writes that a reader has seen (CT22). Clients do not learn two
- * choices of the nodes: which of two concurrent writes is the later, and to which of several generations an update goes. So each
- * is tried.
+ * Computes what a row of the workload `seats` may show, given a *sight*: one read of the row and of the writes to it (CT22).
+ * Clients cannot tell which of two concurrent writes has the later timestamp, nor which generation of the row (one of several
+ * concurrent inserts) an update changes. So every possibility is tried.
  */
 import type { TableSchema } from "../../../../../core/crdt/schema.ts";
 import {

@@ -7,14 +7,14 @@ export const seatIds: readonly string[] = ["s1", "s2", "s3"];
 export type Seat = readonly [id: string, owner: string, top: number, hits: number];
 
 export interface Write {
-  /** It is also the owner that the write gives to the seat. */
+  /** The write's unique id. An upsert or a replace also stores it in the seat's `owner` column. */
   readonly id: string;
   readonly seat: string;
   readonly kind: keyof typeof kinds;
   readonly n: number;
 }
 
-/** A seat, and the writes to it that the journal had, as one statement has read them. */
+/** What one statement has read: a seat's row (`found`), and the ids of the writes to it in the journal `seat_writes` (`seen`). */
 export interface Sight {
   readonly seat: string;
   readonly seen: readonly string[];
@@ -78,7 +78,7 @@ export const kinds: Readonly<Record<"upsert" | "replace" | "raise" | "reset" | "
   },
 };
 
-/** Its one row is for `sightOf`. Both SQLite and PostgreSQL understand it. */
+/** Returns a query, valid in both SQLite and PostgreSQL, whose single row `sightOf` converts into a `Sight`. */
 export function selectSight(seat: string): string {
   const found = `SELECT id || ',' || owner || ',' || top || ',' || hits FROM seats WHERE id = '${seat}'`;
   const seen = `SELECT string_agg(id, ',') FROM seat_writes WHERE seat = '${seat}'`;

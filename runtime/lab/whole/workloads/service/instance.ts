@@ -15,13 +15,13 @@ interface Lookup {
 
 export class Instance {
   readonly node: HostedNode;
-  /** From when the instance's check fails, unless it shows itself again. */
+  /** The time from which the instance's health check fails, unless it answers a probe or sends a heartbeat first. */
   failsMs = Infinity;
-  /** When the instance last showed itself after its check had failed. */
+  /** When the instance last recovered from a failed health check. */
   recoveredMs = -Infinity;
   /** When each address has left the live query. The judge clears this. */
   readonly droppedMs = new Map<string, number>();
-  /** From the last status. */
+  /** The problems that the node's last status listed. */
   problems: readonly Problem[] = [];
   isOverloaded = false;
   /** Why the migration tool has not finished; null if it has. */
@@ -51,7 +51,7 @@ export class Instance {
     });
   }
 
-  /** That the present attempt takes long, or else why the last one failed; null if all is well. */
+  /** Returns "no answer" if the job's current attempt is overdue, or else the error of the last attempt, or null if none. */
   trouble(job: Job): string | null {
     const isLate = this.#nowMs() - (this.#beganMs.get(job) ?? Infinity) > patienceMs;
     return isLate ? "no answer" : (this.#errors.get(job) ?? null);

@@ -67,7 +67,7 @@ export class Judges {
       this.#deadlines.wrong("join", node, `the host has not joined: ${node.host.lastWords}`);
   }
 
-  /** A node that starts or is rebuilt needs a peer with the cluster's data. */
+  /** Whether the node is required to serve clients now. One that starts or is rebuilt is, only if it reaches a ready peer. */
   #mustServe({ node, hasBeenReady }: Instance): boolean {
     if (!this.#now.isHealthy(node) || this.#now.lacksSecondMember(node)) return false;
     return (
@@ -130,7 +130,7 @@ export class Judges {
     const { node, unmigrated, problems } = instance;
     const [now, deadlines] = [this.#now, this.#deadlines];
     this.#judgeReads(instance);
-    // Each session that idles has its own time, provided that the node names it.
+    // The deadline starts anew for each idle session that blocks a migration, provided that the node's status names it.
     const blocker = problems.find(({ code }) => code === "migration_blocking")?.remedy;
     const idler = now.has("idle-migration") ? blocker : undefined;
     const around = this.#healthyAround(node);
@@ -156,7 +156,7 @@ export class Judges {
     const mayLock = (other: Instance): boolean => other.isOverloaded && other.unmigrated !== null;
     if (takesLock(this.#stage.options.tool) && this.#instances.values().some(mayLock)) return;
     const isRefused = now.members.some((one) => !around.includes(one) && isNamed(one, unmigrated));
-    // Each migration has the whole time.
+    // The deadline starts anew whenever a migration has finished.
     const progress = String(this.#records.migrated.size);
     if (2 * around.length <= now.members.length || isRefused) return;
     const text = `the migration tool has failed: ${unmigrated}`;
@@ -193,7 +193,7 @@ export class Judges {
     }
   }
 
-  /** A live query also shows the mistakes that are over before the next round. */
+  /** Checks that no live query has dropped a healthy instance, even too briefly for the periodic checks to notice. */
   #judgeDrops({ node, droppedMs }: Instance): void {
     const now = this.#now;
     const isCalm = !outages.some((kind) => now.hasHad(kind)) && !now.hasHad("operator");
@@ -206,7 +206,7 @@ export class Judges {
     droppedMs.clear();
   }
 
-  /** The mistake that `asked` could make about the instance on `other`; null if either answer is right. */
+  /** The symptom to report if node `asked` wrongly lists or omits the instance on `other`; null if either answer is right. */
   #wrongAbout(other: HostedNode, asked: HostedNode) {
     const now = this.#now;
     if (other.runState !== "running") {

@@ -41,7 +41,7 @@ export function multipliesPrices({ variant }: Release): boolean {
   return variant === "type-change" || variant === "backfill";
 }
 
-/** The script works like Django, but Patina does not know its history table. */
+/** The table in which the tool records migrations. The tool `script` works like Django, but Patina does not know its table. */
 function historyOf(tool: ToolOptions["tool"]): string {
   return tool === "script" ? "applied_steps" : "schema_migrations";
 }

@@ -3,9 +3,9 @@
 export type Guard = "advisory" | "row" | "table" | "serializable";
 
 export type JobEvent =
-  /** @param way its first statement */
+  /** The job has asked for its lock. `way` is the SQL with which it did so. */
   | { readonly is: "asked"; readonly guard: Guard; readonly way: string }
-  /** @param counted the number of entries, if the locking statement itself has shown that */
+  /** The job has got its lock. `counted` is the number of entries, if the locking statement itself has returned it. */
   | { readonly is: "granted"; readonly counted?: number }
   /** The entries that it has read, which earlier jobs have inserted under the same guard (kind of lock). */
   | { readonly is: "read"; readonly entries: readonly string[] }

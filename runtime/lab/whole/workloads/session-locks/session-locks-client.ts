@@ -94,7 +94,7 @@ async function underTableLock(job: Job): Promise<void> {
 /** Each reads two tables and writes one, so two of them can show write skew as well. */
 async function serializably(job: Job): Promise<void> {
   await job.ask("BEGIN ISOLATION LEVEL SERIALIZABLE");
-  // Hosts that commit at the same moment have not seen each other's entries by chance.
+  // All hosts commit on a full second, so that their transactions overlap and cannot see each other's entries by luck.
   await job.read("sales", "refunds");
   await job.run(job.insert(pick(["sales", "refunds"])));
   await sleep(1000 - (Date.now() % 1000));

@@ -18,10 +18,10 @@ export const sessionLocks: Workload<JobReport> = {
   judge: (stage) => new SessionLocksJudge(stage),
 };
 
-/** While all is well, each guard (kind of lock) admits a job much more often. */
+/** Without faults, a time this long in which no job commits under some guard (kind of lock) counts as a lack of progress. */
 const idleMs = 6000;
 
-/** A time is Infinity until the job has got that far. */
+/** A client's attempt to take a lock, read the entries and add its own. Each time is Infinity until it reaches that step. */
 interface Job {
   readonly id: string;
   readonly node: HostedNode;
@@ -100,7 +100,7 @@ class SessionLocksJudge implements Judge<JobReport> {
     return [...this.#jobs.values()].filter(isRival);
   }
 
-  /** A serializable transaction is granted nothing: it may read old rows, as long as it does not commit. */
+  /** The jobs whose entries this job must see. None if it is serializable, since it may read old rows if it does not commit. */
   #mustSee(job: Job): Job[] {
     if (job.grantedMs === Infinity) return [];
     return this.#rivalsOf(job).filter(

@@ -23,7 +23,7 @@ export const transfers: Workload<TransfersReport> = {
   judge: (stage) => new TransfersJudge(stage),
 };
 
-/** Why a node must have a transfer from then on, and the check that fails if it does not. */
+/** The reasons for which a node must keep a transfer (a `Debt`), each with the check that fails if the transfer is missing. */
 const reasons = {
   acknowledged: "no-lost-write",
   confirmed: "bookkeeping",

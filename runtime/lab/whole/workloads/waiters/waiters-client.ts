@@ -15,7 +15,7 @@ export type Report =
   | { readonly type: "ended"; readonly id: number }
   | { readonly type: "kept-out"; readonly what: string; readonly error: string };
 
-/** More than the plan lets a node take at once. */
+/** More than `api.max_concurrent`, which the scenario sets to 6 for this workload. */
 const crowdSize = 8;
 /** Long enough for a request to reach its wait, so that the crowd fills no other queue. */
 const gapMs = 40;
