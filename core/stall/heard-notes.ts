@@ -1,6 +1,6 @@
 /**
- * Keeps the row values (notes) that members announce in their bulletins during a stall, so that readers see those changes even
- * while this node's database file lacks them (ST04, `DESIGN.md`).
+ * While a database is stalled, members announce their changed catalog rows (notes) in bulletins, from memory. This class keeps
+ * the notes heard, so that readers here see those rows until this node's database file has them (ST04, `DESIGN.md`).
  */
 import type { ActorId, Address } from "../base/ids.ts";
 import { maxNotesSize, type Note, sizeOfNotes } from "../wire/bulletin-messages.ts";
@@ -37,8 +37,8 @@ export class HeardNotes {
   /** Call with the notes of each new bulletin, and with none when its origin has started again. */
   take(nowMs: number, origin: Address, notes: readonly Heard[], out: StallEffect[]): void {
     const kept = new Map<string, Heard>();
-    // A null version means that the origin has not stored the row. Unless the note is repeated, that has ended, and 0 lets it
-    // expire.
+    // A null version means that the origin has not stored the row. If the new bulletin omits that note, it gets the version
+    // 0, which every node holds, so the note expires.
     for (const [key, note] of this.#notes.get(origin) ?? [])
       kept.set(key, { ...note, version: note.version ?? 0 });
     for (const note of notes) {
