@@ -225,7 +225,7 @@ class Applying {
       this.#createOwn([...schemas.values()]);
       provideReadable(this.#engine, [...schemas.values()], undeclared);
       this.#refuseBroken([...schemas.values()]);
-      this.#search.finish((object) => this.#made.has(object));
+      this.#search.finish((object) => this.#made.has(object), attempt);
     }
     return this.#changed;
   }

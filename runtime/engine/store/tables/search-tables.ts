@@ -15,8 +15,9 @@ import type { Db } from "../../../base/sqlite/db.ts";
 import { type SchemaObject } from "../../../../core/schema/schema-source.ts";
 import type { TriggerText } from "../../../base/sqlite/text/trigger-text.ts";
 import { readVirtual } from "../../../base/sqlite/text/virtual-table.ts";
-import { attempt } from "../schema/schema-refusal.ts";
 import { keeperPrefix, VirtualTriggers } from "../../../base/sqlite/text/virtual-triggers.ts";
+
+type Attempt = (object: SchemaObject, work: () => void) => void;
 
 export class SearchTables {
   readonly #db: Db;
@@ -48,8 +49,8 @@ export class SearchTables {
    * @param made whether an object was just created or recreated.
    * @param attempt runs work that may fail because of an object.
    */
-  finish(made: (object: SchemaObject) => boolean): void {
-    const fresh = this.#createSyncTriggers();
+  finish(made: (object: SchemaObject) => boolean, attempt: Attempt): void {
+    const fresh = this.#createSyncTriggers(attempt);
     this.#orderTriggers();
     for (const object of this.#triggers.virtual.values()) {
       const name = foldCase(object.name);
@@ -93,7 +94,7 @@ export class SearchTables {
    * Generates triggers for tables with `content=` that no schema trigger writes to.
    * @returns the tables that got new triggers.
    */
-  #createSyncTriggers(): ReadonlySet<string> {
+  #createSyncTriggers(attempt: Attempt): ReadonlySet<string> {
     const found = this.#db
       .prepare("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND name LIKE ?")
       .all(`${keeperPrefix}%`) as { readonly name: string; readonly sql: string }[];
