@@ -215,7 +215,7 @@ function commitAfter(earlier: Chunk[], later: Chunk[], store: object | null = nu
   const first = earlier[0] as Chunk;
   const tracker = new VersionTracker([holds(first.actor, first.version)]);
   const booksOf = tracker.get.bind(tracker);
-  const node = fakeNode(1, { replica: { tracker, booksOf }, store });
+  const node = fakeNode(1, { replica: { ledger: tracker, booksOf }, store });
   context.nodes.push(node);
   for (const chunks of [earlier, later]) {
     context.history.record(1, 0, chunks);
@@ -276,7 +276,7 @@ test("SI21: version bookkeeping that differs from the store is a violation", () 
   const books = (booked: ReturnType<typeof holds>): string[] => {
     const context = new FakeContext();
     const store = fakeStore({ holdings: [holds(actorA, 5, [2, 3])] });
-    context.nodes.push(fakeNode(0, { store, replica: { tracker: new VersionTracker([booked]) } }));
+    context.nodes.push(fakeNode(0, { store, replica: { ledger: new VersionTracker([booked]) } }));
     new Bookkeeping(context).sample();
     return context.reports;
   };

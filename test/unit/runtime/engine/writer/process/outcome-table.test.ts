@@ -38,7 +38,7 @@ test("AU01: stored answers survive a change of actor and a restart", () => {
   const key = (of: string) => ({ key: of, print: print("A") });
   table.write(0, 0, { own: 6, regional: a ?? null }, key("shared"), result);
   table.write(1, 0, { own: 7, regional: a ?? null }, key("regional"), result);
-  const regional = { ...result, version: 1, actor: "a" };
+  const regional = { ...result, version: 1, author: "a" };
   table.change("regional", regional);
   table.committed({ own: 0, regional: b ?? null });
   expect(table.answerOf(key("shared"))).toEqual({ ...result, version: 7 });

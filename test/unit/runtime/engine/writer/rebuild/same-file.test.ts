@@ -85,7 +85,7 @@ test("a rebuilt node knows its own keys, not the peer's, and answers with a vers
   const answer = { type: "committed", version: null, results, seconds: 0 } as const;
   tableOf(node).write(0, 0, { own: 0, regional: null }, keyed("own"), answer);
   tableOf(peer).write(0, 0, { own: 0, regional: null }, keyed("peer"), answer);
-  const first = { ...answer, version: 1, actor: node.store.actor };
+  const first = { ...answer, version: 1, author: node.store.actor };
   await node.rebuildFrom(peer);
   expect(tableOf(node).answerOf(keyed("own"))).toEqual(first);
   expect(tableOf(node).answerOf(keyed("peer"))).toBeNull();
@@ -99,7 +99,7 @@ test("a rebuilt node knows its own keys, not the peer's, and answers with a vers
   peer.collect();
   await node.rebuildFrom(peer);
   const [actor, version] = [node.store.actor, node.store.engine.own.head];
-  expect(tableOf(node).answerOf(keyed("own"))).toEqual({ ...answer, actor, version });
+  expect(tableOf(node).answerOf(keyed("own"))).toEqual({ ...answer, author: actor, version });
 });
 
 describe.each([
