@@ -37,6 +37,7 @@ export interface Query {
   readonly name: string;
   readonly type: string;
   readonly hasEdns: boolean;
+  readonly isTcp: boolean;
   readonly maxReplyBytes: number;
   /** Not `ok` if the query cannot be answered. */
   readonly rcode: number;
@@ -128,7 +129,7 @@ export function readQuery(message: Buffer, isTcp: boolean): Query | null {
   const hasEdns = edns !== undefined;
   const failed = (rcode: number): Query => {
     const head = message.subarray(0, headerBytes);
-    return { head, name: "", type: "", hasEdns, maxReplyBytes: minUdpBytes, rcode };
+    return { head, name: "", type: "", hasEdns, isTcp, maxReplyBytes: minUdpBytes, rcode };
   };
   if ((message.readUInt8(2) & 0x78) !== 0) return failed(rcodes.notImplemented);
   if (packet === null || message.readUInt16BE(4) !== 1) return failed(rcodes.formatError);
@@ -151,6 +152,7 @@ export function readQuery(message: Buffer, isTcp: boolean): Query | null {
     name: name.split(".").length === labels ? name : "",
     type,
     hasEdns,
+    isTcp,
     maxReplyBytes: isTcp ? maxTcpBytes : offered,
     rcode: (edns?.ednsVersion ?? 0) > 0 ? rcodes.badVersion : isServed ? rcodes.ok : rcodes.refused,
   };
@@ -160,7 +162,10 @@ const scratch = Buffer.allocUnsafe(maxTcpBytes);
 /** Version 0, for queries of up to `maxQueryBytes`. The sixth byte takes the high bits of the rcode. */
 const optRecord = Buffer.from([0, 0, 41, maxQueryBytes >> 8, 0, 0, 0, 0, 0, 0, 0]);
 
-/** Fills the packet with answers, and sets TC if some are left. Glue is optional, so it never sets TC (RFC 2181, 9). */
+/**
+ * Fills the packet with answers. If some are left, TC tells a UDP client to ask again over TCP. There nothing larger is possible,
+ * and resolvers take TC for a failure. Glue is optional, so it never sets TC (RFC 2181, 9).
+ */
 export function writeReply(
   query: Query,
   { rcode, aliases = [], answers = [], soa }: Reply,
@@ -199,7 +204,10 @@ export function writeReply(
   const isAuthoritative = rcode === rcodes.ok || soa !== undefined;
   // The opcode and RD come back as they were sent.
   scratch[2] =
-    0x80 | (query.head.readUInt8(2) & 0x79) | (isAuthoritative ? 4 : 0) | (isCut ? 2 : 0);
+    0x80 |
+    (query.head.readUInt8(2) & 0x79) |
+    (isAuthoritative ? 4 : 0) |
+    (isCut && !query.isTcp ? 2 : 0);
   scratch[3] = rcode & 0xf;
   scratch.writeUInt16BE(query.head.length > headerBytes ? 1 : 0, 4);
   scratch.writeUInt16BE(answered, 6);

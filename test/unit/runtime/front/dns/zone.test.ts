@@ -283,6 +283,18 @@ describe("packets", () => {
     expect(seen.size).toBe(100);
   });
 
+  test("a reply over TCP has the records that fit, and no TC flag", async () => {
+    const { zone, add } = await served();
+    const addressOf = (i: number) => `10.2.${i >> 8}.${i & 255}`;
+    await add(
+      "n0",
+      ...Array.from({ length: 2000 }, (_, i) => instance(`i${i}`, { address: addressOf(i) })),
+    );
+    const reply = await zone.reply(queryOf("web.service.consul", "SRV"), true);
+    const { flag_tc, answers = [] } = dnsPacket.decode(reply as Buffer);
+    expect([flag_tc, answers.length > 1400, answers.length < 2000]).toEqual([false, true, true]);
+  });
+
   test("a query that needs many rows is answered when they have been read", async () => {
     const { zone, add } = await served();
     const addressOf = (i: number) => `10.2.${i >> 8}.${i & 255}`;
