@@ -103,9 +103,11 @@ export class S3Target implements Target {
     if (length === 0) return Buffer.alloc(0);
     const headers = { range: `bytes=${from}-${from + length - 1}` };
     const url = urlOf(shelf, name);
-    const { status, body } = await this.#send({ method: "GET", url, headers, maxBytes: length });
-    if (status === beyondEnd) return Buffer.alloc(0);
-    if (status === 206 || from === 0) return body;
+    const answer = await this.#send({ method: "GET", url, headers, maxBytes: length });
+    if (answer.status === beyondEnd) return Buffer.alloc(0);
+    // Some stores answer a range with the status 200, and only the header tells that they have sent it.
+    const isRange = answer.headers["content-range"]?.startsWith(`bytes ${from}-`);
+    if (isRange ?? (answer.status === 206 || from === 0)) return answer.body;
     throw new BackupError("failed", `${this.place}: the store does not support range requests`);
   }
 

@@ -167,6 +167,18 @@ describe("an S3 store", () => {
     expect(asked).toHaveLength(3);
   });
 
+  test("that answers a range with 200 is believed only if it names that range", async () => {
+    const sends =
+      (range?: string): Handler =>
+      (_, response) =>
+        response.writeHead(200, range === undefined ? {} : { "content-range": range }).end("ten");
+    const { target } = await storeWith(sends("bytes 3-5/7"), sends("bytes 0-2/7"), sends());
+    const read = () => target.read("packs", name, 3, 3);
+    expect(String(await read())).toBe("ten");
+    expect(await failureOf(read())).toContain("does not support range requests");
+    expect(await failureOf(read())).toContain("does not support range requests");
+  });
+
   test("returns no bytes for a range past the end of a file", async () => {
     const { target } = await storeWith(refuse(416, "InvalidRange"));
     expect(await target.read("packs", name, 9, 1)).toHaveLength(0);
