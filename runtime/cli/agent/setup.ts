@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { isDeepStrictEqual, parseEnv } from "node:util";
+import { isDeepStrictEqual } from "node:util";
 import { ConfigErrors } from "../../engine/config/config-error.ts";
 import { gatherConfig, serviceFolder } from "../../engine/config/load-config.ts";
 import type { NodeConfig } from "../../engine/config/node-config.ts";
@@ -19,6 +19,7 @@ import type { CommonFlags } from "../common/patina-command.ts";
 import { serviceEnvironmentFile as environmentFile } from "../common/service-files.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { manualFolder, programVersion } from "../common/version.ts";
+import { parseEnvironmentFile } from "./environment-file.ts";
 import { prepare, type StartFlags } from "./prepare.ts";
 import { takenFolderRemedies } from "./taken-folder.ts";
 
@@ -90,16 +91,15 @@ function checkHost(): void {
 
 /** The node's files must be written for the settings that the service will have. */
 function useServiceEnvironment(): void {
-  const ofService = existsSync(environmentFile)
-    ? parseEnv(readFileSync(environmentFile, "utf8"))
-    : {};
+  const text = existsSync(environmentFile) ? readFileSync(environmentFile, "utf8") : "";
+  const ofService = parseEnvironmentFile(text, environmentFile);
   for (const [name, value] of Object.entries(process.env)) {
-    if (name.startsWith("PATINA__") && value !== ofService[name])
+    if (name.startsWith("PATINA__") && value !== ofService.get(name))
       throw usageError(
         `the service would not see ${name}; unset it, and use --set or ${environmentFile}`,
       );
   }
-  for (const [name, value] of Object.entries(ofService)) {
+  for (const [name, value] of ofService) {
     if (name.startsWith("PATINA_")) process.env[name] ??= value;
   }
 }
