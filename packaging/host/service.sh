@@ -23,12 +23,24 @@ has_systemd() {
   [ -d /run/systemd/system ]
 }
 
+# An administrator can forbid packages to start or stop services (Debian Policy 9.3.3). Exit code 101 says so.
+is_forbidden() {
+  [ "$home" = /usr/lib/patina ] && [ -x /usr/sbin/policy-rc.d ] || return 1
+  answer=0
+  /usr/sbin/policy-rc.d patina.service "$1" || answer=$?
+  [ $answer = 101 ]
+}
+
 # A node loads code on demand, so it must not run while its program is replaced.
 pause() {
   has_systemd || return 0
   case $(systemctl show --value -p ActiveState patina) in
   inactive | failed) ;;
   *)
+    if is_forbidden stop; then
+      say "policy-rc.d forbids stopping the node; run systemctl restart patina as soon as the package is installed"
+      return 0
+    fi
     touch $paused_mark
     systemctl stop patina
     ;;
@@ -37,6 +49,11 @@ pause() {
 
 resume() {
   [ -e $paused_mark ] || return 0
+  if is_forbidden start; then
+    say "policy-rc.d forbids starting the node; run systemctl start patina"
+    rm $paused_mark
+    return 0
+  fi
   timeout $start_limit_seconds systemctl start patina || {
     say "the program is installed, but the node is not ready; see journalctl -u patina"
     exit 1
@@ -115,7 +132,11 @@ start() {
 }
 
 remove() {
-  if has_systemd; then systemctl stop patina; fi
+  if is_forbidden stop; then
+    say "policy-rc.d forbids stopping the node; if it runs, run systemctl stop patina"
+  elif has_systemd; then
+    systemctl stop patina
+  fi
   rm -f $paused_mark $boot_link $local_unit
   rm -rf /var/cache/patina
   if [ -d $folder ]; then say "the node's database and keys remain in $folder"; fi
