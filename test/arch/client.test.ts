@@ -38,7 +38,7 @@ describe("what programs load", () => {
 
   test("what Node.js alone has is found", () => {
     expect(reachOf("runtime/cli/common/find-node.ts").others).toContainEqual(
-      expect.stringContaining("node:tls"),
+      expect.stringContaining("node:fs"),
     );
   });
 });

@@ -1,6 +1,6 @@
 /** Finds the node and the API token that a client command uses: from a flag, the environment or the configuration. */
 import { dirname, join } from "node:path";
-import { rootCertificates } from "node:tls";
+import { trustHostAuthorities } from "../../base/host-authorities.ts";
 import { PatinaClient } from "../../client/client.ts";
 import { type ConnectionOptions, PatinaError } from "../../client/connection.ts";
 import { otherDatabaseHint } from "../../engine/config/database-marks.ts";
@@ -33,8 +33,7 @@ export function nodeAccessOf(flags: NodeFlags): NodeAccess {
   const given = givenAddress(flags);
   const project = given === undefined ? projectOf(flags) : null;
   const loaded = given === undefined ? runningConfigOf(flags, project) : null;
-  const { address, ca } =
-    loaded === null ? { address: given?.split(",") ?? [] } : configuredNode(loaded.config);
+  const { address, ca } = loaded === null ? givenNode(given ?? "") : configuredNode(loaded.config);
   const token = givenToken(flags) ?? tokenFileBeside(loaded?.files[0]);
   const authorities = givenAuthority(flags) ?? ca;
   return {
@@ -95,16 +94,18 @@ function fromEnvironment(name: string): string | undefined {
   return value === "" ? undefined : value;
 }
 
+function givenNode(addresses: string): Pick<NodeAccess, "address" | "ca"> {
+  const address = addresses.split(",");
+  return /https:/i.test(addresses) ? { address, ca: trustHostAuthorities() } : { address };
+}
+
 /** @throws CliError */
-function configuredNode({ api, gossip }: NodeConfig): {
-  readonly address: string;
-  readonly ca?: readonly string[];
-} {
+function configuredNode({ api, gossip }: NodeConfig): Pick<NodeAccess, "address" | "ca"> {
   const address = localUrl(api.addrs, api.tls !== null);
   if (api.tls === null) return { address };
   const own = gossip.tls === null ? [] : [readOption("ca_file", gossip.tls.caFile)];
-  // The API's certificate may come from the cluster's authority or from a public one.
-  return { address, ca: [...rootCertificates, ...own] };
+  // The API's certificate may come from the cluster's authority or from one that the host trusts.
+  return { address, ca: [...trustHostAuthorities(), ...own] };
 }
 
 function givenToken({ token, tokenFile }: NodeFlags): string | TokenFile | undefined {

@@ -1,3 +1,4 @@
+import { trustHostAuthorities } from "../../base/host-authorities.ts";
 import { isObject } from "../../../core/base/is-object.ts";
 
 /** Reads the services and checks of one Consul agent. An answer is used only if all of it is valid. */
@@ -80,6 +81,7 @@ export class ConsulAgent {
     const { address, tls } = options;
     this.#options = options;
     this.url = `${tls === null ? "http" : "https"}://${address}`;
+    if (tls !== null) trustHostAuthorities();
     this.#connections = new (tls === null ? http : https).Agent({ keepAlive: true, ...tls });
   }
 

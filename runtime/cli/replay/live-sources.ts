@@ -1,4 +1,5 @@
 /** Parses the addresses of the nodes whose live traces `patina record` or `patina replay --live` follows. */
+import { trustHostAuthorities } from "../../base/host-authorities.ts";
 import type { LiveSources } from "./live-proxy.ts";
 import { usageError } from "../common/exit-codes.ts";
 
@@ -17,6 +18,7 @@ export function liveSources(what: string, list: string, token: string | undefine
     // A path that names neither a trace nor a file is the prefix under which a reverse proxy serves the node.
     if (!/(?:trace|\.)[^/]*$/.test(url.pathname))
       url.pathname = url.pathname.replace(/\/?$/, "/v1/trace");
+    if (url.protocol === "https:") trustHostAuthorities();
     return url.href;
   });
   // Following a node twice would record every event twice.

@@ -2,6 +2,7 @@
  * `patina run --drive`: sends a workload's requests over HTTP to a node that is already running. Its server is
  * `request-server.ts`.
  */
+import { trustHostAuthorities } from "../../base/host-authorities.ts";
 import { machineMs } from "../../base/process/clock.ts";
 import type { Link, Listener, Order, Reply, Report } from "../../lab/real/reports.ts";
 import { CliError, exitCodes, usageError } from "../common/exit-codes.ts";
@@ -16,6 +17,7 @@ export class HttpLink implements Link {
 
   constructor(url: string, n: number) {
     this.#url = /^https?:/.test(url) ? url : `http://${url}`;
+    if (url.startsWith("https:")) trustHostAuthorities();
     this.#n = n;
     if (!URL.canParse(this.#url)) throw usageError(`--drive: "${url}" is not a URL`);
   }

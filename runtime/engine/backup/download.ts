@@ -4,6 +4,7 @@ import { truncate } from "node:fs/promises";
 import { unescape } from "node:querystring";
 import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { trustHostAuthorities } from "../../base/host-authorities.ts";
 import { BackupError } from "./target.ts";
 
 /** The download fails after this many consecutive attempts without progress. */
@@ -59,6 +60,8 @@ export async function download(
 ): Promise<void> {
   const place = shownAddress(address);
   const { url, login } = requestOf(address);
+  // A plain address may redirect to a secure one.
+  trustHostAuthorities();
   let [bytes, furthestBytes, idle] = [0, 0, 0];
   /** Identifies the file that the bytes so far came from; "" if the server sends no ETag or Last-Modified. */
   let validator = "";

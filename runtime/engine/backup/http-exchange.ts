@@ -1,6 +1,7 @@
 /** Sends one HTTP request to an S3 store, and aborts it if it stalls. It avoids `fetch`, which reports no upload progress. */
 import { type ClientRequest, request as http, type IncomingHttpHeaders } from "node:http";
 import { request as https } from "node:https";
+import { trustHostAuthorities } from "../../base/host-authorities.ts";
 
 export interface Exchange {
   readonly method: string;
@@ -30,7 +31,9 @@ const pieceBytes = 2 ** 16;
 export async function exchange(asked: Exchange): Promise<Answer> {
   const { method, url, body, maxBytes } = asked;
   const headers = { ...asked.headers, ...(body === null ? {} : { "content-length": body.length }) };
-  const request = (url.protocol === "https:" ? https : http)(url, { method, headers });
+  const isSecure = url.protocol === "https:";
+  if (isSecure) trustHostAuthorities();
+  const request = (isSecure ? https : http)(url, { method, headers });
   const { promise, resolve, reject } = Promise.withResolvers<Answer>();
   const stall = setTimeout(() => reject(new TooSlowError()), asked.stallMs);
   const total = setTimeout(() => reject(new TooSlowError()), asked.totalMs);

@@ -3,6 +3,7 @@
  * HTTP. Without a configured endpoint, the libraries are not loaded and nothing is recorded.
  */
 import type { Context, Span, Tracer } from "@opentelemetry/api";
+import { trustHostAuthorities } from "../../base/host-authorities.ts";
 import type { WriteObserver } from "../service/client-service.ts";
 
 export interface Spans {
@@ -40,6 +41,7 @@ export async function startSpans(options: SpanOptions): Promise<Spans> {
   const url = options.endpoint.endsWith("/v1/traces")
     ? options.endpoint
     : `${options.endpoint.replace(/\/$/, "")}/v1/traces`;
+  if (/^https:/i.test(url)) trustHostAuthorities();
   const processor = new sdk.BatchSpanProcessor(new OTLPTraceExporter({ url }), {
     maxQueueSize: 8_192,
   });

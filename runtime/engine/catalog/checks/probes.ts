@@ -10,6 +10,7 @@ import {
   createSecureContext,
   type SecureContext,
 } from "node:tls";
+import { trustHostAuthorities } from "../../../base/host-authorities.ts";
 import { http2, request as httpRequest } from "../../../base/process/node-http.ts";
 import { maxTimerMs } from "../definitions/fields.ts";
 import { splitTarget } from "../definitions/parse.ts";
@@ -99,6 +100,7 @@ async function connect(
   alpn: string[] = [],
 ): Promise<Socket> {
   signal.throwIfAborted();
+  if (tls !== null) trustHostAuthorities();
   const name = tls?.serverName || host;
   const socket =
     tls === null

@@ -132,6 +132,8 @@ function checkDates({ validFromDate, validToDate }: X509Certificate): string | n
 export const tls: object = {
   TLSSocket,
   rootCertificates: [],
+  getCACertificates: () => [],
+  setDefaultCACertificates: () => {},
   checkServerIdentity: () => undefined,
   createSecureContext: (options: TlsOptions = {}) => options,
   connect: (options: TlsOptions & ConnectOptions) => new TLSSocket(options, false).connect(options),
