@@ -2,6 +2,7 @@
 /** The `patina` program. */
 import { enableCompileCache } from "node:module";
 import { compileCacheFolder } from "../base/process/compile-cache.ts";
+import { hideTokenByTitle, takeArguments } from "../base/process/hidden-token.ts";
 
 // Type stripping and compilation take longer than a short run, so cache them per version of the code.
 const cache = compileCacheFolder(process.env);
@@ -10,6 +11,8 @@ if (cache !== undefined) enableCompileCache(cache);
 const isNode = process.argv[2] === "agent";
 // This replaces the process, so whatever was loaded before is loaded twice.
 if (isNode) (await import("../base/process/v8-options.ts")).limitMemory();
+const args = takeArguments();
+if (!isNode) hideTokenByTitle(args);
 
 // A reader that closes the pipe (`| head`) has read enough. Drop further output without an error.
 for (const stream of [process.stdout, process.stderr]) {
@@ -27,4 +30,4 @@ process.removeAllListeners("warning").on("warning", (warning) => {
 const { runCommandLine } = isNode
   ? await import("./agent/program.ts")
   : await import("./program.ts");
-process.exitCode = await runCommandLine(process.argv.slice(2));
+process.exitCode = await runCommandLine(args);

@@ -5,6 +5,7 @@
  */
 import { flushCompileCache } from "node:module";
 import { compileCacheFolder } from "./compile-cache.ts";
+import { hiddenForExec } from "./hidden-token.ts";
 
 /**
  * At fifty versions a second a node would run unoptimized code for minutes. V8's first optimizing compiler (Maglev)
@@ -129,15 +130,17 @@ export function laterOptions(heapGrowsPercent: number): readonly string[] {
 }
 
 /**
- * Re-executes this process with the options above, keeping its command line and pid. Does nothing if that was already
- * done, or if the system has no exec: the node then just uses more memory.
+ * Re-executes this process with the options above, keeping its pid, and its command line except for a token. Does nothing if
+ * that was already done, or if the system has no exec: the node then just uses more memory.
  */
 export function limitMemory(): void {
   if (isNodeProgram(process.env) || process.execve === undefined) return;
   const [script, ...args] = process.argv.slice(1);
   if (script === undefined || process.platform === "win32") return;
-  const words = [process.execPath, ...mainOptions, ...process.execArgv, script, ...args];
-  process.execve(process.execPath, words, definedOnly(childEnvironment(process.env)));
+  const { shown, env } = hiddenForExec(args);
+  const words = [process.execPath, ...mainOptions, ...process.execArgv, script, ...shown];
+  const environment = childEnvironment({ ...process.env, ...env });
+  process.execve(process.execPath, words, definedOnly(environment));
 }
 
 function definedOnly(env: NodeJS.ProcessEnv): Record<string, string> {
