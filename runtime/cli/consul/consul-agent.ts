@@ -20,6 +20,7 @@ export interface AgentOptions {
 const defaultTimeoutMs = 5000;
 const maxAnswerMiB = 32;
 const maxQuotedChars = 200;
+const neededRights = "give CONSUL_HTTP_TOKEN the right to read the node and all its services";
 
 // SQLite cannot store half of a surrogate pair.
 const text = v.pipe(
@@ -134,6 +135,9 @@ export class ConsulAgent {
       chunks.push(chunk);
     }
     if (response.statusCode !== 200) throw statusError(response, "");
+    // Mirroring a part would delete the other instances, or offer an instance without the checks that it fails.
+    if (response.headers["x-consul-results-filtered-by-acls"] === "true")
+      throw new Error(`the token may not read all services and checks; ${neededRights}`);
     return Buffer.concat(chunks).toString();
   }
 }

@@ -31,6 +31,11 @@ test.each<[string, RequestListener]>([
   ['the entry "a" has no valid Meta', answer('{"a": {"ID": "a", "Service": "s", "Meta": [""]}}')],
   ['the entry "a" has no valid Port', answer('{"a": {"ID": "a", "Service": "s", "Port": 1e99}}')],
   ['status 403: "ACL not found"; check CONSUL_HTTP_TOKEN', answer("ACL not found\n", 403)],
+  [
+    "the token may not read all services and checks",
+    (_, response) =>
+      response.writeHead(200, { "X-Consul-Results-Filtered-By-ACLs": "true" }).end("{}"),
+  ],
   ['status 302: ""', answer("", 302)],
   ["the connection was closed", (_, response) => response.write("{", () => response.destroy())],
   ["the answer is larger than 32 MiB", (_, response) => Readable.from(spaces()).pipe(response)],
