@@ -14,7 +14,7 @@ export interface RevertOptions extends ValueOptions {
   readonly until?: Date | undefined;
   /** Without it, nothing is changed. */
   readonly apply?: boolean | undefined;
-  /** Reverts what is known, even if a member's history is missing. */
+  /** Reverts what is known, even if a member is absent or lacks history. */
   readonly allowIncomplete?: boolean | undefined;
   /** How many rows each list of the answer may have; by default 100. */
   readonly limit?: number | undefined;

@@ -7,7 +7,7 @@ import { HistoryReader } from "../engine/store/history/history-reader.ts";
 import type { NetThread } from "./net-thread.ts";
 
 export interface NodeRevertOptions {
-  readonly node: Pick<NodeService, "askMembers" | "waitApplied" | "actorId">;
+  readonly node: Pick<NodeService, "askMembers" | "waitApplied" | "actorId" | "unreadable">;
   readonly net: NetThread;
   readonly name: string;
   readonly path: string;
@@ -23,6 +23,8 @@ export function revertMemberOf(options: NodeRevertOptions): RevertMember {
   return new RevertMember({
     askMembers: node.askMembers,
     waitApplied: (...wanted) => node.waitApplied(...wanted),
+    actor: () => node.actorId,
+    unreadable: () => node.unreadable,
     history: () => new HistoryReader(path),
     idOf: ({ actor, version }) =>
       transactionIdText({ node: name, version, mark: markOfActor(actor, node.actorId) }),

@@ -60,6 +60,7 @@ export class RevertCluster {
 export class RevertNode {
   readonly name: string;
   readonly store: SqliteStore;
+  unreadable: string | null = null;
   readonly #cluster: RevertCluster;
   readonly #member: RevertMember;
   readonly #received = new Set<unknown>();
@@ -84,6 +85,8 @@ export class RevertNode {
       idOf: (one) =>
         `${name}:${one.version}${[actor, this.store.actor].includes(one.actor) ? "" : "@regional"}`,
       region: () => region,
+      actor: () => this.store.actor,
+      unreadable: () => this.unreadable,
       waitApplied: async (actor, version) => {
         this.receive();
         return (this.store.engine.actors.find(actorId(actor))?.head ?? 0) >= version;

@@ -15,7 +15,10 @@ export const add: AddCommand = (program) => {
     .option("--until <TIME>", "the end of the period (default: now)")
     .option("--yes", "apply the plan without asking")
     .option("--dry-run", "only show the plan")
-    .option("--allow-incomplete", "revert what is known, even if a member's history is missing")
+    .option(
+      "--allow-incomplete",
+      "revert what is known, even if a member is absent or lacks history",
+    )
     .option(
       "--limit <ROWS>",
       "how many changed rows, and how many that stay, to list (default: 10; with --json 100)",

@@ -43,6 +43,8 @@ export interface Told {
   readonly actors: readonly string[];
   /** How many transactions are left out, because their rows must not leave their region. */
   readonly elsewhere: number;
+  /** How many are left out, because a restore or a reseed has discarded them. */
+  readonly discarded: number;
 }
 
 export interface Selection {
@@ -95,9 +97,14 @@ export async function select(ask: AskMembers, request: RevertRequest): Promise<S
       ? []
       : `${plural(elsewhere, "transaction")} of ${name} wrote to the tables of region ${region}; run the command there too`,
   );
+  const gone = named.flatMap(({ member: { name }, discarded }) =>
+    discarded === 0 ? [] : undoneText(`${plural(discarded, "transaction")} of ${name}`),
+  );
   const asked = { undone: undone.ranges(), redone: redone.ranges() };
-  return { named, told: [...named, ...originals], asked, notes: [...lacking, ...left] };
+  return { named, told: [...named, ...originals], asked, notes: [...lacking, ...left, ...gone] };
 }
+
+const undoneText = (what: string): string => `a restore or reseed has undone ${what} already`;
 
 /** The actors whose writes in the period are accounted for. Null if it does not matter whether others have written in it. */
 export async function accountedFor(
@@ -151,7 +158,7 @@ async function byName(ask: AskMembers, ids: readonly string[]): Promise<Told[]> 
   ]);
   const found = new Set(told.flatMap(transactionsOf).map(({ id }) => id));
   for (const range of ranges) {
-    const { member, fromMs, elsewhere } = checkAnswered(range.node, told);
+    const { member, fromMs, elsewhere, discarded } = checkAnswered(range.node, told);
     const missing = [range.from, range.to].map((n) => idIn(range, n)).find((id) => !found.has(id));
     if (missing === undefined) continue;
     if (elsewhere > 0) {
@@ -162,6 +169,11 @@ async function byName(ask: AskMembers, ids: readonly string[]): Promise<Told[]> 
           hint: "run the command on a node of that region",
         },
       );
+    }
+    if (discarded > 0) {
+      throw new ServiceError("refused", undoneText(missing), {
+        hint: "name only the transactions that are in effect, or a period",
+      });
     }
     if (told.some(({ lacks }) => lacks?.includes(` ${missing} `)))
       throw new ServiceError("refused", `the rows of ${missing} have no history`, {
@@ -259,6 +271,7 @@ async function search(
       completeFromMs: null,
       actors: [],
       elsewhere: 0,
+      discarded: 0,
     };
     if (failure?.error?.code === "refused") throw errorOf(failure.error);
     if (answer === undefined) {

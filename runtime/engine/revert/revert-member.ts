@@ -6,18 +6,18 @@ import { ServiceError } from "../service/node-service.ts";
 import type { RevertQuestions, RevertRequest, SearchResult } from "../service/revert/questions.ts";
 import type { HistoryReader } from "../store/history/history-reader.ts";
 import type { HistoryPage, JobReport, RevertJob } from "../store/revert/jobs.ts";
+import { DiscardedWrites, type VersionHolder } from "./discarded-writes.ts";
 import { awaitVersions, Revert } from "./revert.ts";
 import { searchHistory } from "./search-history.ts";
 import { rangeText } from "./transaction-ranges.ts";
 
 /** What a revert needs of its node. */
-export interface RevertHost {
+export interface RevertHost extends VersionHolder {
   readonly askMembers: AskMembers;
   history(): HistoryReader;
   /** The id of a transaction that this node has written. */
   idOf(transaction: VersionName): string;
   readonly region: () => string;
-  waitApplied(actor: string, version: number, timeoutMs: number): Promise<boolean>;
   /** Has the writer run the job, and sends its versions. @throws ServiceError */
   run(job: RevertJob): Promise<JobReport>;
 }
@@ -47,6 +47,7 @@ export class RevertMember {
       reader: this.#host.history(),
       idOf: this.#host.idOf.bind(this.#host),
       region,
+      discarded: new DiscardedWrites(this.#host),
     };
     const { pages, ...rest } = await searchHistory(searcher, search);
     return { ...rest, ...this.#firstOf(pages) };

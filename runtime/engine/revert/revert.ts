@@ -54,6 +54,9 @@ export class Revert {
     const around = await writesAround(askMembers, told);
     await this.#awaitWrites(told, around);
     const { allowsIncomplete, limit } = this.#request;
+    const absent = around.flatMap(({ member, lacks, hasAnswered }) =>
+      hasAnswered ? [] : `${member.name} ${lacks}`,
+    );
     const report = await this.#runRows({
       ...this.#options,
       type: "rows",
@@ -61,6 +64,7 @@ export class Revert {
       pages: withoutRepeats([...told, ...around]),
       completeFromMs: completeFromMs(around),
       allowsIncomplete,
+      absent,
       accounted: await accountedFor(askMembers, this.#request, named),
       limit,
     });
@@ -68,10 +72,9 @@ export class Revert {
     await this.#takeBack(report, told, [...headsOf(told), ...headsOf(around, true)]);
     // Updates by members that did not answer merge with the revert later, unless it has deleted or reinserted their rows.
     const endsGenerations = report.tables.some(({ inserted, deleted }) => inserted + deleted > 0);
-    const unseen = around.flatMap(({ member, lacks, hasAnswered }) =>
-      hasAnswered || !endsGenerations
-        ? []
-        : `${member.name} ${lacks}: its updates of the rows that are deleted or restored are lost, unless they have arrived here`,
+    const unseen = (endsGenerations ? absent : []).map(
+      (why) =>
+        `${why}: its updates of the rows that are deleted or restored are lost, unless they have arrived here`,
     );
     return answerOf(this.#request, named, around, this.#reports, [...notes, ...unseen]);
   }

@@ -15,6 +15,7 @@ import {
   type RecordedTransaction,
 } from "../store/history/records.ts";
 import { fromBackup, type HistoryPage } from "../store/revert/jobs.ts";
+import type { DiscardedWrites } from "./discarded-writes.ts";
 import { KeyFilter, rowText } from "./key-filter.ts";
 import { PageWriter } from "./page-writer.ts";
 import { idIn } from "./transaction-ranges.ts";
@@ -30,6 +31,7 @@ export interface Searcher {
   readonly idOf: (transaction: RecordedTransaction) => string;
   /** The region of the member that asks. */
   readonly region: string;
+  readonly discarded: DiscardedWrites;
 }
 
 /** Chooses the transactions and rows that a search returns. */
@@ -42,13 +44,13 @@ interface Selector {
 
 /** @throws ServiceError */
 export async function searchHistory(
-  { reader, idOf, region }: Searcher,
+  { reader, idOf, region, discarded }: Searcher,
   search: HistorySearch,
 ): Promise<Omit<SearchResult, "page" | "more"> & { readonly pages: HistoryPage[] }> {
   const selector = selectorOf(search, idOf);
   const period = search.type === "period" || search.type === "rows" ? search : null;
   const [pages, slice] = [new PageWriter(idOf), new TimeSlice()];
-  const found = { rows: 0, elsewhere: 0, firstMs: Infinity, lastMs: -Infinity };
+  const found = { rows: 0, elsewhere: 0, discarded: 0, firstMs: Infinity, lastMs: -Infinity };
   let unrecorded: string | null = null;
   try {
     for (const transaction of reader.steps(period ?? {})) {
@@ -56,6 +58,10 @@ export async function searchHistory(
       if (transaction === null || !selector.takes(transaction)) continue;
       if ((transaction.region ?? region) !== region) {
         found.elsewhere++;
+        continue;
+      }
+      if (await discarded.has(transaction)) {
+        found.discarded++;
         continue;
       }
       found.firstMs = Math.min(found.firstMs, transaction.ms);
@@ -83,8 +89,9 @@ export async function searchHistory(
           lacks === null || reader.isFirst ? 0 : fromMs,
           ...reader.gaps.map(({ toMs }) => toMs),
         );
-  const [actors, { elsewhere }] = [[...reader.actors], found];
-  return { pages: pages.finish(), lacks, fromMs, completeFromMs, actors, elsewhere };
+  const skipped = { elsewhere: found.elsewhere, discarded: found.discarded };
+  const actors = [...reader.actors];
+  return { pages: pages.finish(), lacks, fromMs, completeFromMs, actors, ...skipped };
 }
 
 /** @param found without a period, only gaps between the transactions that were found matter */

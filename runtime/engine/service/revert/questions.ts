@@ -87,6 +87,8 @@ export interface SearchResult {
   readonly actors: readonly string[];
   /** How many transactions are left out, because their rows must not leave their region. */
   readonly elsewhere: number;
+  /** How many are left out, because a restore or a reseed has discarded them. */
+  readonly discarded: number;
 }
 
 export interface NamedReport extends JobReport {

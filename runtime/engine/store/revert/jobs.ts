@@ -71,6 +71,8 @@ export interface RowsJob extends JobOptions {
   /** From this time on, every member has reported all its writes to those rows. Null if there is no such time. */
   readonly completeFromMs: number | null;
   readonly allowsIncomplete: boolean;
+  /** The members that have not reported their writes to those rows, each with the reason, as in "b is down". */
+  readonly absent: readonly string[];
   /** If given, the job is refused when another actor has written since. */
   readonly accounted: AccountedPeriod | null;
   /** How many rows to list. */

@@ -56,6 +56,16 @@ export function runRevert(
   return { report: revert.report(), outcome };
 }
 
+/** A delete wins over any concurrent update, so it is safe only if all members have reported theirs. @throws RevertRefusedError */
+function checkDeletes(rows: readonly RowRevert[], absent: readonly string[]): void {
+  if (absent.length === 0 || !rows.some(({ writes, plan }) => writes && plan.ends.length > 0))
+    return;
+  throw new RevertRefusedError(
+    `the revert would delete inserted rows, and an absent member's updates of them would be lost: ${absent.join("; ")}`,
+    "wait until all members answer, or add --allow-incomplete to delete the rows all the same",
+  );
+}
+
 class Revert {
   readonly #engine: Engine;
   readonly #wallMs: number;
@@ -95,6 +105,7 @@ class Revert {
       return rows;
     });
     tryConstraints(this.#engine, this.#rows);
+    if (!job.allowsIncomplete) checkDeletes(this.#rows, job.absent);
     for (const revert of this.#rows) {
       const { table, row, plan, refusal } = revert;
       this.#report.row(revert);

@@ -24,7 +24,10 @@ export const revertBody = v.strictObject({
   since: described(time, "The start of the period"),
   until: described(time, "The end of the period; by default now"),
   apply: described(v.boolean(), "Without it, the answer is a plan, and nothing is changed"),
-  allow_incomplete: described(v.boolean(), "Revert what is known, even if history is missing"),
+  allow_incomplete: described(
+    v.boolean(),
+    "Revert what is known, even if a member is absent or lacks history",
+  ),
   limit: described(
     v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(10_000)),
     "How many rows each list of the answer may have; by default 100",

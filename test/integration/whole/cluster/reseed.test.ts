@@ -70,3 +70,45 @@ test("a cluster is reset to a backup, and no node brings back the discarded writ
     await poll(() => keysAt(2)).toEqual(["kept", "new"]);
     await cluster.agree();
   }));
+
+test("a revert after a reseed neither restores nor awaits the writes that the reseed has discarded", () =>
+  simulated(async () => {
+    const cluster = await startedCluster({ nodes: 2 });
+    const write = (i: number, sql: string): Promise<unknown> =>
+      cluster.node(i).transact([sql], "?wait=all&wait_timeout=60");
+    const latestOf = async (i: number) => {
+      const history = printedJson(await cluster.run(i, "history", "--node", `n${i}`, "--json"));
+      return (history["transactions"] as [{ id: string; time: string }])[0];
+    };
+    const rows = () => cluster.node(0).rows("SELECT k, v FROM kv ORDER BY k");
+    await write(0, "INSERT INTO kv VALUES ('a', 'good'), ('b', 'good')");
+    await write(1, "UPDATE kv SET v = 'in the backup' WHERE k = 'b'");
+    const { time: since } = await latestOf(1);
+    const file = join(cluster.dir, "copy.db");
+    expect((await cluster.run(0, "backup", file)).status).toBe(0);
+    for (const i of [0, 1, 1]) await write(i, "UPDATE kv SET v = 'discarded'");
+    await cluster.stopAll("SIGTERM");
+    const id = printedJson(await cluster.run(0, "reseed", file, "--json"))["reseed_id"];
+    await cluster.run(1, "reseed", "--join", String(id));
+    await cluster.startAll();
+    await poll(() => cluster.isReady()).toBe(true);
+
+    await write(0, "UPDATE kv SET v = 'bad' WHERE k = 'a'");
+    const [{ id: bad }, { id: discarded }] = [await latestOf(0), await latestOf(1)];
+    expect((await cluster.run(0, "revert", bad, "--yes")).status).toBe(0);
+    expect(await rows()).toEqual([
+      ["a", "good"],
+      ["b", "in the backup"],
+    ]);
+    expect(await cluster.run(0, "revert", discarded, "--yes")).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining(`a restore or reseed has undone ${discarded}`),
+    });
+    const period = await cluster.run(0, "revert", "--node", "n1", "--since", since, "--yes");
+    const note = "note: a restore or reseed has undone 2 transactions of n1";
+    expect(period.stdout, period.stderr).toContain(note);
+    await poll(rows).toEqual([
+      ["a", "good"],
+      ["b", "good"],
+    ]);
+  }));

@@ -331,6 +331,29 @@ test("UN09: it refuses without the history, and says whose is missing", async ()
   await expect(b.revert([theirs])).rejects.toThrow("is not in the history of b, which begins at");
 });
 
+test("it deletes no row that an absent member may have updated", async () => {
+  const { cluster, a, b } = start(simple);
+  const bad = a.write("bad", "INSERT INTO t (id, v) VALUES (1, 'bad'), (2, 'bad')");
+  cluster.cutOff = b;
+  b.write("app", "UPDATE t SET v = 'later' WHERE id = 1");
+  for (const applies of [false, true])
+    await expect(a.revert([bad], { applies })).rejects.toThrow("would be lost: b is down");
+  const forced = await a.revert([bad], { applies: false, allowsIncomplete: true });
+  expect(forced.notes).toEqual([expect.stringContaining("are lost, unless they have")]);
+  cluster.cutOff = null;
+  await a.revert([bad]);
+  expect(a.rows(all)).toEqual([[1, "later", 0]]);
+});
+
+test("a node that is catching up after a restore counts as absent, since it cannot tell which of its writes are lost", async () => {
+  const { a, b } = start(simple);
+  b.write("bad", "INSERT INTO t (id) VALUES (1)");
+  b.store.renew("f".repeat(32) as typeof b.store.actor);
+  vi.spyOn(b.store.engine.actors, "find").mockReturnValue(undefined);
+  b.unreadable = "the node has not joined yet";
+  await expect(a.revert({ token: "bad" })).rejects.toThrow(/incomplete: b .*not joined yet/);
+});
+
 test("UN09: it follows a rename and an added column, and refuses after a change of a type or of the key", async () => {
   const { cluster, a } = start("CREATE TABLE t (id INTEGER NOT NULL PRIMARY KEY, v TEXT)");
   const change = (table: string): void => {

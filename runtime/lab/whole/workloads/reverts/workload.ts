@@ -52,7 +52,9 @@ class RevertsJudge implements Judge {
   }
 
   async #revert(node: HostedNode): Promise<void> {
-    const command = this.#stage.operator.run(node, `revert ${this.#bad?.id} --yes`).then(
+    // Without that option, the inserted rack would prevent every revert during a partition.
+    const words = `revert ${this.#bad?.id} --yes --allow-incomplete`;
+    const command = this.#stage.operator.run(node, words).then(
       () => void (this.#isReverted = true),
       (error: unknown) => {
         if (!(error instanceof Refusal)) throw error;
