@@ -28,6 +28,7 @@ import {
   type StatementKind,
   tokensOf,
 } from "./local-statement.ts";
+import { ColumnOrders } from "./column-order.ts";
 import { MissingKey } from "./missing-key.ts";
 import { PlainInsert } from "./plain-insert.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -100,6 +101,7 @@ export class UserStatements {
   #tables: ReadonlyMap<string, TablePlan> = new Map();
   #find: FindTable = () => null;
   #lastKeys: LastKeyUses | null = null;
+  #columnOrders: ColumnOrders;
   /** The tables for which triggers may request generated keys. */
   #asked = none;
   /** The sequences from which triggers may take values. */
@@ -108,6 +110,7 @@ export class UserStatements {
   constructor(engine: Engine) {
     this.#engine = engine;
     this.#db = engine.db;
+    this.#columnOrders = new ColumnOrders(engine.db);
   }
 
   /** The tables for which any write may request generated keys, through the triggers that it fires. */
@@ -138,6 +141,7 @@ export class UserStatements {
     this.sequencesOfTriggers = [...this.#engine.sequences.declared.keys()].filter((name) =>
       triggers.some((sql) => sql.includes(nextValueSql(name))),
     );
+    this.#columnOrders = new ColumnOrders(this.#db);
     this.#prepared.clear();
     this.#last = null;
   }
@@ -164,6 +168,7 @@ export class UserStatements {
   }
 
   #make({ kind, sql, tokens, write, insert: form }: ClassifiedStatement): Prepared {
+    this.#columnOrders.check(write);
     const prepare = (text: string) => this.#db.prepare(text) as Statement;
     const plan = form === null ? undefined : this.#plainInsertTables.get(foldCase(form.table));
     const mayAsk = kind.type === "statement" && kind.inserts;

@@ -98,14 +98,29 @@ describe("a row that is inserted by its parameters", () => {
     expect(store.check()).toEqual([]);
   });
 
-  test("CR19: without a column list, its values follow the file's column order", () => {
+  test("CR19: it needs a column list if an added column is not declared last", () => {
     const grown = "CREATE TABLE t (k INTEGER PRIMARY KEY, new INT, a INT, b INT)";
     const [a, b] = [open("a", [grown.replace("new INT, ", "")]), open("b", [grown])];
     a.migrate(t0, [grown]);
-    const chunks = sql(a, ["INSERT INTO t VALUES (?, ?, ?, ?)", 1, 2, 3, 4]);
+    for (const insert of [
+      "INSERT INTO t VALUES (1, 2, 3, 4)",
+      "REPLACE INTO main.T AS other SELECT 1, 2, 3, 4",
+      "WITH w AS (VALUES (1, 2, 3, 4)) INSERT INTO t SELECT * FROM w",
+    ])
+      expect(() => sql(a, insert)).toThrow("must name its columns");
+    const chunks = sql(a, ["INSERT INTO t (k, new, a, b) VALUES (?, ?, ?, ?)", 1, 2, 3, 4]);
     expect(a.check()).toEqual([]);
     b.receive(t0, chunks, []);
-    for (const store of [a, b]) expect(rows(store, "t")).toEqual([[1, 4, 2, 3]]);
+    a.receive(t0, sql(b, ["INSERT INTO t VALUES (?, ?, ?, ?)", 5, 6, 7, 8]), []);
+    for (const store of [a, b])
+      expect(rows(store, "t")).toEqual([
+        [1, 2, 3, 4],
+        [5, 6, 7, 8],
+      ]);
+    sql(a, ["INSERT INTO t DEFAULT VALUES"]);
+    a.migrate(t0, ["CREATE TABLE t (k INTEGER PRIMARY KEY, a INT, b INT, new INT)"]);
+    sql(a, ["INSERT INTO t VALUES (9, 10, 11, 12)"]);
+    expect(rows(a, "t")).toContainEqual([9, 10, 11, 12]);
   });
 
   test("CR19: if triggers may insert too, SQLite reports every row", () => {
