@@ -572,6 +572,11 @@ class Probe {
   #function(name: string): boolean {
     // It reads whichever R*Tree its argument names at run time.
     if (name === "rtreecheck") this.implied.add("pragma_integrity_check");
+    if (name === "total_changes")
+      return this.#refuse(
+        "total_changes() is not allowed, because it would count the writes of other clients and of the node",
+        "use changes(), or add up the rows that each statement has changed",
+      );
     return name !== "load_extension" || this.#refuse("extensions cannot be loaded", null);
   }
 

@@ -65,6 +65,7 @@ describe("dangerous SQL", () => {
     "PRAGMA main.writable_schema(1)",
     "pragma/**/trusted_schema=1",
     "SELECT id, load_extension('x') FROM public",
+    "SELECT Total_Changes()",
   ];
   test.each(everywhere)("%s is refused by either", async (sql) => {
     const served = await start();
