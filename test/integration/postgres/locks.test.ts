@@ -237,13 +237,14 @@ test("merges and other writes get past a long transaction that never pauses, and
   expect(await other("SELECT count(*), (SELECT count(*) FROM books) FROM kv")).toBe("2,0");
 });
 
-test("FOR UPDATE of a view takes turns, and fails if a row that it read has changed", async () => {
-  const [a, b] = [await session("BEGIN"), await session(impatient)];
-  const read = "SELECT balance FROM balances WHERE id = 1 FOR UPDATE";
-  expect([await a(read), await b(read)]).toEqual(["0", locked]);
-  expect(await b(`${read} NOWAIT`)).toBe("ERROR 0A000");
-  expect(await b(add(1))).toBe("1");
-  expect(await a(`${add(2)}; COMMIT`)).toBe("ERROR 40001");
+test("FOR UPDATE of a view is refused, since it would lock none of the tables' rows", async () => {
+  const [a, b] = [await session(), await session(impatient)];
+  for (const clause of ["FOR UPDATE", "FOR SHARE"])
+    expect(await a(`SELECT balance FROM balances WHERE id = 1 ${clause}`)).toBe("ERROR 0A000");
+  await a("BEGIN");
+  const join = "SELECT v.balance FROM balances v JOIN accounts c USING (id) WHERE id = 1";
+  expect([await a(`${join} FOR UPDATE OF c`), await b(add(1))]).toEqual(["0", locked]);
+  await a("ROLLBACK");
 });
 
 test("FOR UPDATE of an outer join locks the rows of both sides", async () => {

@@ -63,13 +63,14 @@ export class LockingClauses {
     }
     if (table === undefined) return [];
     // A lock keeps writers waiting, so it needs their right, as in PostgreSQL.
-    this.#scope.context.rules.relation(table, "write");
+    if (this.#scope.context.rules.relation(table, "write").reads !== null)
+      throw unsupported("FOR UPDATE of a view", "Select from its tables, or use FOR UPDATE OF.");
     this.#scope.context.locks.add(table);
     const values = (range.key ?? []).map((i) => (columns[i] as Named).value);
     // Rows without a key share one lock, which cannot tell whether a given row is held.
     if ((values.length === 0 || range.nullable) && policy !== "LockWaitBlock")
       throw unsupported(
-        "NOWAIT or SKIP LOCKED on a view, a table without a primary key or the nullable side of an outer join",
+        "NOWAIT or SKIP LOCKED on a table without a primary key or the nullable side of an outer join",
       );
     if (policy === "LockWaitSkip" && this.#hasOffset) throw unsupported("SKIP LOCKED with OFFSET");
     return [{ table, key: values.map(({ stored, sql }) => stored ?? sql), mode, policy }];
