@@ -30,14 +30,19 @@ async function expectEverywhere(sql: string, expected: string[]): Promise<void> 
     await expect.poll(() => rows(sql, client), { timeout: 60_000 }).toEqual(expected);
 }
 
-test("a comment that would declare a merge policy in a schema file gets a warning", async () => {
-  const client = await connect(0);
-  const warnings: unknown[] = [];
-  // If the other node answers slowly, there is also a notice about the wait.
-  client.on("notice", ({ severity, message }) => severity === "WARNING" && warnings.push(message));
-  await client.query("BEGIN; CREATE TABLE hits (id int PRIMARY KEY, n int /* patina: counter */)");
-  await client.query("ALTER TABLE hits ADD note text /* for people */; ROLLBACK");
-  expect(warnings).toEqual([expect.stringContaining('"patina: counter" has no effect')]);
+test("a comment that would have a meaning in a schema file is refused", async () => {
+  for (const sql of [
+    "CREATE TABLE hits (id int PRIMARY KEY, n int /* patina: counter */)",
+    "-- it's a cache\nCREATE TABLE hits /*  patina:  local */ (id int PRIMARY KEY)",
+    "CREATE TABLE hits -- patina: regional\n(id int PRIMARY KEY)",
+  ])
+    await expect(db.query(sql)).rejects.toMatchObject({
+      code: "0A000",
+      hint: expect.stringContaining("patina schema apply"),
+    });
+  await db.query(
+    "BEGIN; CREATE TABLE hits (note text /* for people */ DEFAULT '-- patina: local'); ROLLBACK",
+  );
 });
 
 test("a transaction uses the tables that it changes, and others see nothing before its commit", async () => {

@@ -1,6 +1,6 @@
 /** Executes a portal: a query, a query of the system catalogs, COPY, or a command that the session carries out itself. */
 import type { Value } from "../../../../core/crdt/value.ts";
-import { PgError } from "../errors.ts";
+import { notSupported, PgError } from "../errors.ts";
 import { refuseToDenyDatabase } from "../sql/catalog-queries.ts";
 import type { CatalogQuery, Command, Query } from "../sql/statement.ts";
 import { plain } from "../wire/outbox.ts";
@@ -112,9 +112,9 @@ async function carryOut(session: SessionState, command: Other): Promise<string> 
   switch (command.kind) {
     case "ddl":
       if (command.directive !== undefined)
-        session.warn(
-          "01000",
-          `the comment "${command.directive}" has no effect over a PostgreSQL connection; declare it with patina schema apply`,
+        throw notSupported(
+          `the comment "${command.directive}" is not supported over a PostgreSQL connection`,
+          "Declare it in a schema file and run patina schema apply, or remove the comment.",
         );
       return (command.isGuarded ? runGuardedDdl : runDdl)(session, command.tree);
     case "begin":

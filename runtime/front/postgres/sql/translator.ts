@@ -100,8 +100,7 @@ export class Translator {
     style: StatementStyle = usualStyle,
   ): Translated {
     const command = commandOf(parsed.tree);
-    if (command?.kind === "ddl")
-      return { ...command, directive: /(?<=\/\* ?|-- ?)patina: ?\w{1,30}/i.exec(parsed.text)?.[0] };
+    if (command?.kind === "ddl") return { ...command, directive: directiveIn(parsed.text) };
     if (command !== null) return command;
     const relations = this.#relations();
     const variants = this.#translated.get(parsed) ?? new Map<string, Cached>();
@@ -301,4 +300,13 @@ function statementOf(
     table: null,
     columns,
   };
+}
+
+/** The beginning of the first comment that would have a meaning in a schema file, such as "patina: local". */
+function directiveIn(sql: string): string | undefined {
+  for (const [text] of sql.matchAll(/'[^']*'?|"[^"]*"?|--.*|\/\*[^]*?(?:\*\/|$)/g)) {
+    const said = /^(?:--|\/\*)\s*(patina:\s*\w{1,30})/i.exec(text)?.[1];
+    if (said !== undefined) return said;
+  }
+  return undefined;
 }
