@@ -29,7 +29,6 @@ export function nodeSettings(
   isFirst: boolean,
 ): NodeSettings {
   let set = listenerKeys.map((key, i) => `${key}=127.0.0.1:${ports[i]}`);
-  set.push("api.pg.hide_catalog=true");
   for (const pair of given) {
     const key = pair.split("=")[0]?.trim() ?? "";
     if (fixedKeys.includes(key))

@@ -62,7 +62,7 @@ export async function tokenCreateCommand(
   flags: TokenCreateFlags,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  if (name === "") throw usageError("the token name must not be empty");
+  if (name.trim() === "") throw usageError("the token name must not be empty");
   const read = listOf(flags.read);
   const write = listOf(flags.write);
   const admin = flags.admin === true;

@@ -52,6 +52,10 @@ export interface ClusterToken extends TokenConfig {
 
 const clusterToken = v.strictObject({
   ...tokenEntry.entries,
+  // Earlier releases have signed tokens with blank names.
+  name: v.pipe(v.string(), v.nonEmpty()),
+  read: v.optional(v.array(v.string()), []),
+  write: v.optional(v.array(v.string()), []),
   lifetime: v.optional(v.pipe(v.string(), v.regex(lifetimePattern))),
   replaced: v.optional(v.number()),
 });

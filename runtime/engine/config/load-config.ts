@@ -6,9 +6,10 @@
 import { existsSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { type BaseIssue, safeParse } from "valibot";
+import { type BaseIssue, getDotPath, safeParse } from "valibot";
 import { ownValue } from "../../../core/base/own-value.ts";
 import { nearest } from "../../../core/base/nearest.ts";
+import { allUnquoted, removeQuotes, unquoted } from "../../base/quoted-values.ts";
 import { isAddress } from "./backup-place.ts";
 import { lifetimeMs } from "./lifetime.ts";
 import { fitClients, memoryOf } from "./memory.ts";
@@ -185,7 +186,10 @@ function read({ key, value, origin, folder }: Given): unknown {
   const filled = tokenSettings.includes(key) ? withHashFiles(value, folder, origin) : value;
   const parsed = safeParse(setting.schema, filled);
   if (!parsed.success) {
-    const [first = "", ...others] = parsed.issues.map((issue) => complaint(key, origin, issue));
+    const [first = "", ...others] = parsed.issues.map(
+      (issue) =>
+        complaint(key, origin, issue) + (isForQuotes(setting, filled, issue) ? removeQuotes : ""),
+    );
     throw new ConfigError(first, others);
   }
   if (setting.path === undefined) return parsed.output;
@@ -194,6 +198,13 @@ function read({ key, value, origin, folder }: Given): unknown {
     return (parsed.output as string[]).map((path) => absolutePath(path, folder));
   }
   return absolutePath(parsed.output as string, folder);
+}
+
+/** Whether the issue would not arise if its value were written without quotes. */
+function isForQuotes({ schema }: Setting, value: unknown, issue: BaseIssue<unknown>): boolean {
+  if (typeof issue.input !== "string" || unquoted(issue.input) === issue.input) return false;
+  const { issues = [] } = safeParse(schema, allUnquoted(value));
+  return !issues.some((other) => getDotPath(other) === getDotPath(issue));
 }
 
 function complaint(key: string, origin: string, issue: BaseIssue<unknown>): string {

@@ -160,7 +160,7 @@ export interface PgConfig {
   readonly readonly: boolean;
   /** `sqlite` passes statements through untranslated. */
   readonly dialect: "postgres" | "sqlite";
-  /** Whether the system catalogs show the service catalog's tables outside the schema `public`. */
+  /** Whether the system catalogs show the service catalog's tables outside the schema `public`, as they do by default. */
   readonly hideCatalog?: boolean;
   readonly tls: {
     readonly certFile: string;

@@ -32,7 +32,7 @@ function withPgPaths(value: unknown, folder: string): unknown {
     return value.map((one: unknown) => (isObject(one) ? withPgPaths(one, folder) : one));
   if (!isObject(value) || !isObject(value["tls"])) return value;
   const entries = Object.entries(value["tls"]).map(([key, path]) => {
-    const isPath = key.endsWith("_file") && typeof path === "string" && path !== "";
+    const isPath = key.endsWith("_file") && typeof path === "string" && path.trim() !== "";
     return [key, isPath ? resolve(absolutePath(path, folder)) : path] as const;
   });
   return { ...value, tls: Object.fromEntries(entries) };
@@ -49,5 +49,5 @@ export function pgConfigOf({ tls, hide_catalog: hideCatalog, ...listener }: PgSe
   const ca = tls?.verify_client === true ? { clientCaFile: tls.ca_file } : {};
   const files =
     tls === undefined ? null : { certFile: tls.cert_file, keyFile: tls.key_file, ...ca };
-  return { ...listener, ...(hideCatalog && { hideCatalog }), tls: files } as PgConfig;
+  return { ...listener, hideCatalog, tls: files } as PgConfig;
 }

@@ -36,8 +36,17 @@ const hostPort = v.config(
   ),
   { abortPipeEarly: true },
 );
-const filePath = v.pipe(v.string("must be a file path"), v.minLength(1, "must be a file path"));
-const label = v.pipe(v.string("must be a string"), v.maxBytes(63, "must be at most 63 bytes long"));
+/** Text that names something, and so is neither empty nor only white space. */
+const naming = (form: string, blank = form) => v.pipe(v.string(form), v.regex(/\S/, blank));
+const filePath = naming("must be a file path");
+const anyName = naming("must be a string", "must not be empty");
+const labelLength = v.maxBytes<string, 63, string>(63, "must be at most 63 bytes long");
+/** The empty string stands for no region. */
+const region = v.pipe(
+  v.string("must be a string"),
+  v.regex(/^$|\S/, 'must be a name, or "" for none'),
+  labelLength,
+);
 const whole = (least: number, most: number): v.GenericSchema => {
   const form = `must be an integer from ${least} to ${most}`;
   return v.config(
@@ -53,7 +62,7 @@ const whole = (least: number, most: number): v.GenericSchema => {
 const flag = v.boolean("must be true or false");
 const choice = (...values: readonly string[]): v.GenericSchema =>
   v.picklist(values, `must be one of ${values.map((value) => JSON.stringify(value)).join(", ")}`);
-const names = v.array(v.string("must be a table name"), "must be a list of table names");
+const names = v.array(naming("must be a table name"), "must be a list of table names");
 
 /** Accepts a single value in place of a list of one. */
 const oneOrMore = (one: v.GenericSchema, many: v.GenericSchema): v.GenericSchema =>
@@ -120,7 +129,7 @@ const expiry = v.pipe(
 );
 
 export const tokenEntry = v.strictObject({
-  name: v.pipe(v.string("must be a string"), v.minLength(1, "must not be empty")),
+  name: anyName,
   hash: v.pipe(v.string(hashForm), v.regex(/^sha256:[0-9a-f]{64}$/, hashForm)),
   scram: v.optional(v.pipe(v.string(scramForm), v.regex(scram, scramForm))),
   read: v.optional(names, []),
@@ -154,7 +163,7 @@ const pgListener = v.strictObject(
     addr: hostPort,
     readonly: v.optional(flag, false),
     dialect: v.optional(choice("postgres", "sqlite"), "postgres"),
-    hide_catalog: v.optional(flag),
+    hide_catalog: v.optional(flag, true),
     tls: v.optional(pgTls),
   },
   'must be a table, such as { addr = "127.0.0.1:5432" }',
@@ -185,7 +194,12 @@ const network = v.pipe(
 const lifetime = v.pipe(v.string(lifetimeForm), v.regex(lifetimePattern, lifetimeForm));
 
 export const settings: Readonly<Record<string, Setting>> = {
-  name: { form: "text", schema: label, initial: hostname(), about: "the node's display name" },
+  name: {
+    form: "text",
+    schema: v.pipe(anyName, labelLength),
+    initial: hostname(),
+    about: "the node's display name",
+  },
   inherit: {
     form: "flag",
     schema: flag,
@@ -302,7 +316,7 @@ export const settings: Readonly<Record<string, Setting>> = {
     schema: whole(1, 0xffff_ffff),
     about: "the id printed by patina reseed, for nodes that join later",
   },
-  "gossip.region": { form: "text", schema: label, initial: "", about: "the node's region" },
+  "gossip.region": { form: "text", schema: region, initial: "", about: "the node's region" },
   "gossip.profile": {
     form: "text",
     schema: choice("lan", "wan", "fast"),
@@ -406,7 +420,7 @@ export const settings: Readonly<Record<string, Setting>> = {
   },
   "api.endpoint_name": {
     form: "text",
-    schema: v.string("must be a string"),
+    schema: anyName,
     about: "requests for another endpoint name get status 421",
   },
   "api.body_limit_bytes": {
@@ -490,10 +504,7 @@ export const settings: Readonly<Record<string, Setting>> = {
   },
   "backup.target": {
     form: "text",
-    schema: v.pipe(
-      v.string("must be a folder or s3://BUCKET/PREFIX"),
-      v.minLength(1, "must not be empty"),
-    ),
+    schema: naming("must be a folder or s3://BUCKET/PREFIX", "must not be empty"),
     path: "place",
     about: "where backups are kept: a folder, or s3://BUCKET/PREFIX; without it none are made",
   },
@@ -537,7 +548,11 @@ export const settings: Readonly<Record<string, Setting>> = {
   },
   "catalog.node_meta": {
     form: "tables",
-    schema: v.record(v.string(), v.string("must be a string"), "must be a table of strings"),
+    schema: v.record(
+      naming("must have a name"),
+      v.string("must be a string"),
+      "must be a table of strings",
+    ),
     about: 'metadata of this node, such as { rack = "r1" }',
   },
   "catalog.definition_paths": {

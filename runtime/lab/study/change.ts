@@ -1,6 +1,7 @@
 /** Builds a simulator scenario from a file and from overrides, such as the values that a study (a parameter sweep) varies. */
 import { resolve } from "node:path";
 import { profileConfig } from "../../../core/node/config.ts";
+import { allUnquoted, removeQuotes, unquoted } from "../../base/quoted-values.ts";
 import { at, type JsonObject, ScenarioError, show } from "../../../sim/scenario/json-reader.ts";
 import { isScenarioKey, parseScenario } from "../../../sim/scenario/parse.ts";
 import { resized } from "../../../sim/scenario/resize.ts";
@@ -57,7 +58,17 @@ export class ScenarioBase {
   #parse(file: JsonObject): Scenario {
     const parsed = parseScenario(file, this.#title);
     if (parsed.ok) return parsed.scenario;
-    throw new ScenarioError("", parsed.error);
+    const remedy = this.#isForQuotes(file, parsed.error) ? removeQuotes : "";
+    throw new ScenarioError("", parsed.error + remedy);
+  }
+
+  /** Whether the error is about a string, and its key would be valid if that were written without quotes. */
+  #isForQuotes(file: JsonObject, error: string): boolean {
+    const given = /, not "([^"]*)"/.exec(error)?.[1];
+    if (given === undefined || unquoted(given) === given) return false;
+    const titleAndKey = error.slice(0, error.indexOf(": ", `${this.#title}: `.length) + 1);
+    const parsed = parseScenario(allUnquoted(file), this.#title);
+    return parsed.ok || !parsed.error.startsWith(titleAndKey);
   }
 
   #withMatrix(file: JsonObject, folder: string): JsonObject {

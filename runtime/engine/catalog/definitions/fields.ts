@@ -1,6 +1,7 @@
 /** Reads the fields of a Consul definition. Keys match in any letter case, with or without underscores. */
 import { isObject } from "../../../../core/base/is-object.ts";
 import { nearest } from "../../../../core/base/nearest.ts";
+import { removeQuotes, unquoted } from "../../../base/quoted-values.ts";
 import { ServiceError } from "../../service/node-service.ts";
 
 /** The line of each key of the objects that were read from a file; "" has the object's own line. */
@@ -95,14 +96,14 @@ export class Fields {
 
   flag(name: string): boolean {
     const value = this.value(name) ?? false;
-    return typeof value === "boolean" ? value : this.#wrong(name, "true or false");
+    return typeof value === "boolean" ? value : this.#wrong(name, "true or false", "boolean");
   }
 
   integer(name: string, min: number, max: number, initial = 0): number {
     const value = this.value(name) ?? initial;
     const isValid =
       typeof value === "number" && Number.isInteger(value) && value >= min && value <= max;
-    return isValid ? value : this.#wrong(name, `an integer from ${min} to ${max}`);
+    return isValid ? value : this.#wrong(name, `an integer from ${min} to ${max}`, "number");
   }
 
   /** In ms; 0 if absent. A number counts nanoseconds. */
@@ -170,8 +171,11 @@ export class Fields {
     }
   }
 
-  #wrong(name: string, form: string): never {
-    return this.fail(`${this.#keys.get(folded(name)) ?? name} must be ${form}`, name);
+  /** @param type the field's type, if its values are written without quotes */
+  #wrong(name: string, form: string, type?: "number" | "boolean"): never {
+    const value = this.value(name);
+    const remedy = typeof value === "string" && typeof unquoted(value) === type ? removeQuotes : "";
+    return this.fail(`${this.#keys.get(folded(name)) ?? name} must be ${form}${remedy}`, name);
   }
 
   #lineOf(name: string): number | null {

@@ -49,7 +49,7 @@ export class SessionState implements SessionFacts {
     connection: Connection,
     caller: Caller,
     parameters: ReadonlyMap<string, string>,
-    { readonly, hideCatalog = false }: PgConfig,
+    { readonly, hideCatalog = true }: PgConfig,
     shared: Shared,
   ) {
     this.connection = connection;

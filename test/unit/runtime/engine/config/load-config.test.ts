@@ -248,6 +248,50 @@ describe("errors are one line with location, key and fix", () => {
     expect(told).not.toContain("\n");
   });
 
+  const texts = Object.entries(settings).filter(([, { form }]) => ["text", "list"].includes(form));
+  test.each(texts)("%s is neither empty nor blank", (key, { form, initial }) => {
+    for (const blank of initial === "" ? [" "] : ["", " ", "\t"]) {
+      const text = `${key} = ${JSON.stringify(form === "list" ? [blank] : blank)}`;
+      expect(complaint({ text })).toMatch(new RegExp(`^node.toml:1: ${key}(\\[0])? must `));
+    }
+  });
+
+  const token = `hash = "sha256:${"0".repeat(64)}"`;
+  test.each([
+    [`api.tokens = [{ name = " ", ${token} }]`, "name must not be empty"],
+    [`api.tokens = [{ name = "a", ${token}, read = [""] }]`, "read[0] must be a table name"],
+    ['api.pg = { addr = "[::1]:1", tls = { cert_file = " ", key_file = "k" } }', "a file path"],
+    ['catalog.node_meta = { "" = "a" }', "must have a name"],
+  ])("nor is a name within a table: %s", (text, expected) => {
+    expect(complaint({ text })).toContain(expected);
+  });
+
+  const unquotable = Object.entries(settings).filter(
+    ([, { form, initial }]) => ["number", "flag"].includes(form) && typeof initial !== "string",
+  );
+  test.each([
+    ...unquotable.map(
+      ([key, { initial = key.endsWith("batch_ms") ? 1 : 1200 }]) => `${key} = "${String(initial)}"`,
+    ),
+    'api.workers = "2"',
+    'limits.memory = "1073741824"',
+    'api.pg = { addr = "127.0.0.1:1", readonly = "true" }',
+    `api.tokens = [{ name = "1", ${token}, admin = "false" }]`,
+  ])("%s is told to remove its quotes", (text) => {
+    expect(complaint({ text })).toMatch(/; remove the quotes$/);
+  });
+
+  test.each(['api.addr = "8080"', 'inherit = "1"', 'db.scrub_hours = "true"'])(
+    "%s is not, since that would not help",
+    (text) => expect(complaint({ text })).not.toContain("quotes"),
+  );
+
+  test("a PostgreSQL listener hides the service catalog unless told not to", () => {
+    const hides = (...set: string[]) =>
+      load({ set: ["api.pg.addr=127.0.0.1:1", ...set] }).config.api.pg?.[0]?.hideCatalog;
+    expect([hides(), hides("api.pg.hide_catalog=false")]).toEqual([true, false]);
+  });
+
   test("what the environment and the command line say is checked alike", () => {
     expect(complaint({ env: { PATINA__GOSSIP__CLUSTER_ID: "many" } })).toBe(
       'PATINA__GOSSIP__CLUSTER_ID: gossip.cluster_id must be an integer from 0 to 4294967295, not "many"',

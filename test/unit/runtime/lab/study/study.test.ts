@@ -88,3 +88,16 @@ test("a key that the file lacks keeps the defaults beside it, and what depends o
     workload: [{ toMs: 7000, mix: { insert: 4, update: 5, delete: 0 } }],
   });
 });
+
+test("a number or boolean in quotes is told to remove them, if that helps", () => {
+  const read = (given: object) => () => new ScenarioBase({ ...file, ...given }, "a: b.json");
+  for (const given of [
+    { nodes: "3" },
+    { durationMs: "1e3" },
+    { network: { loss: "0.1", latencyMs: "20" } },
+    { wholeNodes: "false" },
+  ])
+    expect(read(given)).toThrow(/; remove the quotes$/);
+  for (const given of [{ faults: "3" }, { durationMs: "true" }, { durationMs: "10s" }])
+    expect(read(given)).toThrow(/, not "\w+"$/);
+});

@@ -119,7 +119,11 @@ describe("files", () => {
     ],
     [
       'service {\n name = "a"\n port = "80"\n}',
-      ":3: service: port must be an integer from 0 to 65535",
+      ":3: service: port must be an integer from 0 to 65535; remove the quotes",
+    ],
+    [
+      '{"service": {"name": "a", "enable_tag_override": "true"}}',
+      ":1: service: enable_tag_override must be true or false; remove the quotes",
     ],
     [
       "service {\n name = web\n}",

@@ -99,7 +99,13 @@ const old = (name: string): TokenConfig => ({
 const token = (name: string): TokenConfig => ({ ...old(name), scram: scramVerifier(name) });
 
 describe("api.pg", () => {
-  const listener = { addr: "127.0.0.1:5432", readonly: false, dialect: "postgres", tls: null };
+  const listener = {
+    addr: "127.0.0.1:5432",
+    readonly: false,
+    dialect: "postgres",
+    hideCatalog: true,
+    tls: null,
+  };
 
   test("is one table, a list, or single keys", () => {
     const table = '[api.pg]\naddr = "127.0.0.1:5432"\n';
