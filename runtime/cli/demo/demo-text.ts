@@ -8,6 +8,7 @@ import { formatBytes, formatCount, formatDuration, plural } from "../common/form
 import { shadeMissing, sparkline, timeScale } from "./picture.ts";
 import type { Paint } from "../common/terminal.ts";
 import { type Moment, slots } from "../sim/timeline.ts";
+import { programName } from "./program-name.ts";
 
 /** The maximum width of the chart, in columns. Wider charts are no easier to read. */
 const widestStrip = 100;
@@ -111,7 +112,7 @@ function verdict(story: DemoStory, paint: Paint): string[] {
     ...violationLines(result, paint),
     `  trace   ${story.traceFile} (trace hash ${result.traceHash})`,
     `  repeat  ${story.command}`,
-    `  change  edit ${story.scenarioFile}, then npx patina sim ${story.scenarioFile} --seed ${result.seed}`,
+    `  change  edit ${story.scenarioFile}, then ${programName} sim ${story.scenarioFile} --seed ${result.seed}`,
   ];
 }
 

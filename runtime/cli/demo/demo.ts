@@ -17,6 +17,7 @@ import { OutputFile, assertWritable } from "../common/output-file.ts";
 import { resolveScenario } from "../sim/scenario-source.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { type Moment, sampleRun } from "../sim/timeline.ts";
+import { programName } from "./program-name.ts";
 
 export interface DemoFlags {
   readonly nodes?: number;
@@ -113,7 +114,7 @@ function runSimulation(flags: DemoFlags, terminal: Terminal): DemoStory {
 
 function repeatCommand(flags: DemoFlags): string {
   const nodes = flags.nodes === undefined ? "" : ` --nodes ${flags.nodes}`;
-  return `npx patina demo --seed ${flags.seed}${nodes}`;
+  return `${programName} demo --seed ${flags.seed}${nodes}`;
 }
 
 /** Runs to the end, sampling the nodes and printing when a partition begins or heals. */

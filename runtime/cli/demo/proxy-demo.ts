@@ -9,6 +9,7 @@ import { padded } from "../common/table.ts";
 import type { Terminal } from "../common/terminal.ts";
 import { demoError, prepareFolder } from "./demo-folder.ts";
 import { type Edge, ProxyRegions, regions, roundTripMs } from "./proxy-regions.ts";
+import { programName } from "./program-name.ts";
 
 interface Step {
   readonly title: string;
@@ -156,7 +157,7 @@ export async function proxyDemo(
     if (flags.once) return exitCodes.ok;
     const { url, api } = world.edges[0] as Edge;
     print(`  try   curl ${url}
-  ask   npx patina query --api-addr ${new URL(api).host} "SELECT * FROM catalog_distances"
+  ask   ${programName} query --api-addr ${new URL(api).host} "SELECT * FROM catalog_distances"
   look  ${api}/ui/\n\nThe nodes and proxies run until you press Ctrl-C.`);
     await interrupted;
   } catch (error) {
