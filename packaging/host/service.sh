@@ -1,5 +1,5 @@
 #!/bin/sh
-# Looks after the service's user, folder and unit. The Debian package, the archive's installer and `patina setup` all
+# Looks after the service's user, folder and units. The Debian package, the archive's installer and `patina setup` all
 # call this script, as root, with the steps to take. Every step may be repeated, and none deletes a node's files.
 set -eu
 umask 022
@@ -9,7 +9,10 @@ home=$(cd "$(dirname "$0")/../.." && pwd -P)
 folder=/var/lib/patina
 backup_folder=/var/backups/patina
 boot_link=/etc/systemd/system/multi-user.target.wants/patina.service
-local_unit=/usr/local/lib/systemd/system/patina.service
+units="patina.service patina-resolver.service"
+local_units=/usr/local/lib/systemd/system
+resolver_link=/etc/systemd/system/systemd-resolved.service.wants/patina-resolver.service
+resolver_settings=/etc/systemd/system/patina-resolver.service.d/setup.conf
 paused_mark=/run/patina.paused
 # A node that is cut off from its cluster must not hold up the package manager for ever.
 start_limit_seconds=300
@@ -104,11 +107,15 @@ replace_npm() {
   esac
 }
 
+remove_local_units() {
+  for unit in $units; do rm -f $local_units/$unit; done
+}
+
 configure() {
   if [ "$home" = /usr/lib/patina ]; then
-    rm -f $local_unit
+    remove_local_units
   else
-    install -D -m 644 "$home/packaging/patina.service" $local_unit
+    for unit in $units; do install -D -m 644 "$home/packaging/$unit" $local_units/$unit; done
   fi
   create_user
   if has_systemd; then systemctl daemon-reload; fi
@@ -131,20 +138,42 @@ start() {
   systemctl start patina
 }
 
+# Takes DOMAIN and SERVER from the environment. If neither has changed, lookups go on without a pause.
+add_resolver() {
+  settings=$(printf '[Service]\nEnvironment=DOMAIN=%s SERVER=%s' "$DOMAIN" "$SERVER")
+  if [ "$settings" != "$(cat $resolver_settings 2>/dev/null)" ]; then
+    remove_resolver
+    mkdir -p "${resolver_settings%/*}"
+    echo "$settings" >$resolver_settings
+  fi
+  systemctl --quiet reenable patina-resolver
+  sync -f /etc
+  systemctl start patina-resolver
+}
+
+remove_resolver() {
+  [ -e $resolver_settings ] || return 0
+  if has_systemd; then systemctl stop patina-resolver; fi
+  rm -f $resolver_link $resolver_settings
+  rmdir --ignore-fail-on-non-empty "${resolver_settings%/*}"
+}
+
 remove() {
+  remove_resolver
   if is_forbidden stop; then
     say "policy-rc.d forbids stopping the node; if it runs, run systemctl stop patina"
   elif has_systemd; then
     systemctl stop patina
   fi
-  rm -f $paused_mark $boot_link $local_unit
+  rm -f $paused_mark $boot_link
+  remove_local_units
   rm -rf /var/cache/patina
   if [ -d $folder ]; then say "the node's database and keys remain in $folder"; fi
 }
 
 for step; do
   case $step in
-  pause | resume | replace_npm | configure | start | remove) "$step" ;;
+  pause | resume | replace_npm | configure | start | add_resolver | remove_resolver | remove) "$step" ;;
   *)
     say "unknown step $step"
     exit 2

@@ -16,7 +16,7 @@ mmdebstrap --variant=apt --include=libatomic1,passwd \
     cd /tmp
     apt-get download \$(apt-cache depends linux-image-cloud-amd64 | grep -o \"linux-image-[0-9].*\")
     apt-get install -y --no-install-recommends systemd-sysv systemd-resolved libnss-systemd dbus kmod iproute2 \
-      sqlite3 curl openssl xz-utils podman crun
+      sqlite3 curl openssl xz-utils podman crun ca-certificates dnsmasq-base procps python3
     dpkg-deb -x linux-image-*.deb kernel
     cp -a kernel/boot kernel/usr /
     depmod \$(ls /usr/lib/modules)"' \

@@ -49,8 +49,18 @@ async function formCluster({ step }: Trial, first: Guest, second: Guest): Promis
   });
   await step("the system's resolver finds a service of the other host", async () => {
     await second.run("patina services register --name web --port 80");
-    await first.run(manual.configureResolver);
+    await first.run(manual.addResolver);
     assert.match(await first.until(manual.resolve), /^10\.0\.0\.2\s/);
+  });
+  await step("--resolver says what a node without DNS lacks, and then works", async () => {
+    assert.match(await second.refuses(manual.addResolver), /add "127\.0\.0\.1:8600" to dns_addr/);
+    await second.run(
+      `sed -i '/^\\[catalog\\]/a dns_addr = "127.0.0.1:8600"' /var/lib/patina/patina.toml`,
+    );
+    assert.match(await second.refuses(manual.addResolver), /run systemctl restart patina/);
+    await second.refuses("ip link show dev patina");
+    await second.run(`systemctl restart patina\n${manual.addResolver}`);
+    assert.match(await second.until(manual.resolve), /^10\.0\.0\.2\s/);
   });
   await step(
     "setup may be repeated, but neither opens a closed database nor ignores a new setting",

@@ -8,12 +8,13 @@ import { root } from "../integration/manual/examples.ts";
 import { scriptOptions, wrongUse } from "../script-options.ts";
 import type { Trial } from "./checks.ts";
 import { cluster } from "./cluster.ts";
+import { company } from "./company.ts";
 import { writeFilesDisk } from "./files.ts";
 import { Guest } from "./guest.ts";
 import { image } from "./image.ts";
 import { upgrade } from "./upgrade.ts";
 
-const parts = { cluster, upgrade, image };
+const parts = { cluster, company, upgrade, image };
 const usage = `npm run test:guest -- [--folder DIR] [${Object.keys(parts).join("] [")}]
 DIR keeps the guests' system, disks and logs (default: node_modules/.cache/guest). Delete it to get a newer Debian.`;
 const { values, positionals } = scriptOptions(usage, {

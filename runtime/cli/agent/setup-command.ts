@@ -13,11 +13,16 @@ export const add: AddCommand = (program) => {
       "a setting for a new node's patina.toml; may be repeated",
       repeated,
     )
+    .option(
+      "--resolver",
+      "let all programs of this host look up services, through systemd-resolved",
+    )
     .outputOptions()
     .examples(
       "patina setup --init",
       "patina setup --join 10.0.0.1 --token-file join.token",
       "patina setup",
+      "patina setup --resolver",
     )
     .loads(async () => (await import("./setup.ts")).setupCommand);
 };

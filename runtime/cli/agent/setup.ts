@@ -2,7 +2,6 @@
  * `patina setup`: runs the node as a systemd service. It founds or joins a cluster before the service starts, so that errors reach
  * the operator's terminal and the join token is stored nowhere. `packaging/host/service.sh` makes the changes to the system.
  */
-import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -18,28 +17,36 @@ import { CliError, type ExitCode, exitCodes, usageError } from "../common/exit-c
 import type { CommonFlags } from "../common/patina-command.ts";
 import { serviceEnvironmentFile as environmentFile } from "../common/service-files.ts";
 import type { Terminal } from "../common/terminal.ts";
-import { manualFolder, programVersion } from "../common/version.ts";
+import { programVersion } from "../common/version.ts";
 import { parseEnvironmentFile } from "./environment-file.ts";
 import { prepare, type StartFlags } from "./prepare.ts";
+import { outputOf, servicePath, startUnit } from "./service-host.ts";
+import {
+  checkResolverHost,
+  type Delegation,
+  defaultDnsAddress,
+  delegate,
+  delegationOf,
+} from "./system-resolver.ts";
 import { takenFolderRemedies } from "./taken-folder.ts";
 
 const configFile = join(serviceFolder, "patina.toml");
 const defaultDatabase = join(serviceFolder, "state.db");
-/** Where the unit looks for the program (systemd.exec(5)). */
-const servicePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin";
+
+interface SetupFlags extends StartFlags, CommonFlags {
+  readonly resolver?: true;
+}
 
 /** Returns once the node is ready. A service that is already running is not restarted. @throws CliError */
-export async function setupCommand(
-  flags: StartFlags & CommonFlags,
-  terminal: Terminal,
-): Promise<ExitCode> {
-  const makesMember = flags.init === true || flags.join !== undefined;
-  if (!makesMember) checkNodeExists(flags);
+export async function setupCommand(given: SetupFlags, terminal: Terminal): Promise<ExitCode> {
+  const makesMember = given.init === true || given.join !== undefined;
+  if (!makesMember) checkNodeExists(given);
   checkHost();
   useServiceEnvironment();
+  const isMember = existsSync(configFile);
+  const { flags, delegation } = await withResolver(given, makesMember && !isMember);
   let announce = (): void => {};
   if (makesMember) {
-    const isMember = existsSync(configFile);
     if (isMember) refuseOtherSettings(flags);
     else checkNewNode(flags);
     mkdirSync(serviceFolder, { recursive: true, mode: 0o750 });
@@ -51,12 +58,36 @@ export async function setupCommand(
   terminal.talk("Waiting until the service is ready; journalctl -u patina shows its log.");
   startService();
   announce();
+  if (delegation !== null) {
+    delegate(delegation);
+    terminal.talk(`Programs on this host can look up NAME.service.${delegation.domain}.`);
+  }
   terminal.print(
     flags.json === true
       ? JSON.stringify({ unit: "patina.service", folder: serviceFolder })
       : "The service patina is running, and starts at boot.",
   );
   return exitCodes.ok;
+}
+
+/** Checks `--resolver` before anything is written. With it, a new node serves DNS even if no address is set. */
+async function withResolver(
+  flags: SetupFlags,
+  isNewNode: boolean,
+): Promise<{ flags: SetupFlags; delegation: Delegation | null }> {
+  if (flags.resolver !== true) return { flags, delegation: null };
+  checkResolverHost();
+  let set = isNewNode ? (flags.set ?? []) : [];
+  if (isNewNode && !serviceConfig({ ...flags, set }).catalog?.dns.addrs.length)
+    set = [...set, `catalog.dns_addr=${defaultDnsAddress}`];
+  const delegation = await delegationOf(serviceConfig({ ...flags, set }));
+  if (delegation === null)
+    throw usageError(
+      isNewNode
+        ? `--resolver needs DNS on loopback; add ${defaultDnsAddress} to catalog.dns_addr, and leave the catalog enabled`
+        : `--resolver needs DNS on loopback; add "${defaultDnsAddress}" to dns_addr under [catalog] in ${configFile}, run systemctl restart patina, and repeat this command`,
+    );
+  return { flags: isNewNode ? { ...flags, set } : flags, delegation };
 }
 
 function checkNodeExists({ set, name, cluster, token, tokenFile, tokenUses }: StartFlags): void {
@@ -139,42 +170,30 @@ function checkNewNode(flags: StartFlags): void {
 
 /** The database must be in the service's folder, because the systemd unit lets the node write nowhere else. */
 function checkDatabasePath(flags: StartFlags): void {
-  let path: string;
-  try {
-    // Other errors are reported later, when the settings that founding or joining adds are known.
-    path = gatherConfig({ ...sourcesOf(flags), cwd: serviceFolder }, new ConfigErrors()).config.db
-      .path;
-  } catch (error) {
-    throw asCliError(error);
-  }
-  if (dirname(path) !== serviceFolder)
+  if (dirname(serviceConfig(flags).db.path) !== serviceFolder)
     throw usageError(
       `the service keeps its database in ${serviceFolder}; remove db.path, and mount any other disk there`,
     );
 }
 
+/** Most errors are reported later, when the settings that founding or joining adds are known. */
+function serviceConfig(flags: StartFlags): NodeConfig {
+  try {
+    return gatherConfig({ ...sourcesOf(flags), cwd: serviceFolder }, new ConfigErrors()).config;
+  } catch (error) {
+    throw asCliError(error);
+  }
+}
+
 function startService(): void {
-  const script = join(manualFolder(), "../packaging/host/service.sh");
-  const since = `--since=@${Math.floor(Date.now() / 1000)}`;
-  if (spawnSync("sh", [script, "configure", "start"], { stdio: ["ignore", 2, 2] }).status === 0)
-    return;
-  const log = outputOf("journalctl", "--output=cat", "--lines=3", since, "--identifier=patina");
-  const why = log ? `. Its log ends with:\n${log}` : "";
-  throw new CliError(
-    exitCodes.failure,
-    `the service did not start; correct the cause, and run patina setup${why}`,
-  );
+  const log = startUnit("patina", ["configure", "start"]);
+  if (log !== null)
+    throw new CliError(
+      exitCodes.failure,
+      `the service did not start; correct the cause, and run patina setup${log}`,
+    );
 }
 
 function servicePid(): number | null {
   return Number(outputOf("systemctl", "show", "--value", "-p", "MainPID", "patina")) || null;
-}
-
-/** Null if the program is missing or fails. */
-function outputOf(program: string, ...args: readonly string[]): string | null {
-  const { status, stdout } = spawnSync(program, args, {
-    encoding: "utf8",
-    env: { PATH: servicePath },
-  });
-  return status === 0 ? stdout.trim() : null;
 }

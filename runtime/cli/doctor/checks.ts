@@ -5,6 +5,7 @@ import { createServer } from "node:net";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import type { ActorId } from "../../../core/base/ids.ts";
+import { bindReason } from "../../front/common/listener.ts";
 import { frontEndKinds } from "../../node/front-end-list.ts";
 import { runningPid } from "../../node/pid-file.ts";
 import { randomHexId } from "../../base/process/random.ts";
@@ -220,13 +221,6 @@ function bindTcp(addr: string): Promise<string | null> {
     server.once("error", (error) => resolve(bindReason(error)));
     server.listen(parsed.port, parsed.host, () => server.close(() => resolve(null)));
   });
-}
-
-function bindReason(error: Error): string {
-  const { code } = error as NodeJS.ErrnoException;
-  if (code === "EADDRINUSE") return "in use by another process; stop it or choose another port";
-  if (code === "EADDRNOTAVAIL") return "this machine has no such address";
-  return code === "EACCES" ? "permission denied; choose a port above 1023" : error.message;
 }
 
 function plaintextFinding({ gossip, api }: NodeConfig): Finding {

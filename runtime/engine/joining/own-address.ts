@@ -55,6 +55,7 @@ function mainAddress(isV6: boolean): string {
   const all = networkInterfaces();
   const usable = [all[main], ...Object.values(all)]
     .flat()
-    .find((one) => one?.family === (isV6 ? "IPv6" : "IPv4") && !one.internal && !one.scopeid);
+    .filter((one) => one !== undefined && !one.internal && !isLoopback(one.address))
+    .find((one) => one?.family === (isV6 ? "IPv6" : "IPv4") && !one.scopeid);
   return usable?.address ?? (isV6 ? "::1" : "127.0.0.1");
 }

@@ -46,7 +46,8 @@ export class ListenError extends Error {
 const bindReasons: Readonly<Record<string, string>> = {
   EADDRINUSE: "the port is in use; stop the process that uses it, or choose another port",
   EADDRNOTAVAIL: "this machine has no such address",
-  EACCES: "permission denied; choose a port above 1023",
+  EACCES:
+    "permission denied; choose a port above 1023, or give the program the capability CAP_NET_BIND_SERVICE",
   ENOTFOUND: "no such host",
 };
 

@@ -136,7 +136,7 @@ export const cannotRun: Readonly<Record<string, string>> = {
   "docs/operate/install.md: install -o patina -m 600 api.pem api.key /var/lib/patina/": guest,
   "docs/operate/install.md: patina setup": guest,
   "docs/operate/service.md: systemctl reload patina": guest,
-  "docs/operate/service.md: mkdir -p /etc/systemd/resolved.conf.d": guest,
+  "docs/operate/service.md: patina setup --resolver": guest,
   "docs/operate/service.md: getent hosts web.service.consul": guest,
   "docs/operate/service.md: systemctl stop patina": guest,
   "docs/operate/service.md: apt remove patina": guest,
