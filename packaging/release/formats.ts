@@ -1,6 +1,7 @@
 /** Wraps an installation as a Debian package or as a plain archive. */
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { maintainer, writeDebianDocuments } from "./debian-documents.ts";
 import { leastGlibc, nodeVersion, type Platform } from "./platforms.ts";
 import { run } from "./tools.ts";
 
@@ -21,18 +22,17 @@ export function writeDebianPackage(
   const home = join(tree, debianHome);
   mkdirSync(join(tree, "usr/bin"));
   symlinkSync("../lib/patina/bin/patina", join(tree, "usr/bin/patina"));
-  cpSync(
-    join(home, "packaging/patina.service"),
-    join(tree, "usr/lib/systemd/system/patina.service"),
-  );
-  cpSync(join(home, "LICENSE"), join(tree, "usr/share/doc/patina/copyright"));
+  for (const unit of ["patina.service", "patina-resolver.service"])
+    cpSync(join(home, "packaging", unit), join(tree, "usr/lib/systemd/system", unit));
+  // A tilde sorts before everything, so 0.6.0 is an upgrade from 0.6.0~dev.
+  const debianVersion = version.replaceAll("-", "~");
+  writeDebianDocuments(tree, `/${debianHome}`, debianVersion);
   cpSync(join(host, "debian"), join(tree, "DEBIAN"), { recursive: true });
   const control = [
     "Package: patina",
-    // A tilde sorts before everything, so 0.6.0 is an upgrade from 0.6.0~dev.
-    `Version: ${version.replaceAll("-", "~")}`,
+    `Version: ${debianVersion}`,
     `Architecture: ${platform.name}`,
-    "Maintainer: The Patina authors",
+    `Maintainer: ${maintainer()}`,
     `Installed-Size: ${Number.parseInt(run(tree, "du", "-sk", "usr"), 10)}`,
     `Depends: libc6 (>= ${leastGlibc}), libstdc++6 (>= 11), libatomic1, passwd`,
     "Section: database",

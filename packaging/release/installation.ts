@@ -9,6 +9,7 @@ import { npmPack, run, unpack } from "./tools.ts";
 const neverLoaded = [
   "{dist,node_modules}/**/*.{map,d.ts,d.cts,d.mts,bare}",
   "node_modules/@types",
+  "node_modules/**/.{npmignore,gitattributes}",
   "node_modules/better-sqlite3/{deps,src}",
   "node_modules/@opentelemetry/*/build/{esm,esnext}",
   // Only the native part of @matrixai/quic is imported, and that needs none of the package's dependencies.
