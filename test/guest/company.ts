@@ -47,6 +47,7 @@ export async function company(trial: Trial): Promise<void> {
     await host.run("sync");
     await host.cutPower();
     await host.boot();
+    await host.until("systemctl is-active patina");
     await checkResolving(host);
   });
   await step("the company's names resolve while the node is stopped", async () => {
