@@ -194,11 +194,13 @@ export class Numbers implements Check, Histories {
     const ranges = this.#rangesOf(node);
     const { isInCluster, claims } = this.#handshakes.lineageOf(node);
     const view = {
-      ...viewOf(node, [...ranges.roster, ...(this.#allocators.get(node)?.peers.struck ?? [])]),
+      ...viewOf(node, isInCluster, [
+        ...ranges.roster,
+        ...(this.#allocators.get(node)?.peers.struck ?? []),
+      ]),
       claims,
       isLeaving: this.#leavers.has(node),
     };
-    view.hasJoined &&= isInCluster && node.waits?.lifeCycle.hasOnlyBackup !== true;
     const allocator = this.#allocators.get(node) ?? new Allocator(ranges, this.#rng, view);
     this.#allocators.set(node, allocator);
     const from = this.#positions.get(node) ?? 1;
@@ -223,16 +225,18 @@ export class Numbers implements Check, Histories {
   }
 }
 
-function viewOf(node: SimNode, away: readonly Address[]): AllocatorView {
+function viewOf(node: SimNode, isInCluster: boolean, away: readonly Address[]): AllocatorView {
   const { address: self, bootstrapNodes, contacts, waits } = node;
   const replica = node.replica as Replica;
   const bootstrapCount =
     contacts !== undefined && waits?.lifeCycle.isComplete === true ? 0 : bootstrapNodes.length;
   const { membership } = replica;
+  const hasPeers =
+    !membership.joining && membership.size > 1 && waits?.lifeCycle.hasOnlyBackup !== true;
   return {
     self,
     bootstrapNodes: bootstrapCount,
-    hasJoined: bootstrapCount === 0 || (!membership.joining && membership.size > 1),
+    hasJoined: bootstrapCount === 0 || (hasPeers && isInCluster),
     ...replica.members.addressLists(away),
     unheard: waits?.lifeCycle.restoredWithout,
   };
