@@ -10,7 +10,7 @@ import { type Suite, suiteOf } from "./test/suites.ts";
 const root = import.meta.dirname;
 
 const needsOwnProcess =
-  /\bvi\.(m|doM)ock\(|quic-carriers|process\.env\[.*\] = |stubEnv|CpuUsage\(|beginWork|near-cost|limitDeadBuffers|Alarm|StoreUpkeep|kept\.execSync/;
+  /\bvi\.(m|doM)ock\(|quic-carriers|stepped-clock|DueTimers|process\.env\[.*\] = |stubEnv|CpuUsage\(|beginWork|near-cost|limitDeadBuffers|Alarm|StoreUpkeep|kept\.execSync/;
 
 /**
  * Tests that leave nothing behind in their process share it: a third to a half of their time would go into
@@ -59,15 +59,11 @@ const files = globSync("test/**/*.test.ts", { cwd: root });
 
 function projectsOf(suite: Suite): TestProjectInlineConfiguration[] {
   const own = files.filter((file) => suiteOf(file) === suite);
-  const env = { PATINA_TEST_SUITE: suite };
   const shared = own.filter((file) => together.includes(file));
   const alone = own.filter((file) => !together.includes(file));
   return [
-    {
-      extends: true,
-      test: { name: suite, env: { ...env, ...fastAllocator }, include: shared, isolate: false },
-    },
-    { extends: true, test: { name: `${suite}-alone`, env, include: alone } },
+    { extends: true, test: { name: suite, env: fastAllocator, include: shared, isolate: false } },
+    { extends: true, test: { name: `${suite}-alone`, include: alone } },
   ];
 }
 

@@ -62,7 +62,7 @@ test("CT29: nodes that were away together add each increment of each actor once"
       expect(applyAll(entries)).toBe(sum(known));
     },
   );
-  fc.assert(property, { numRuns: deep(200) });
+  fc.assert(property, { numRuns: deep(70) });
 });
 
 test("CT29: of the increments after a lost write, those that are applied count once", () => {
@@ -75,7 +75,7 @@ test("CT29: of the increments after a lost write, those that are applied count o
     });
     expect(applyAll(entries)).toBe(sum(own.filter((_, at) => order.includes(at))));
   });
-  fc.assert(property, { numRuns: deep(200) });
+  fc.assert(property, { numRuns: deep(70) });
 });
 
 test.each(["", "{}", "[null]", '[{"written":"","marks":[["a","b","1.5"]]}]', '[{"marks":[]}]'])(

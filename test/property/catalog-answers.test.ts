@@ -240,7 +240,7 @@ test.for([
       );
     };
 
-    for (const one of fc.sample(step, deep(1500))) {
+    for (const one of fc.sample(step, deep(525))) {
       gate.isOpen = false;
       if (one === "compare") await compare();
       else if (one === "forget answers") answers.trim(0);

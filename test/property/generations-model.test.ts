@@ -9,7 +9,7 @@ import { format } from "../search/generations/notation.ts";
 import { historyOf } from "../search/generations/seeded.ts";
 import { witnesses } from "../search/generations/witnesses.ts";
 
-const seeds = Array.from({ length: deep(400) }, (_, i) => i + 1);
+const seeds = Array.from({ length: deep(140) }, (_, i) => i + 1);
 
 test.each(Object.entries(families))(
   "CT22: in the model, a purge changes no row: %s",

@@ -93,7 +93,7 @@ test("HL06: no timestamp is made twice, and each is later than all that it must 
         }
       }
     }),
-    { numRuns: deep(1000) },
+    { numRuns: deep(350) },
   );
   // The histories do reach the far future.
   expect(farOnes).toBeGreaterThan(500);

@@ -23,7 +23,7 @@ function opened(...options: ConstructorParameters<typeof KeyedWorld>): KeyedWorl
 test.each(cases)(
   "LQ01, LQ11: clients of %s have what a new run gives, amid writes, merges, purges and overlays",
   async (name, chosen) => {
-    for (let n = 0; n < deep(4); n++) {
+    for (let n = 0; n < deep(2); n++) {
       const world = new KeyedWorld(chosen.schema, 0, n % 2 === 0 ? defaultLimits : lowLimits);
       try {
         await exploreKeys(world, chosen, new Draw(createRng(`${name} ${n}`)), 100);

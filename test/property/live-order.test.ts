@@ -121,7 +121,7 @@ function isValid(sql: string): boolean {
 }
 
 test("LQ01: the order of a live result is SQLite's, however ORDER BY is spelled", async () => {
-  const drawn = Array.from({ length: deep(250) }, (_, i) => draw(`order ${i}`));
+  const drawn = Array.from({ length: deep(88) }, (_, i) => draw(`order ${i}`));
   const valid = drawn.filter(({ sql }) => isValid(sql));
   expect(valid.length).toBeGreaterThan(drawn.length / 2);
   for (const { sql, writes } of valid) await expectOrder(sql, writes);

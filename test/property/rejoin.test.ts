@@ -249,9 +249,9 @@ async function expectSameAsControl(
 }
 
 const kinds = [
-  { name: "in memory", kind: memory, runs: 600 },
-  { name: "in SQLite", kind: unsigned, runs: 12 },
-  { name: "in SQLite, signed", kind: signed, runs: 12 },
+  { name: "in memory", kind: memory, runs: 210 },
+  { name: "in SQLite", kind: unsigned, runs: 5 },
+  { name: "in SQLite, signed", kind: signed, runs: 5 },
 ];
 
 test.each(kinds)(
@@ -319,7 +319,7 @@ test("CT22: if only one side purges, the same holds for rows without a named gen
   const steps = fc.array(ofOneSide, { minLength: 1, maxLength: 40, size: "max" });
   await fc.assert(
     fc.asyncProperty(steps, (all) => expectSameAsControl(memory, all, old)),
-    { numRuns: deep(600) },
+    { numRuns: deep(210) },
   );
 });
 

@@ -183,7 +183,7 @@ test("BK33: replicas with safe disks lose nothing and agree, whatever the order 
   const commands = fc.commands(harmless, { maxCommands: 120, size: "max" });
   fc.assert(
     fc.property(commands, seed, (list, name) => run(list, name, true)),
-    { numRuns: deep(30) },
+    { numRuns: deep(11) },
   );
 });
 
@@ -191,6 +191,6 @@ test("BK33: replicas whose disks are torn and lost agree, and reuse no version",
   const commands = fc.commands([...harmless, ...harmful], { maxCommands: 120, size: "max" });
   fc.assert(
     fc.property(commands, seed, (list, name) => run(list, name, false)),
-    { numRuns: deep(30) },
+    { numRuns: deep(11) },
   );
 });

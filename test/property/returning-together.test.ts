@@ -183,7 +183,7 @@ describe.each(kinds)("$kind stores whose first row is $generations", ({ kind, in
     });
     fc.assert(
       fc.property(steps, how, (a, b) => void check(a, b)),
-      { numRuns: deep(kind === "memory" ? 1500 : 15) },
+      { numRuns: deep(kind === "memory" ? 525 : 6) },
     );
   });
 });

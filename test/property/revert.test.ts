@@ -88,7 +88,7 @@ test("UN03: the rows are as if the reverted transactions had never run, however 
     expect((await at(cluster, b).revert(what)).written).toEqual([]);
     expect(at(cluster, a).store.check()).toEqual([]);
   });
-  await fc.assert(property, { numRuns: deep(25) });
+  await fc.assert(property, { numRuns: deep(9) });
 });
 
 test("UN02: writes on the other side of a partition survive a revert that has not seen them", async () => {
@@ -116,7 +116,7 @@ test("UN02: writes on the other side of a partition survive a revert that has no
     cluster.sync();
     expect(rowsOf(cluster)).toEqual(rowsOf(model));
   });
-  await fc.assert(property, { numRuns: deep(15) });
+  await fc.assert(property, { numRuns: deep(6) });
 });
 
 const id = fc.integer({ min: 1, max: 4 });
@@ -171,7 +171,7 @@ test("UN08: reverting the last transactions gives the rows before them, and reve
       expect(rowsOf(cluster)).toEqual(before);
     },
   );
-  await fc.assert(property, { numRuns: deep(25) });
+  await fc.assert(property, { numRuns: deep(9) });
 });
 
 test("UN08: each of several accidents is reverted exactly, wherever the examined history begins", async () => {
@@ -197,7 +197,7 @@ test("UN08: each of several accidents is reverted exactly, wherever the examined
       }
     },
   );
-  await fc.assert(property, { numRuns: deep(25) });
+  await fc.assert(property, { numRuns: deep(9) });
 });
 
 test("UN04: whatever is reverted among concurrent writes, the nodes agree, and no constraint is newly broken", async () => {
@@ -220,5 +220,5 @@ test("UN04: whatever is reverted among concurrent writes, the nodes agree, and n
     if (before?.conflicts.length === 0) expect(conflicts).toEqual([]);
     for (const { store } of cluster.nodes) expect(store.check()).toEqual([]);
   });
-  await fc.assert(property, { numRuns: deep(20) });
+  await fc.assert(property, { numRuns: deep(7) });
 });

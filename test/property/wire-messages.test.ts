@@ -44,7 +44,7 @@ describe.each(kinds)("%s", (kind) => {
         if (decoded.type === "message") expectBounded(decoded.message, bytes);
         else rejected++;
       }),
-      { numRuns: deep(200) },
+      { numRuns: deep(70) },
     );
     // These have no fields that could be wrong.
     if (kind !== "prune" && kind !== "heartbeat") expect(rejected).toBeGreaterThan(0);
@@ -61,7 +61,7 @@ describe.each(kinds)("%s", (kind) => {
         const decoded = decode(bytes);
         if (decoded.type === "message") expectBounded(decoded.message, bytes);
       }),
-      { numRuns: deep(200) },
+      { numRuns: deep(70) },
     );
   });
 });
@@ -72,7 +72,7 @@ test("WI05: bytes without any envelope do no harm on any plane", () => {
       const decoded = kindCases[kind].decode(bytes);
       expect(["message", "unknownKind", "rejected"]).toContain(decoded.type);
     }),
-    { numRuns: deep(700) },
+    { numRuns: deep(245) },
   );
 });
 

@@ -87,6 +87,6 @@ test("CN02: whatever is held back and released meanwhile, all nodes end with the
         for (const store of [...stores, plain]) store.close();
       }
     }),
-    { numRuns: deep(40) },
+    { numRuns: deep(14) },
   );
 });

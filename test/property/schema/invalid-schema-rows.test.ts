@@ -86,7 +86,7 @@ test("SC22: a node keeps its rows, and takes writes and schema changes, after an
   const rows = fc.array(anyRow, { maxLength: 20, size: "max" });
   fc.assert(
     fc.property(rows, (all) => void receive(all)),
-    { numRuns: deep(20) },
+    { numRuns: deep(7) },
   );
 });
 

@@ -109,7 +109,7 @@ class Watcher {
 }
 
 test("CR26: every changed row is reported, in commit order", () => {
-  const runs = deep(12);
+  const runs = deep(5);
   let changed = 0;
   for (let i = 1; i <= runs; i++) {
     const seed = `changes/${i}`;

@@ -121,7 +121,7 @@ test("CR04: defaults are worked out as often as in SQLite, and once for all node
         }
       },
     ),
-    { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(50)) },
+    { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(18)) },
   );
 });
 

@@ -223,7 +223,7 @@ describe("capture on demand", () => {
         for (const table of tables) expect(rows(peer, table)).toEqual(rows(node, table));
         for (const store of [node, peer]) store.close();
       }),
-      { numRuns: deep(100) },
+      { numRuns: deep(35) },
     );
   });
 

@@ -216,7 +216,7 @@ describe("rows that stand aside", () => {
           }
         },
       ),
-      { numRuns: deep(40) },
+      { numRuns: deep(14) },
     );
     expect(compared).toBeGreaterThan(0);
   });

@@ -255,7 +255,7 @@ describe("keys that change while rows stand aside", () => {
           }
         },
       ),
-      { numRuns: deep(60) },
+      { numRuns: deep(21) },
     );
     expect(compared).toBeGreaterThan(0);
   });

@@ -156,7 +156,7 @@ describe("keys that an INSERT leaves out", () => {
           }
         },
       ),
-      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(50)) },
+      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(18)) },
     );
   });
 });

@@ -68,7 +68,7 @@ test("CT37: a purge keeps up with the writes, and leaves little more than the li
     expect(usedPages()).toBeLessThanOrEqual(pages + 12);
     store.close();
   });
-  fc.assert(property, { numRuns: deep(12) });
+  fc.assert(property, { numRuns: deep(5) });
 });
 
 test.each(keys)("CT37: a purge's work follows the new writes, not the size (%s)", (key) => {

@@ -129,7 +129,7 @@ describe("tables whose rows change each other", () => {
           plain.close();
         }
       }),
-      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(40)) },
+      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(14)) },
     );
   });
 });

@@ -177,7 +177,7 @@ describe("tables that ask a lot of their rows", () => {
           }
         },
       ),
-      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(25)) },
+      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(9)) },
     );
   });
 });

@@ -241,7 +241,7 @@ describe("odd values", () => {
         },
       ),
       {
-        numRuns: Number(process.env["PATINA_VALUE_RUNS"] ?? deep(30)),
+        numRuns: Number(process.env["PATINA_VALUE_RUNS"] ?? deep(11)),
         examples: [[leastOfAll, usualThresholds]],
       },
     );

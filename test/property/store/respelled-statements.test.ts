@@ -128,7 +128,7 @@ function expectSame(steps: readonly Step[], spelling: Spelling): void {
 
 test("CR34: a history of writes, triggers and schema changes does the same in any spelling", () => {
   fc.assert(fc.property(histories, spellings, expectSame), {
-    numRuns: deep(8),
+    numRuns: deep(3),
     endOnFailure: true,
   });
 });

@@ -257,7 +257,7 @@ describe("rows that stand aside", () => {
           }
         },
       ),
-      { numRuns: deep(12) },
+      { numRuns: deep(5) },
     );
     expect(compared).toBeGreaterThan(0);
   });

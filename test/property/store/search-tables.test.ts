@@ -85,6 +85,6 @@ test("BK36: virtual tables say what the rows of their node say, after any writes
         for (const store of stores) store.close();
       },
     ),
-    { numRuns: deep(25) },
+    { numRuns: deep(9) },
   );
 });

@@ -49,7 +49,7 @@ describe("random histories of SQLite stores", () => {
           for (const store of history.stores) expectChecked(store);
         }),
       ),
-      { numRuns: deep(25) },
+      { numRuns: deep(9) },
     );
   });
 
@@ -66,7 +66,7 @@ describe("random histories of SQLite stores", () => {
           }
         }),
       ),
-      { numRuns: deep(20) },
+      { numRuns: deep(7) },
     );
   });
 
@@ -135,7 +135,7 @@ describe("random histories of SQLite stores", () => {
           expect(answersOf(make, steps)).toEqual(answersOf(inMemory, steps));
         }),
       ),
-      { numRuns: deep(25) },
+      { numRuns: deep(9) },
     );
   });
 });

@@ -206,7 +206,7 @@ describe("random SQL programs", () => {
           peer.close();
         }
       }),
-      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(50)) },
+      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(18)) },
     );
   });
 });

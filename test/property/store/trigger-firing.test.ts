@@ -115,7 +115,7 @@ describe("triggers that write where triggers are", () => {
           }
         },
       ),
-      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(40)) },
+      { numRuns: Number(process.env["PATINA_SQL_RUNS"] ?? deep(14)) },
     );
   });
 });

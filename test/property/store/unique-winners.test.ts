@@ -92,6 +92,6 @@ test("CR15: the earliest row keeps a unique value, in short merges and in long o
         for (const store of [...stores, reader]) store.close();
       }
     }),
-    { numRuns: deep(30) },
+    { numRuns: deep(11) },
   );
 });

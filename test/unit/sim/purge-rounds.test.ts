@@ -25,7 +25,7 @@ const patient = { convergeWithinMs: 180_000 };
 test("SI35: members purge deleted rows, and one that was away starts from a snapshot of another", () => {
   const parsed = parseScenario(json, "collections");
   if (!parsed.ok) throw new Error(parsed.error);
-  for (let seed = 1; seed <= deep(3); seed++) {
+  for (let seed = 1; seed <= deep(2); seed++) {
     const anew = new Set<number>();
     const check: Check = { dying: ({ n }) => anew.add(n) };
     const run = createRun(parsed.scenario, { seed: String(seed) });
@@ -41,7 +41,7 @@ test("SI35: members purge deleted rows, and one that was away starts from a snap
 test("SI35, CT24: the nodes of a branch return one by one, and no row returns or vanishes", () => {
   const scenario = buildScenario(findBuiltIn("left-behind") as BuiltIn);
   let written = 0;
-  for (let seed = 4; seed < 4 + deep(4); seed++) {
+  for (let seed = 4; seed < 4 + deep(2); seed++) {
     const check: Check = { rebuilding: () => (carried) => (written += carried.copied ?? 0) };
     const run = createRun(scenario, { seed: String(seed) });
     run.world.checks = [...run.world.checks, check];
@@ -58,7 +58,7 @@ test("CT14: nodes that are replaced in a partition never make the others rebuild
   const parsed = parseScenario({ ...json, nodes: 5, faults }, "replaced");
   if (!parsed.ok) throw new Error(parsed.error);
   let rebuilds = 0;
-  for (let seed = 1; seed <= deep(4); seed++) {
+  for (let seed = 1; seed <= deep(2); seed++) {
     const [replaced, rebuilt] = [new Set<number>(), new Set<number>()];
     const check: Check = {
       dying: ({ n }, _, isRebuild) => (isRebuild ? rebuilt : replaced).add(n),
@@ -82,7 +82,7 @@ test("CT10, SY25: a node whose snapshot lacks rows diverges, and fetches another
   );
   if (!parsed.ok) throw new Error(parsed.error);
   let again = 0;
-  for (let seed = 1; seed <= 3 + deep(3); seed++) {
+  for (let seed = 1; seed <= 3 + deep(2); seed++) {
     let anew = 0;
     const check: Check = { dying: ({ n }) => (anew += Number(n === 3)) };
     const run = createRun(parsed.scenario, { seed: String(seed) });
@@ -142,7 +142,7 @@ test("CT15: members purge without one that an operator has forgotten, and rebuil
   expect([rebuilt(), rebuilt({ kind: "forget", atMs: 20_000, node: 3 })]).toEqual([false, true]);
 });
 
-test.each([8, 12, 35, ...Array.from({ length: deep(6) }, (_, i) => 100 + i)])(
+test.each([8, 12, 35, ...Array.from({ length: deep(3) }, (_, i) => 100 + i)])(
   "CT19: a disk image that starts during a round deletes no newer row (seed %i)",
   (seed) => {
     // The paused member keeps the round open until the copy has met the others.

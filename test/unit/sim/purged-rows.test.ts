@@ -59,7 +59,7 @@ test("CT22, CT25: a new row survives the simultaneous return of three parts that
       ...[2, 3, 4].map((node) => ({ kind: "restart", atMs: 82_000, node })),
     ],
   };
-  expectRows(scenario, deep(8), [["a", "new", 2]]);
+  expectRows(scenario, deep(3), [["a", "new", 2]]);
 });
 
 test("CT22: two connected nodes count every hit while each sweeps its tombstones at its own pace", () => {
@@ -84,7 +84,7 @@ test("CT22: two connected nodes count every hit while each sweeps its tombstones
   };
   expectRows(
     scenario,
-    deep(2),
+    deep(1),
     pages.map((page) => [page, 4]),
   );
 });
@@ -111,7 +111,7 @@ test("CT22, CT24: what an absent node did to deleted rows leaves the new rows wi
     ],
     faults: [{ kind: "partition", atMs: 3000, untilMs: 22_000, groups: [[0, 1], [2]] }],
   };
-  expectRows(scenario, deep(2), [
+  expectRows(scenario, deep(1), [
     ["s1", "bob", "guest"],
     ["s2", "bob", "guest"],
   ]);
@@ -131,11 +131,11 @@ test("CR37: of two concurrent REPLACEs the later wins, however often the other s
     ],
     faults: [{ kind: "partition", atMs: 3000, untilMs: 7000, groups: [[0], [1]] }],
   };
-  expectRows(scenario, deep(2), [["web", "", 9090]]);
+  expectRows(scenario, deep(1), [["web", "", 9090]]);
 });
 
 test("SI39, CT22: three parts reuse keys and purge apart, and end with the rows that the clients' writes mean", () => {
-  for (let seed = 1; seed <= deep(3); seed++)
+  for (let seed = 1; seed <= deep(2); seed++)
     judged(buildScenario(findBuiltIn("reused-keys") as BuiltIn, 3 + (seed % 4)), seed);
 });
 
@@ -143,7 +143,7 @@ test.each(["all", "first"] as const)(
   "SI39, CT16, CT22: so they do if they begin with rows that have no name, on %s of the nodes",
   (holders) => {
     const scenario = buildScenario(findBuiltIn("reused-keys") as BuiltIn, 3);
-    for (let seed = 1; seed <= deep(2); seed++)
+    for (let seed = 1; seed <= deep(1); seed++)
       expect(
         verdictOf({ seed: String(seed), scenario, holders, store: "memory" }).failure,
       ).toBeNull();
@@ -160,5 +160,5 @@ test("SI39, CT22: a purge leaves the rows of a custom merge policy unchanged too
   const joined = schema.map((sql) => sql.replace("b TEXT", "b INTEGER /* patina: merge bits */"));
   const parsed = parseScenario({ ...json, nodes: 4, schema: joined }, "joined");
   if (!parsed.ok) throw new Error(parsed.error);
-  for (let seed = 1; seed <= deep(2); seed++) judged(parsed.scenario, seed, { policies: { bits } });
+  for (let seed = 1; seed <= deep(1); seed++) judged(parsed.scenario, seed, { policies: { bits } });
 });

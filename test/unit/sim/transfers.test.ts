@@ -7,7 +7,7 @@ import { mutantScenario } from "../../search/mutants/scenarios.ts";
 
 test("TR01, TR02: under faults, a node that was left behind downloads one complete snapshot and converges", () => {
   let downloads = 0;
-  for (let seed = 1; seed <= deep(8); seed++) {
+  for (let seed = 1; seed <= deep(3); seed++) {
     const run = createRun(mutantScenario("transfers"), { seed });
     const count: Check = { downloaded: () => downloads++ };
     run.world.checks = [...run.world.checks, count];

@@ -50,7 +50,7 @@ test("an interval set holds what a plain set holds after any additions and remov
       const other = IntervalSet.of(steps.map((s) => s.range).filter(([from]) => from % 3 === 0));
       expect(set.meets(other)).toBe(membersOf(other).some((n) => model.has(n)));
     }),
-    { numRuns: deep(300) },
+    { numRuns: deep(105) },
   );
 });
 

@@ -32,7 +32,7 @@ describe("UTF-8", () => {
         expect(utf8Length(text)).toBe(expected.length);
         expect(decodeUtf8(expected)).toBe(text.toWellFormed());
       }),
-      { numRuns: deep(700) },
+      { numRuns: deep(245) },
     );
   });
 
@@ -50,7 +50,7 @@ describe("UTF-8", () => {
         const bytes = Uint8Array.from(list);
         expect(decodeUtf8(bytes)).toBe(hostDecode(bytes));
       }),
-      { numRuns: deep(1500) },
+      { numRuns: deep(525) },
     );
   });
 

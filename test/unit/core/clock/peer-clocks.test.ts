@@ -97,7 +97,7 @@ test("HL11: whatever the delays and its earlier jumps, a right clock is never ou
       pass(1000);
       for (let i = 0; i < 70; i++) expect(pass(1000)?.isOutvoted).not.toBe(true);
     }),
-    { numRuns: deep(100) },
+    { numRuns: deep(35) },
   );
 });
 

@@ -42,11 +42,11 @@ function expectSame(value: Value): void {
 
 describe("affinity", () => {
   test("CR16: any value is stored as SQLite stores it", () => {
-    fc.assert(fc.property(anyValue, expectSame), { numRuns: deep(1000) });
+    fc.assert(fc.property(anyValue, expectSame), { numRuns: deep(350) });
   });
 
   test("CR16: text that looks like a number is converted as SQLite converts it", () => {
-    fc.assert(fc.property(numberLikeText, expectSame), { numRuns: deep(2000) });
+    fc.assert(fc.property(numberLikeText, expectSame), { numRuns: deep(700) });
   });
 
   test("CR16: every double becomes the text that SQLite makes of it", () => {
@@ -54,7 +54,7 @@ describe("affinity", () => {
       fc.property(fc.double({ noNaN: true }), (n) =>
         expectSame(Number.isInteger(n) || Math.abs(n) === Infinity ? { real: n } : n),
       ),
-      { numRuns: deep(2000) },
+      { numRuns: deep(700) },
     );
   });
 

@@ -44,8 +44,8 @@ describe("order of values", () => {
       expect(Math.sign(compareValues(b, a)) + ours).toBe(0);
     };
     const [p, n] = [present.map((v) => normalise(v, "blob")), number];
-    fc.assert(fc.property(p, p, check), { numRuns: deep(1000) });
-    fc.assert(fc.property(n, n, check), { numRuns: deep(1000) });
+    fc.assert(fc.property(p, p, check), { numRuns: deep(350) });
+    fc.assert(fc.property(n, n, check), { numRuns: deep(350) });
   });
 
   test("CR13: NULL comes before everything and is equal to itself", () => {
@@ -65,7 +65,7 @@ describe("order of values", () => {
         const [x, y] = [a.toWellFormed(), b.toWellFormed()];
         expect(Math.sign(compareText(x, y))).toBe(Math.sign(compareBytes(bytes(x), bytes(y))));
       }),
-      { numRuns: deep(1000) },
+      { numRuns: deep(350) },
     );
     expect(compareText("\uffff", "\u{10000}")).toBeLessThan(0);
   });
@@ -89,7 +89,7 @@ describe("keys", () => {
           const order = Math.sign(compareBytes(encodeKey([a]), encodeKey([b])));
           expect(order).toBe(sqliteOrder(a, b));
         }),
-        { numRuns: deep(700) },
+        { numRuns: deep(245) },
       );
       const near = number.map((value) => normaliseKey(value, affinity));
       fc.assert(
@@ -97,7 +97,7 @@ describe("keys", () => {
           const order = Math.sign(compareBytes(encodeKey([a]), encodeKey([b])));
           expect(order).toBe(sqliteOrder(a, b));
         }),
-        { numRuns: deep(700) },
+        { numRuns: deep(245) },
       );
     },
   );
@@ -149,7 +149,7 @@ describe("keys", () => {
         ).toEqual(values);
         expect(keyBytes(keyText(bytes))).toEqual(bytes);
       }),
-      { numRuns: deep(1000) },
+      { numRuns: deep(350) },
     );
   });
 

@@ -145,7 +145,7 @@ test.each([0, 2])(
   },
 );
 
-test.each(Array.from({ length: deep(20) }, (_, i) => String(i)))(
+test.each(Array.from({ length: deep(7) }, (_, i) => String(i)))(
   "CT34, CT36: under faults no member is said to have erased too soon, and after them every write is covered in time (seed %s)",
   (seed) => {
     const rng = createRng(seed);

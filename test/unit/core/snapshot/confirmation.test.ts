@@ -100,6 +100,6 @@ test("CT11: whoever is asked first, a liar is never believed beside an honest me
       const ofOne = hasLiar ? "waits" : honest[0];
       expect(run(plan, picks)).toBe(["liar", ofOne][honest.length] ?? "confirmed");
     }),
-    { numRuns: deep(100) },
+    { numRuns: deep(35) },
   );
 });

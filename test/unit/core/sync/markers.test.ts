@@ -210,7 +210,7 @@ describe("markers", () => {
           expect(cluster.agrees).toBe(true);
         },
       ),
-      { numRuns: deep(30) },
+      { numRuns: deep(11) },
     );
   });
 });

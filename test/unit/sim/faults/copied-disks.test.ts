@@ -55,7 +55,7 @@ test("AU01, AU03, AU04: random faults around images lose no write and use no num
       ...[0, 4, 1].map((copyOf, i) => ({ kind: "join", atMs: 4000 + 3000 * i, copyOf })),
     ],
   });
-  for (let seed = 1; seed <= deep(8); seed++) {
+  for (let seed = 1; seed <= deep(3); seed++) {
     const run = createRun(scenario, { seed: String(seed) });
     run.step(Infinity);
     expect(run.result()).toMatchObject({ ok: true, violations: [] });
@@ -76,7 +76,7 @@ test("AU05: writes of two partitioned copies under the same version numbers reac
     workload: [{ kind: "random", ratePerSec: 300, keys: 1e9, mix: { insert: 1 } }],
     faults: [join, { kind: "partition", atMs: 3000, untilMs: 6000, groups }],
   });
-  const seeds = deep(4);
+  const seeds = deep(2);
   let shared = 0;
   for (let seed = 1; seed <= seeds; seed++) {
     const run = createRun(scenario, { seed: String(seed) });

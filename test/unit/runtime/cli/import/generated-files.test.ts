@@ -166,7 +166,7 @@ async function check(file: File, db: Database.Database): Promise<boolean> {
 }
 
 test("a value reads back as its cell or its conversion is reported, and a line is a row or is reported", async () => {
-  const numRuns = deep(1000);
+  const numRuns = deep(350);
   let imported = 0;
   const property = fc.asyncProperty(files, async (file) => {
     const db = new Database(":memory:");

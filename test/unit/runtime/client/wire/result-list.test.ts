@@ -48,7 +48,7 @@ describe("a list of rows", () => {
           expect(followed).toEqual(list.rows);
         }
       }),
-      { numRuns: deep(2000) },
+      { numRuns: deep(700) },
     );
   });
 

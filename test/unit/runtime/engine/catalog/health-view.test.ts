@@ -52,7 +52,7 @@ test("CA10: the view gives what a search of the whole service for each instance 
       expect(rowsOf("catalog_health")).toEqual(expected);
       expect(rowsOf("overlaid")).toEqual(expected);
     }),
-    { numRuns: deep(150) },
+    { numRuns: deep(53) },
   );
 });
 

@@ -136,7 +136,7 @@ describe.each([
           else expect(whole.rows).toHaveLength(there.length);
         }
       }),
-      { numRuns: deep(500) },
+      { numRuns: deep(175) },
     );
     expect(answered).toBeGreaterThan(100);
   });

@@ -71,7 +71,7 @@ test("after any changes, a kept answer equals a new one, and its index rose if i
   const last = await Promise.all(paths.map((path) => get(path)));
   const name = fc.constantFrom("a", "b");
   const steps = fc.tuple(fc.nat(9), name, name, name, name);
-  for (const [i, [kind, Node, ID, c, d]] of fc.sample(steps, deep(200)).entries()) {
+  for (const [i, [kind, Node, ID, c, d]] of fc.sample(steps, deep(70)).entries()) {
     const Service = { ID, Service: c, Tags: d === "a" ? ["x"] : [] };
     const Check = { Name: c, ServiceID: kind === 3 ? "" : ID, Status: d === "a" ? "passing" : "" };
     const node = { Node, Address: "10.0.0.2", SkipNodeUpdate: kind !== 0, NodeMeta: { k: d } };

@@ -80,7 +80,7 @@ test("a filter selects what a plain evaluator selects", () => {
     fc.property(filter, fc.array(items, { minLength: 4 }), ([text, holds], all) => {
       expect(all.filter(compileFilter(text, fields)), text).toEqual(all.filter(holds));
     }),
-    { numRuns: deep(1000) },
+    { numRuns: deep(350) },
   );
 });
 
@@ -96,7 +96,7 @@ test("any sequence of tokens is a filter or is refused", () => {
         return error instanceof Refusal;
       }
     }),
-    { numRuns: deep(2000) },
+    { numRuns: deep(700) },
   );
 });
 

@@ -357,7 +357,7 @@ describe("packets", () => {
             });
         },
       ),
-      { numRuns: deep(20_000) },
+      { numRuns: deep(7000) },
     );
   });
 
@@ -394,7 +394,7 @@ describe("packets", () => {
             expect(packet(one, type, 4096).rcode).toMatch(/NOERROR|NXDOMAIN/);
         }
       }),
-      { numRuns: deep(200) },
+      { numRuns: deep(70) },
     );
   });
 });

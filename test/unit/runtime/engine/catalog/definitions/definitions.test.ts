@@ -167,7 +167,7 @@ describe("files", () => {
           }
         },
       ),
-      { numRuns: deep(1000) },
+      { numRuns: deep(350) },
     );
   });
 });

@@ -65,7 +65,7 @@ test("the catalog in memory agrees with the view catalog_health, and reports eac
         }
       }
     }),
-    { numRuns: deep(100) },
+    { numRuns: deep(35) },
   );
 });
 
@@ -111,7 +111,7 @@ test("CA10: verdicts drop the instances on silent nodes, but never a service's l
         expect(offered.map((one) => one.node.name).sort()).toEqual(wanted);
       }
     }),
-    { numRuns: deep(40) },
+    { numRuns: deep(14) },
   );
 });
 

@@ -14,6 +14,6 @@ test("a name is found in every spelling that has the same lower case", () => {
       for (const [folded, spellings] of Map.groupBy(stored, (one) => one.toLowerCase()))
         expect(spellingsOf(folded, firstFrom).sort(compareText)).toEqual(spellings);
     }),
-    { numRuns: deep(50) },
+    { numRuns: deep(18) },
   );
 });

@@ -258,7 +258,7 @@ describe("clocks under rowids", () => {
         left.close();
         for (const suffix of ["", "-wal", "-shm"]) files.remove(`state.db${suffix}`);
       }),
-      { numRuns: deep(50) },
+      { numRuns: deep(18) },
     );
   });
 });

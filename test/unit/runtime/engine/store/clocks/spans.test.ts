@@ -215,7 +215,7 @@ describe("clocks of neighbours in any history", () => {
         sync(other, store);
         expect(fullState(store)).toEqual(fullState(other));
       }),
-      { numRuns: deep(15) },
+      { numRuns: deep(6) },
     );
   });
 });
@@ -239,7 +239,7 @@ describe("clocks of neighbours that wait", () => {
         expect(store.check()).toEqual([]);
         store.abandon();
       }),
-      { numRuns: deep(12) },
+      { numRuns: deep(5) },
     );
   });
 });

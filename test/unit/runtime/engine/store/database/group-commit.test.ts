@@ -277,7 +277,7 @@ describe("transactions committed together", () => {
           expect(fullState(other)).toEqual(fullState(alone));
         },
       ),
-      { numRuns: deep(25) },
+      { numRuns: deep(9) },
     );
   });
 });

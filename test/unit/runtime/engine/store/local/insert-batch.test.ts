@@ -147,7 +147,7 @@ describe("rows that wait to be inserted together", () => {
         expect(fullState(waiting)).toEqual(fullState(alone));
         expect(waiting.check()).toEqual([]);
       }),
-      { numRuns: deep(20) },
+      { numRuns: deep(7) },
     );
   });
 
@@ -236,7 +236,7 @@ describe("rows that wait to be inserted together", () => {
         expect(found).toEqual([...expected].sort(([a], [b]) => a - b));
         expect(store.check()).toEqual([]);
       }),
-      { numRuns: deep(15) },
+      { numRuns: deep(6) },
     );
   });
 

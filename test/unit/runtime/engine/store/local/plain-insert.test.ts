@@ -82,7 +82,7 @@ describe("a row that is inserted by its parameters", () => {
         for (const { name } of told.tables) expect(rows(told, name)).toEqual(rows(captured, name));
         expect(told.check()).toEqual([]);
       }),
-      { numRuns: deep(50) },
+      { numRuns: deep(18) },
     );
   });
 

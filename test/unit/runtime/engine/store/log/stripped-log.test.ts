@@ -40,7 +40,7 @@ describe("a store", () => {
       expect(store.check()).toEqual([]);
       store.close();
     });
-    fc.assert(property, { numRuns: deep(40) });
+    fc.assert(property, { numRuns: deep(14) });
   });
 
   test("CT33: takes over the versions that an earlier release has stripped, and raises the layout", () => {

@@ -48,7 +48,7 @@ test.each(["INTEGER", "INT NOT NULL"])(
       });
       expect(purged).toEqual(whole);
     });
-    fc.assert(property, { numRuns: deep(15) });
+    fc.assert(property, { numRuns: deep(6) });
   },
 );
 

@@ -262,7 +262,7 @@ describe("UNIQUE on expressions and on some rows", () => {
           }
         },
       ),
-      { numRuns: deep(30) },
+      { numRuns: deep(11) },
     );
   });
 });

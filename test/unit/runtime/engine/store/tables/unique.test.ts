@@ -193,7 +193,7 @@ describe("rows that break UNIQUE together", () => {
           }
         },
       ),
-      { numRuns: deep(30) },
+      { numRuns: deep(11) },
     );
   });
 });

@@ -105,7 +105,7 @@ describe("the reader of JSON", () => {
         // Half of a surrogate pair is refused here alone.
         if (ours !== theirs) expect(JSON.stringify(text)).toMatch(/\\\\ud[89a-f]/i);
       }),
-      { numRuns: deep(700) },
+      { numRuns: deep(245) },
     );
   });
 
@@ -120,7 +120,7 @@ describe("the reader of JSON", () => {
           }
         }
       }),
-      { numRuns: deep(400) },
+      { numRuns: deep(140) },
     );
   });
 

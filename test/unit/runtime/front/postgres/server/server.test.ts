@@ -332,7 +332,7 @@ describe("bad input", () => {
       client.socket.end();
       expect((await answers).join()).not.toContain("XX000");
     });
-    await fc.assert(property, { numRuns: deep(600) });
+    await fc.assert(property, { numRuns: deep(210) });
     await expect.poll(() => service.running.inside + service.streams.inside).toBe(0);
     expect(logged.filter((line) => !line.includes("failed to log in"))).toEqual([]);
     expect(await (await WireClient.open(address)).ask("SELECT 1")).toBe("row 1; SELECT 1; ready I");

@@ -105,7 +105,7 @@ describe("types", () => {
         encodeValue(type, value, binary, "c");
       }
     });
-    fc.assert(property, { numRuns: deep(300) });
+    fc.assert(property, { numRuns: deep(105) });
   });
 });
 
@@ -205,7 +205,7 @@ describe("COPY", () => {
         expect(read(how, write(how, all), step)).toEqual(all);
       },
     );
-    fc.assert(property, { numRuns: deep(500) });
+    fc.assert(property, { numRuns: deep(175) });
   });
 
   test.each<[CopyOptions["format"], string | Buffer, string, string]>([

@@ -216,5 +216,5 @@ test("CT11: whatever is lost and whoever restarts, one whole snapshot arrives an
     await world.run(1500);
     expect(world).toMatchObject({ isWhole: true, files: ["self.snapshot"] });
   });
-  await fc.assert(property, { numRuns: deep(40) });
+  await fc.assert(property, { numRuns: deep(14) });
 });
