@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { recordedCosts } from "../cpu/record.ts";
 import { exceptions, suiteOf } from "../suites.ts";
 
 test("the list of exceptions names files that exist", () => {
@@ -14,4 +15,19 @@ test("a new test file is in a suite, whatever its folder", () => {
   expect(suiteOf("test/integration/new/a.test.ts")).toBe("long");
   expect(suiteOf("test/new/a.test.ts")).toBe("quick");
   expect(suiteOf("test/integration/cluster/partition.test.ts")).toBe("quick");
+});
+
+test.each([
+  [2, 10, "quick"],
+  [2.1, 3, "long"],
+  [0.1, 10.1, "long"],
+])("a unit test that takes %d s of CPU in %d s is %s", (cpuSeconds, wallSeconds, suite) => {
+  const file = "test/unit/a.test.ts";
+  expect(suiteOf(file, new Map([[file, { cpuSeconds, wallSeconds }]]))).toBe(suite);
+});
+
+test("the quick suite is recorded to take at most five minutes of CPU time", () => {
+  const quick = [...recordedCosts()].filter(([file]) => suiteOf(file) === "quick");
+  const seconds = quick.reduce((sum, [, { cpuSeconds }]) => sum + cpuSeconds, 0);
+  expect(seconds, "lower the limit for a file in test/suites.ts").toBeLessThanOrEqual(300);
 });
