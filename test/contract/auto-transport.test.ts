@@ -25,6 +25,9 @@ import {
   TestNodes,
   until,
 } from "./transport-nodes.ts";
+import { useSteppedClock } from "./stepped-clock.ts";
+
+useSteppedClock();
 
 const { quiche } = native;
 const silentEvents: TransportEvents = {

@@ -5,6 +5,9 @@ import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { checkPeers } from "../../../../../runtime/cli/doctor/peers.ts";
 import type { NodeConfig } from "../../../../../runtime/engine/config/node-config.ts";
 import { type TestNode, TestNodes } from "../../../../contract/transport-nodes.ts";
+import { useSteppedClock } from "../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 const nodes = new TestNodes("auto");
 afterEach(() => nodes.close());

@@ -1,7 +1,7 @@
 /** The arguments of `patina template`, and the commands that it runs. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { FollowUps } from "../../../../../runtime/cli/template/follow-up.ts";
 import { jobsOf, parseSpec } from "../../../../../runtime/cli/template/jobs.ts";
 import { runShell } from "../../../../../runtime/cli/template/shell.ts";
@@ -51,13 +51,18 @@ test("the mode for one file overrides the mode for all, and must be octal", () =
 });
 
 test("a command waits for the interval after its last run, and runs once for all changes meanwhile", async () => {
+  vi.useFakeTimers({
+    toFake: ["setTimeout", "clearTimeout", "performance"],
+    shouldAdvanceTime: true,
+  });
+  onTestFinished(() => void vi.useRealTimers());
   const at = folder();
   const followUps = new FollowUps({ seconds: 0, stopped: new AbortController().signal }, 400);
   const command = `echo run >> ${at("runs")}`;
   await followUps.run(command);
   const endedMs = performance.now();
   await Promise.all([followUps.run(command), followUps.run(command)]);
-  expect(performance.now() - endedMs).toBeGreaterThan(350);
+  expect(performance.now() - endedMs).toBeGreaterThanOrEqual(400);
   expect(readFileSync(at("runs"), "utf8")).toBe("run\nrun\n");
 });
 

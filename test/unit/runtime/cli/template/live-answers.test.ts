@@ -1,4 +1,5 @@
 /** The queries of a template: whom they are asked, how often, and who is told of a change. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { LiveAnswers } from "../../../../../runtime/cli/template/live-answers.ts";
 import type { PatinaClient } from "../../../../../runtime/client/client.ts";
@@ -66,7 +67,7 @@ test("a refused query fails its caller and is not a change; a query that ends la
   const refused = answers.rows(client, "a", {});
   asked[0]?.fail(new Error("no such table"));
   await expect(refused).rejects.toThrow("no such table");
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await nextTurn();
   expect(changed).not.toHaveBeenCalled();
 
   const again = answers.rows(client, "a", {});

@@ -101,8 +101,7 @@ describe("an S3 store", () => {
     ],
     [
       ((_, response) => {
-        response.writeHead(206, { "content-length": 7 }).write("con");
-        setTimeout(() => response.destroy(), 20);
+        response.writeHead(206, { "content-length": 7 }).write("con", () => response.destroy());
       }) satisfies Handler,
       "the store cannot be reached",
       3,

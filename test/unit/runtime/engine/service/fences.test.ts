@@ -1,7 +1,6 @@
 /** Which session a member names when several sessions of one node share its migration lock. */
-import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import {
   Claim,
   type ClaimSession,
@@ -37,15 +36,16 @@ test("TU09: the session that has fenced tables is named, among any that only wai
 test.each([[["items"]], [[]]])(
   "TU09: a tool that keeps retrying does not hide a session that idles with the tables %j",
   async (tables) => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
     const fences = newFences();
     const idler = namesOf(7, tables);
     await fences.set("n1", idler);
-    await sleep(5);
-    const forMs = fences.migrationLock?.forMs ?? Infinity;
+    vi.advanceTimersByTime(5);
     for (const names of [[...idler, ...namesOf(8, [])], idler]) {
       await fences.set("n1", names);
       expect(fences.migrationLock?.session).toBe(7);
-      expect(fences.migrationLock?.forMs).toBeGreaterThanOrEqual(forMs);
+      expect(fences.migrationLock?.forMs).toBe(5);
     }
   },
 );

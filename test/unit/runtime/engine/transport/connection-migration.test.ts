@@ -20,6 +20,9 @@ import {
 } from "../../../../contract/transport-nodes.ts";
 import { MemoryPipe, memoryPipes, settle } from "./memory-pipe.ts";
 import { udpAndTcpProxy } from "./udp-proxy.ts";
+import { useSteppedClock } from "../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 const nodes = new TestNodes("auto");
 afterEach(() => nodes.close());

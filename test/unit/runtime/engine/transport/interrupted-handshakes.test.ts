@@ -25,6 +25,9 @@ import {
 import { badLine, type Course } from "./bad-line.ts";
 import { firstPacket } from "./quic/raw-member.ts";
 import { udpProxy } from "./udp-proxy.ts";
+import { useSteppedClock } from "../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 /** A certificate this long takes two packets, as a chain does, so a node can receive half of it. */
 const aliases = Array.from({ length: 40 }, (_, i) => `alias-${i}.example`);

@@ -16,6 +16,9 @@ import type { RotatingCarrier } from "../../../../../runtime/engine/transport/no
 import type { PipeEvents } from "../../../../../runtime/engine/transport/pipe.ts";
 import { certificates } from "../../../../contract/transport-nodes.ts";
 import { MemoryPipe } from "./memory-pipe.ts";
+import { useSteppedClock } from "../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 class Stranger extends MemoryPipe {
   override readonly remote: string;

@@ -26,6 +26,9 @@ import {
 import { badLine, type Course } from "./bad-line.ts";
 import { firstPacket, rawMember } from "./quic/raw-member.ts";
 import { type Damage, damage, mutated } from "../../../../property/hostile-bytes.ts";
+import { useSteppedClock } from "../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 const credentials = new Credentials(await certificates(), Date.now());
 

@@ -6,6 +6,9 @@ import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { certificates, numbered, TestNodes, until } from "../../../../contract/transport-nodes.ts";
 import type { TestNode } from "../../../../contract/transport-nodes.ts";
 import { udpProxy } from "./udp-proxy.ts";
+import { useSteppedClock } from "../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 const nodes = new TestNodes("auto");
 afterEach(() => nodes.close());

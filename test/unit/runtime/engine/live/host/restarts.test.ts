@@ -1,6 +1,6 @@
 /** The process that keeps live queries ends while somebody follows one. */
 import { readFileSync } from "node:fs";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../../../support/live-in-thread.ts";
 import { HostSubscriber } from "../../../../../../runtime/engine/live/host/host-subscribers.ts";
 import { removeLog } from "../../../../../../runtime/engine/live/live-log.ts";
@@ -12,6 +12,7 @@ import type { LiveOptions } from "../../../../../../runtime/engine/live/messages
 import type { LiveEvent } from "../../../../../../runtime/engine/service/live.ts";
 import { SmallNode } from "../../../../../integration/http/small-node.ts";
 import { Subscriber } from "../../../../../search/live/subscriber.ts";
+import { useSteppedClock } from "../../../../../contract/stepped-clock.ts";
 
 const start = { from: null, skipRows: false, ordered: false, versions: false };
 
@@ -75,39 +76,43 @@ test("a client gets each change once although the process exits twice", async ()
     await Promise.resolve();
   }
   await expect.poll(() => told.length).toBeGreaterThan(1);
-  await live.list();
-  await new Promise((resolve) => setTimeout(resolve, 50));
-  expect(told).toEqual([0, 1]);
+  node.store.commitSql(Date.now(), ["INSERT INTO t VALUES (2)"]);
+  await expect.poll(() => told).toContain(2);
+  expect(told).toEqual([0, 1, 2]);
   following.stop();
 });
 
-test("CT45: erasing the log waits for a slow client, which misses nothing", async () => {
-  const { node, live } = started();
-  const [told, slow] = [[] as number[], Promise.withResolvers<void>()];
-  const sink = {
-    take: (event: LiveEvent) => {
-      if (event.type === "ready") told.push(event.change);
-      if (event.type !== "changes") return undefined;
-      told.push(...event.changes.map(({ change }) => change));
-      return slow.promise;
-    },
-    end: (why: Error): void => expect.fail(why.message),
-  };
-  await live.subscribe(request, start, sink);
-  await expect.poll(() => told).toEqual([0]);
-  for (const [i, sql] of ["INSERT INTO t VALUES (987654321)", "DELETE FROM t"].entries()) {
-    node.store.commitSql(Date.now(), [sql]);
-    await expect.poll(async () => (await live.list())[0]?.change).toBe(i + 1);
-  }
-  const stored = () => ["", "-wal"].map((end) => readFileSync(`${node.path}-other${end}`)).join();
-  const erased = live.erase();
-  await Promise.race([erased, new Promise((resolve) => setTimeout(resolve, 300))]);
-  expect(stored()).toContain("987654321");
-  slow.resolve();
-  await erased;
-  expect(told).toEqual([0, 1, 2]);
-  expect(stored()).not.toContain("987654321");
-  sink.end = () => {};
+describe("after a purge", () => {
+  useSteppedClock();
+
+  test("CT45: erasing the log waits for a slow client, which misses nothing", async () => {
+    const { node, live } = started();
+    const [told, slow] = [[] as number[], Promise.withResolvers<void>()];
+    const sink = {
+      take: (event: LiveEvent) => {
+        if (event.type === "ready") told.push(event.change);
+        if (event.type !== "changes") return undefined;
+        told.push(...event.changes.map(({ change }) => change));
+        return slow.promise;
+      },
+      end: (why: Error): void => expect.fail(why.message),
+    };
+    await live.subscribe(request, start, sink);
+    await expect.poll(() => told).toEqual([0]);
+    for (const [i, sql] of ["INSERT INTO t VALUES (987654321)", "DELETE FROM t"].entries()) {
+      node.store.commitSql(Date.now(), [sql]);
+      await expect.poll(async () => (await live.list())[0]?.change).toBe(i + 1);
+    }
+    const stored = () => ["", "-wal"].map((end) => readFileSync(`${node.path}-other${end}`)).join();
+    const erased = live.erase();
+    await Promise.race([erased, new Promise((resolve) => setTimeout(resolve, 300))]);
+    expect(stored()).toContain("987654321");
+    slow.resolve();
+    await erased;
+    expect(told).toEqual([0, 1, 2]);
+    expect(stored()).not.toContain("987654321");
+    sink.end = () => {};
+  });
 });
 
 test("a slow subscriber requests its missed changes only once", async () => {

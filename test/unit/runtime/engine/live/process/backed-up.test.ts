@@ -1,5 +1,4 @@
 /** The process of live queries makes no more messages than the main thread takes. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { LiveEngine } from "../../../../../../runtime/engine/live/process/live-engine.ts";
 import { LiveProcess } from "../../../../../../runtime/engine/live/host/live-process.ts";
@@ -14,6 +13,11 @@ const request = { statement, reads: ["t"], schemaVersion: 0, prompt: true, order
 test("LQ07: runs, and the sending of their changes, pause while messages pile up", async () => {
   const node = new SmallNode(["CREATE TABLE t (id INTEGER PRIMARY KEY)"]);
   let isBackedUp = false;
+  let asked = 0;
+  const askIfBackedUp = (): boolean => {
+    asked++;
+    return isBackedUp;
+  };
   let engine: LiveEngine | null = null;
   const limits = { ...defaultLimits, sliceMs: 0, changesOfMessage: 1 };
   const live = new LiveProcess({
@@ -29,7 +33,7 @@ test("LQ07: runs, and the sending of their changes, pause while messages pile up
           queueMicrotask(() => answer(told));
         };
         if (command.type !== "open") engine?.take(command);
-        else engine = new LiveEngine(command.options, 0, tell, limits, () => isBackedUp);
+        else engine = new LiveEngine(command.options, 0, tell, limits, askIfBackedUp);
       },
       kill: () => engine?.abandon(),
       workedMs: () => null,
@@ -45,7 +49,8 @@ test("LQ07: runs, and the sending of their changes, pause while messages pile up
   isBackedUp = true;
   node.store.commitSql(Date.now(), ["INSERT INTO t VALUES (1), (2), (3)"]);
   for (const change of [0, 1, 2]) {
-    await sleep(30);
+    asked = 0;
+    await expect.poll(() => asked, { interval: 2 }).toBeGreaterThan(30);
     expect(client.change).toBe(change);
     isBackedUp = false;
     await expect.poll(() => client.change, { interval: 2 }).toBe(change + 1);

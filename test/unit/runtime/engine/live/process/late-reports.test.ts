@@ -8,6 +8,9 @@ import type { LiveAnswer, LiveCommand } from "../../../../../../runtime/engine/l
 import { SqliteStore } from "../../../../../../runtime/engine/store/sqlite-store.ts";
 import { listenTo } from "../../../../../../runtime/engine/writer/change-listeners.ts";
 import { testFolder } from "../../../../../support/folders.ts";
+import { useSteppedClock } from "../../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 type Changed = Extract<LiveCommand, { type: "changed" }>;
 

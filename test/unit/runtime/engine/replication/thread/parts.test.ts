@@ -1,6 +1,6 @@
 /** Parts of the network thread, by themselves. */
 import fc from "fast-check";
-import { describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { ActorId, Address } from "../../../../../../core/base/ids.ts";
 import { WireError } from "../../../../../../core/wire/wire-error.ts";
 import { DueTimers } from "../../../../../../runtime/engine/replication/thread/due-timers.ts";
@@ -15,6 +15,9 @@ import { resolveBootstrap } from "../../../../../../runtime/engine/replication/t
 const actor = "ab".repeat(16) as ActorId;
 
 describe("timers", () => {
+  beforeEach(() => void vi.useFakeTimers());
+  afterEach(() => void vi.useRealTimers());
+
   test("fire in the order in which they are due, after what has arrived, and never once stopped", async () => {
     const fired: (number | string)[] = [];
     const late = vi.fn();
@@ -23,11 +26,12 @@ describe("timers", () => {
     timers.add(nowMs, 1, 20);
     timers.add(nowMs, 2, 10);
     timers.add(nowMs, 3, 10);
-    await expect.poll(() => fired, { interval: 20 }).toEqual([2, 3, 1]);
+    await vi.advanceTimersByTimeAsync(30);
+    expect(fired).toEqual([2, 3, 1]);
     expect(late).toHaveBeenCalled();
     timers.add(performance.now(), 4, 5);
     timers.stop();
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    await vi.advanceTimersByTimeAsync(30);
     expect(fired).toEqual([2, 3, 1]);
   });
 
@@ -42,7 +46,8 @@ describe("timers", () => {
     );
     timers.add(performance.now(), 1, 0);
     timers.add(performance.now(), 2, 1);
-    await expect.poll(() => fired, { interval: 20 }).toContain(2);
+    await vi.advanceTimersByTimeAsync(30);
+    expect(fired).toContain(2);
     timers.stop();
   });
 });

@@ -1,5 +1,5 @@
 /** Changes of the schema on nodes that are apart, began with files, or are gone; and what an undo restores afterwards. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
 import { findUnseen } from "../../../../../../core/rejoin/unseen.ts";
 import { writeUnseen } from "../../../../../../core/rejoin/write-unseen.ts";
@@ -117,12 +117,13 @@ test.each([
   ]);
 });
 
-test("SC08: the first change can be undone only by a node that was up with the same tables", async () => {
+test("SC08: the first change can be undone only by a node that was up with the same tables", () => {
   const [a, b, empty] = [open("a", t), open("b", t), open("c")];
   sql(a.sqlite, "INSERT INTO t VALUES (1, 'ann', 'of ann')");
   meet(a, b);
   apply(a, narrow);
-  await new Promise((resolve) => setTimeout(resolve, 3));
+  vi.setSystemTime(Date.now() + 3);
+  onTestFinished(() => void vi.useRealTimers());
   const later = open("d", t);
   meet(a, b, empty, later);
   for (const node of [empty, later])

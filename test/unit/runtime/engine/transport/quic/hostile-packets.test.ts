@@ -15,6 +15,9 @@ import {
 import type { TestNode } from "../../../../../contract/transport-nodes.ts";
 import { rawMember } from "./raw-member.ts";
 import type { RawMember } from "./raw-member.ts";
+import { useSteppedClock } from "../../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 const nodes = new TestNodes("quic");
 const credentials = new Credentials(await certificates(), Date.now());

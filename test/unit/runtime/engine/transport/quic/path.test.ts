@@ -1,9 +1,12 @@
 /** How long packets may be: asked before a connection, noticed on one, and told. */
 import { createSocket } from "node:dgram";
-import { afterEach, describe, expect, onTestFinished, test } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { PathProbes } from "../../../../../../runtime/engine/transport/quic/path-probe.ts";
 import { numbered, numberOf, TestNodes, until } from "../../../../../contract/transport-nodes.ts";
 import { udpProxy } from "../udp-proxy.ts";
+import { useSteppedClock } from "../../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 const nodes = new TestNodes("quic");
 afterEach(() => nodes.close());
@@ -56,9 +59,8 @@ describe("probes", () => {
     const [ip, nowMs] = ["192.0.2.7", 1000];
     const there = new PathProbes(16_383, (packet) => {
       far.send(packet, near.address().port, "127.0.0.1");
-      // Everything else waits, here as well.
-      const endMs = performance.now() + 120;
-      while (performance.now() < endMs) continue;
+      // The probe's timer fires before the socket is read.
+      vi.advanceTimersByTime(120);
     });
     const send = (packet: Uint8Array): void => void far.emit("message", packet);
     const here = new PathProbes(16_383, send, (_ip, _port, found) => found(1472));

@@ -16,6 +16,9 @@ import {
   until,
 } from "../../../../../contract/transport-nodes.ts";
 import type { TestNode } from "../../../../../contract/transport-nodes.ts";
+import { useSteppedClock } from "../../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 const nodes = new TestNodes("tcp");
 afterEach(() => nodes.close());

@@ -18,6 +18,9 @@ import {
 import { TcpCarrier } from "../../../../../../runtime/engine/transport/tcp/tcp-carrier.ts";
 import { until } from "../../../../../contract/transport-nodes.ts";
 import { credentials, quicCarrier, refusing, silent } from "../quic/quic-carriers.ts";
+import { useSteppedClock } from "../../../../../contract/stepped-clock.ts";
+
+useSteppedClock();
 
 const open: TcpCarrier[] = [];
 afterEach(async () => {

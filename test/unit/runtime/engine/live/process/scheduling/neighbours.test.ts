@@ -1,4 +1,5 @@
 /** What one subscription costs, others do not wait for. Counted in events, not in time. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { inThread } from "../../../../../../support/live-in-thread.ts";
 import { LiveProcess } from "../../../../../../../runtime/engine/live/host/live-process.ts";
@@ -409,7 +410,8 @@ describe("live queries", () => {
       .mockImplementationOnce(async function (this: SubscribedQuery) {
         const replacing = await this.runLater();
         write("UPDATE big SET knob = 2 WHERE id = 7");
-        await new Promise((resolve) => setTimeout(resolve, 20));
+        // The report of the write asks for a turn, which finds the query still running.
+        await nextTurn();
         return replacing;
       });
     onTestFinished(() => runs.mockRestore());

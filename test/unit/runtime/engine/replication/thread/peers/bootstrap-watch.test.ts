@@ -1,7 +1,10 @@
 /** Bootstrap names are looked up until they are known, and again while the node is alone. */
-import { expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import type { Address } from "../../../../../../../core/base/ids.ts";
 import { BootstrapWatch } from "../../../../../../../runtime/engine/replication/thread/peers/bootstrap-watch.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
 
 function watched(bootstrap: readonly string[]): {
   readonly watch: BootstrapWatch;
@@ -45,9 +48,11 @@ test("a name that is not known at the start is looked up until it is", async () 
   const state = watched(["seed:1", "10.0.0.2:1"]);
   await state.watch.start();
   expect(state.told).toEqual([["10.0.0.2:1"]]);
-  await expect.poll(() => state.lookups, { interval: 20 }).toBeGreaterThan(2);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(state.lookups).toBeGreaterThan(2);
   state.names.set("seed", ["10.0.0.3", "10.0.0.1", "10.0.0.4"]);
-  await expect.poll(() => state.told, { interval: 20 }).toHaveLength(2);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(state.told).toHaveLength(2);
   expect(state.told[1]).toEqual(["10.0.0.2:1", "10.0.0.3:1", "10.0.0.4:1"]);
   expect(state.failing).toEqual(["seed:1 ENOTFOUND", "seed:1 known"]);
 });
@@ -57,13 +62,15 @@ test("names are resolved again while the node is alone, but not once it has peer
   state.names.set("seed", ["10.0.0.3"]);
   await state.watch.start();
   state.names.set("seed", ["10.0.0.5"]);
-  await expect.poll(() => state.told, { interval: 20 }).toEqual([["10.0.0.3:1"], ["10.0.0.5:1"]]);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(state.told).toEqual([["10.0.0.3:1"], ["10.0.0.5:1"]]);
   state.alone = false;
   const { lookups } = state;
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await vi.advanceTimersByTimeAsync(100);
   expect(state.lookups).toBeLessThanOrEqual(lookups + 1);
   state.alone = true;
-  await expect.poll(() => state.lookups, { interval: 20 }).toBeGreaterThan(lookups + 2);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(state.lookups).toBeGreaterThan(lookups + 2);
   expect(state.told).toHaveLength(2);
 });
 
@@ -72,22 +79,24 @@ test("addresses stay bootstrap nodes while their name does not resolve, also wit
   state.names.set("seed", ["10.0.0.3"]);
   await state.watch.start();
   state.names.clear();
-  await expect.poll(() => state.failing, { interval: 20 }).toHaveLength(1);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(state.failing).toHaveLength(1);
   state.alone = false;
   state.names.set("seed", ["10.0.0.6"]);
-  await expect.poll(() => state.told, { interval: 20 }).toEqual([["10.0.0.3:1"], ["10.0.0.6:1"]]);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(state.told).toEqual([["10.0.0.3:1"], ["10.0.0.6:1"]]);
 });
 
 test("nothing is resolved without names, and a stopped watch reports nothing", async () => {
   const plain = watched(["10.0.0.2:1"]);
   await plain.watch.start();
-  await new Promise((resolve) => setTimeout(resolve, 60));
+  await vi.advanceTimersByTimeAsync(60);
   expect([plain.lookups, plain.told.length]).toEqual([0, 1]);
   const stopped = watched(["seed:1"]);
   await stopped.watch.start();
   stopped.watch.stop();
   stopped.names.set("seed", ["10.0.0.3"]);
-  await new Promise((resolve) => setTimeout(resolve, 60));
+  await vi.advanceTimersByTimeAsync(60);
   expect(stopped.told).toEqual([[]]);
 });
 
@@ -99,6 +108,7 @@ test("a name that a member advertises replaces its addresses as bootstrap node; 
   expect(state.told).toEqual([["10.0.0.3:1", "10.0.0.4:1", "10.0.0.5:1"]]);
   state.known.add("seed:1");
   state.alone = false;
-  await expect.poll(() => state.told, { interval: 20 }).toHaveLength(2);
+  await vi.advanceTimersByTimeAsync(100);
+  expect(state.told).toHaveLength(2);
   expect(state.told[1]).toEqual(["10.0.0.5:1", "seed:1"]);
 });
