@@ -11,7 +11,7 @@ if (major < leastMajor || (major === leastMajor && minor < leastMinor)) {
   const least = `${leastMajor}.${leastMinor}`;
   process.stderr.write(
     `patina: this is Node.js ${process.versions.node}; Patina needs ${least} or later: ` +
-      "install it and put it first in PATH\n",
+      `install it and put it first in PATH, or run: npx --package node@${leastMajor} patina COMMAND\n`,
   );
   process.exit(1);
 }
