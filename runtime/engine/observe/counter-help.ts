@@ -62,6 +62,12 @@ export const counterHelp: Readonly<Record<string, string>> = {
   other_authority_refused:
     "1 if a handshake with a node of another authority failed in the last five minutes.",
   other_cluster_refused: "1 if a node with another history was refused in the last five minutes.",
+  seals_proven_total: "Versions whose signatures were verified.",
+  seals_signatures_total: "Signatures that were checked.",
+  seals_rejected_total: "Versions whose signatures were not valid.",
+  seals_overflowed_total: "Messages that were dropped from the verification queue.",
+  seals_waiting: "Messages in the verification queue.",
+  author_keys: "Known public keys of actors.",
   revoked_members: "Names that are revoked.",
   void_versions: "Versions held here that a member wrote after it was revoked.",
   sequence_voters_away: "Nodes that vote on new sequence numbers, and are not up.",
