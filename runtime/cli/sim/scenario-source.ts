@@ -37,7 +37,7 @@ type Origin =
 
 type Draw = (seed: string, nodes?: number) => Scenario;
 
-const draws = new Map<string, Draw>([
+export const draws = new Map<string, Draw>([
   [randomSchemas.name, drawScenario],
   [swarm.name, swarmScenario],
   [sickHosts.name, sickHostsScenario],
