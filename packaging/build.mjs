@@ -18,7 +18,11 @@ const tools = {
 
 for (const tool of Object.values(tools)) {
   if (existsSync(join(root, tool))) continue;
-  process.stderr.write("patina: the build tools are not installed; run npm ci first\n");
+  // For `npm install -g ADDRESS`, npm does not install the tools.
+  process.stderr.write(
+    "patina: the build tools are not installed. In a clone, run npm ci first. To install globally " +
+      "from a git address, run npm pack ADDRESS, and give its file to npm install -g\n",
+  );
   process.exit(1);
 }
 rmSync(dist, { recursive: true, force: true });
