@@ -14,6 +14,7 @@ import {
   renameInIndex,
   tableNames,
   takeApart,
+  namedColumnsMark,
   noHistoryMark,
   skipUnchangedMark,
   wholeRowsMark,
@@ -236,6 +237,7 @@ function tableSql(table: SchemaRow, owned: readonly SchemaRow[], left: string[])
     wholeRows: table.sql.includes(wholeRowsMark),
     skipUnchanged: table.sql.includes(skipUnchangedMark),
     noHistory: table.sql.includes(noHistoryMark),
+    namesColumns: table.sql.includes(namedColumnsMark),
     parts: withOneKey([
       ...columns.map(({ id, name, sql }) => ({ column: name, was: id, sql })),
       ...constraints.map(({ sql }) => ({ column: null, was: null, sql })),
@@ -245,6 +247,7 @@ function tableSql(table: SchemaRow, owned: readonly SchemaRow[], left: string[])
       .replace(wholeRowsMark, "")
       .replace(skipUnchangedMark, "")
       .replace(noHistoryMark, "")
+      .replace(namedColumnsMark, "")
       .trimStart(),
   });
 }

@@ -37,6 +37,8 @@ export interface TableText {
   readonly wholeRows: boolean;
   readonly skipUnchanged: boolean;
   readonly noHistory: boolean;
+  /** Whether the table has `namedColumnsMark`. */
+  readonly namesColumns: boolean;
   /** Columns and constraints as they are declared. */
   readonly parts: readonly TablePart[];
   /** The text after the columns: STRICT, WITHOUT ROWID. */
@@ -51,6 +53,11 @@ export const wholeRowsMark = `/* ${wholeRowsWords} */`;
 export const skipUnchangedMark = `/* ${skipUnchangedWords} */`;
 /** Stands for `patina: no history` in the cluster's stored schema. */
 export const noHistoryMark = `/* ${noHistoryWords} */`;
+/**
+ * Marks a table whose columns the schema files declare in another order than the table has (SC26). It is an ordinary comment, so
+ * that releases without this rule accept it.
+ */
+export const namedColumnsMark = "/* an INSERT must name the columns */";
 
 /** @param sql one CREATE TABLE that has already been validated. */
 export const takeApart = memoize((sql: string): TableText => {
@@ -65,6 +72,7 @@ export const takeApart = memoize((sql: string): TableText => {
     wholeRows: says(head, wholeRowsWords),
     skipUnchanged: says(head, skipUnchangedWords),
     noHistory: says(head, noHistoryWords),
+    namesColumns: sql.includes(namedColumnsMark),
     parts: parts.map((part) => partOf(sql, part)),
     options: between(sql, rest),
   };
@@ -296,8 +304,9 @@ export function putTogether(table: TableText): string {
   const policy = table.wholeRows ? ` /* patina: ${wholeRowsWords} */` : "";
   const skips = table.skipUnchanged ? ` ${skipUnchangedComment}` : "";
   const history = table.noHistory ? ` /* patina: ${noHistoryWords} */` : "";
+  const named = table.namesColumns ? ` ${namedColumnsMark}` : "";
   const columns = lines.length === 0 ? "" : ` (\n${lines.join(",\n")}\n)`;
-  return `CREATE TABLE ${nameInSql(name)}${mark(name, was)}${rows}${policy}${skips}${history}${columns} ${options}`.trimEnd();
+  return `CREATE TABLE ${nameInSql(name)}${mark(name, was)}${rows}${policy}${skips}${history}${named}${columns} ${options}`.trimEnd();
 }
 
 function mark(name: string, was: string | null): string {

@@ -18,6 +18,7 @@ import {
   tableNames,
   takeApart,
   type TableText,
+  namedColumnsMark,
   noHistoryMark,
   skipUnchangedMark,
   wholeRowsMark,
@@ -187,12 +188,14 @@ function idOf({ name, was }: TableText): string {
   return was ?? name;
 }
 
-function optionsOf({ regional, wholeRows, skipUnchanged, noHistory, options }: TableText): string {
+function optionsOf(table: TableText): string {
+  const { regional, wholeRows, skipUnchanged, noHistory, namesColumns, options } = table;
   const marks = [
     regional && regionalMark,
     wholeRows && wholeRowsMark,
     skipUnchanged && skipUnchangedMark,
     noHistory && noHistoryMark,
+    namesColumns && namedColumnsMark,
   ];
   return [...marks, options].filter(Boolean).join(" ");
 }

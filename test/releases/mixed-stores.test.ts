@@ -4,6 +4,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { actorId } from "../../core/base/ids.ts";
+import { namedColumnsMark } from "../../core/schema/schema-text.ts";
 import type { SqliteStore } from "../../runtime/engine/store/sqlite-store.ts";
 import { suiteFolder } from "../support/folders.ts";
 import { fullState, rows, sql, storeMaker, sync, t0 } from "../unit/runtime/engine/store/stores.ts";
@@ -67,6 +68,20 @@ describe("the last release", () => {
       ]);
       expect(fullState(old)).toEqual(fullState(a));
       expect(old.check()).toEqual([]);
+    },
+  );
+
+  test.skipIf(dir === null)(
+    "SC26: a released node accepts a table whose INSERTs name columns",
+    () => {
+      const [a, old] = [open("a", []), openReleased(dir)];
+      const text = `CREATE TABLE t ${namedColumnsMark} (k TEXT PRIMARY KEY, v) WITHOUT ROWID`;
+      a.changeSchema(t0, [{ name: "s.sql", text }]);
+      syncAll(a, old);
+      sql(old, "INSERT INTO t (k, v) VALUES ('k', 1)");
+      syncAll(a, old);
+      expect([rows(a, "t"), fullState(old)]).toEqual([[["k", 1]], fullState(a)]);
+      expect(() => sql(a, "INSERT INTO t VALUES ('l', 2)")).toThrow("must name its columns");
     },
   );
 

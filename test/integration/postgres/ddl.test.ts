@@ -306,6 +306,21 @@ test("nodes that were apart merge their migrations, no value is invented, and a 
   expect(await cluster.node(0).rows("SELECT * FROM patina_conflicts")).toHaveLength(1);
 });
 
+test("SC26: a write names its columns if the schema files have put a new one before others", async () => {
+  const apply = async (columns: string) => {
+    const others = (await http.schema()).filter((sql) => !sql.includes("shuffled"));
+    const text = [...others, `CREATE TABLE shuffled (k INT PRIMARY KEY, ${columns})`].join(";\n");
+    await http.applySchema([{ name: "schema.sql", text }]);
+  };
+  await apply("c TEXT");
+  await apply("b TEXT, c TEXT");
+  await db.query("ALTER TABLE shuffled RENAME k TO id; ALTER TABLE shuffled ADD d text");
+  expect(await codeOf("INSERT INTO shuffled VALUES (1, 'b', 'c')")).toBe("42702");
+  expect(await codeOf("COPY shuffled FROM STDIN")).toBe("42702");
+  await db.query("INSERT INTO shuffled (id, b, c) VALUES (1, 'b', 'c')");
+  await expectEverywhere("TABLE shuffled", ["1,c,b,null"]);
+});
+
 test("TU13: DDL and the declaration of a migration need an admin token", async () => {
   const { token, hash } = createToken();
   appendFileSync(

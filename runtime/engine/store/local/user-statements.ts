@@ -28,7 +28,7 @@ import {
   type StatementKind,
   tokensOf,
 } from "./local-statement.ts";
-import { ColumnOrders } from "./column-order.ts";
+import { columnListHint, ColumnOrders } from "../tables/column-order.ts";
 import { MissingKey } from "./missing-key.ts";
 import { PlainInsert } from "./plain-insert.ts";
 import type { TablePlan } from "../tables/table-plan.ts";
@@ -110,7 +110,7 @@ export class UserStatements {
   constructor(engine: Engine) {
     this.#engine = engine;
     this.#db = engine.db;
-    this.#columnOrders = new ColumnOrders(engine.db);
+    this.#columnOrders = new ColumnOrders([], null);
   }
 
   /** The tables for which any write may request generated keys, through the triggers that it fires. */
@@ -141,7 +141,7 @@ export class UserStatements {
     this.sequencesOfTriggers = [...this.#engine.sequences.declared.keys()].filter((name) =>
       triggers.some((sql) => sql.includes(nextValueSql(name))),
     );
-    this.#columnOrders = new ColumnOrders(this.#db);
+    this.#columnOrders = new ColumnOrders(objects, this.#db);
     this.#prepared.clear();
     this.#last = null;
   }
@@ -168,7 +168,8 @@ export class UserStatements {
   }
 
   #make({ kind, sql, tokens, write, insert: form }: ClassifiedStatement): Prepared {
-    this.#columnOrders.check(write);
+    const ambiguous = this.#columnOrders.whyRefused(write);
+    if (ambiguous !== null) throw new OpError("SQLITE_ERROR", ambiguous, columnListHint);
     const prepare = (text: string) => this.#db.prepare(text) as Statement;
     const plan = form === null ? undefined : this.#plainInsertTables.get(foldCase(form.table));
     const mayAsk = kind.type === "statement" && kind.inserts;

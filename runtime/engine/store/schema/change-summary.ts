@@ -1,7 +1,7 @@
 /** Describes a schema change in human-readable lines. */
 import { isDeepStrictEqual } from "node:util";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
-import { putTogether, takeApart } from "../../../../core/schema/schema-text.ts";
+import { namedColumnsMark, putTogether, takeApart } from "../../../../core/schema/schema-text.ts";
 import { oneLine, tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { ObjectKind, SchemaObject } from "../../../../core/schema/schema-source.ts";
 import { changedParts } from "../../../../core/schema/changed-parts.ts";
@@ -88,6 +88,7 @@ export function describeAsideChange(
 /** Whether two statements differ only in white space, comments and, for tables, the quotes around names of columns. */
 function saysTheSame(a: SchemaObject, b: SchemaObject): boolean {
   if (a.sql === b.sql) return true;
+  if (a.sql.includes(namedColumnsMark) !== b.sql.includes(namedColumnsMark)) return false;
   const [words, others] = [a, b].map(({ kind, sql, tokens }) => {
     const plain = kind === "table" ? tokenize(putTogether(takeApart(sql))) : tokens;
     return plain.map((token) => ({ ...token, at: 0, end: 0 }));

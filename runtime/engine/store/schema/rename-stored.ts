@@ -287,6 +287,7 @@ function asDeclared(before: TableText, now: TableText, goal: string): string {
     wholeRows: before.wholeRows,
     skipUnchanged: before.skipUnchanged,
     noHistory: before.noHistory,
+    namesColumns: before.namesColumns,
     was: was ?? name,
     parts,
   });

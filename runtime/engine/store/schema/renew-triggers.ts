@@ -9,6 +9,7 @@ import { wordsOf } from "../../../../core/sql/token-lists.ts";
 import { outlineCreate } from "../../../../core/sql/outline-create.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { tablesFiringTriggers } from "../tables/reentrant-tables.ts";
+import { ColumnOrders } from "../tables/column-order.ts";
 import { lastKeysInTrigger } from "../tables/last-key.ts";
 import { askInTrigger, keyedTables } from "../tables/keyless-insert.ts";
 import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
@@ -46,12 +47,14 @@ function wantedTriggers(db: Db, objects: readonly SchemaObject[]): ReadonlyMap<s
   );
   const stirring = tablesFiringTriggers(db);
   const triggers = new VirtualTriggers(objects);
+  const orders = new ColumnOrders(objects, db);
   const wanted = new Map<string, string>();
   for (const object of objects) {
     if (object.kind !== "trigger") continue;
     const all = triggers.make(object, (local) => guardedTrigger(local, stirring, counters));
     for (const made of all) {
-      const { name, sql } = asStored(askInTrigger(lastKeysInTrigger(db, made, find), find));
+      const asking = askInTrigger(lastKeysInTrigger(db, made, find), find);
+      const { name, sql } = asStored(orders.guardTrigger(object.name, asking));
       wanted.set(name, sql);
     }
   }

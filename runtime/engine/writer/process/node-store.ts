@@ -56,11 +56,14 @@ import {
   planId,
   planSchema,
   refuseChange,
+  refuseNewlyFailing,
   rekeyedTables,
   restrictedRegionalTables,
   tablesToFence,
   tryOnEmptyCopy,
 } from "./schema-plan.ts";
+import { withOrderMarks } from "./order-marks.ts";
+import { ColumnOrders } from "../../store/tables/column-order.ts";
 import { InvariantError } from "../../../../core/base/assert.ts";
 import type { LeftOutOptions, OperatorCommand } from "../../service/operator-command.ts";
 import {
@@ -218,6 +221,10 @@ export class NodeStore {
     const split = splitSchema(schema);
     const quoted = split.ok && addedQuotedJson(storedSchema(this.sqlite.engine.db), split.objects);
     if (quoted) throw new SchemaRefusedError(quoted);
+    const { db } = this.sqlite.engine;
+    refuseNewlyFailing(storedSchema(db), split.ok ? split.objects : [], (objects) =>
+      new ColumnOrders(objects, db).failingTriggers(),
+    );
     const options = { unfit, checksPolicies: true, keepsRows: () => true };
     const news = this.#runAndReport(() => void this.sqlite.migrate(Date.now(), schema, options));
     this.#unfitFiles = null;
@@ -277,15 +284,16 @@ export class NodeStore {
 
   /** Changes the cluster to this schema. @param backfills `return` to only return large backfills; `done` once they have run */
   changeSchema(
-    schema: readonly SchemaSource[],
+    files: readonly SchemaSource[],
     { state = null, destructive = false }: Partial<SchemaChangeOptions> = {},
     backfills?: "return" | "done",
     isCutOff = false,
   ): Operated {
     if (state !== null) {
-      const now = planId(this.sqlite, schema);
+      const now = planId(this.sqlite, files);
       if (state !== now) throw stalePlan(state, now);
     }
+    const schema = this.sqlite.schemaChanges.trial(() => withOrderMarks(this.sqlite, files));
     const { effects, renames } = this.sqlite.schemaChanges.trial(() => {
       refuseChange(this.sqlite, schema);
       return destructive ? { effects: [], renames: [] } : effectsOf(this.sqlite, schema);

@@ -18,6 +18,7 @@ import { rebuiltBy, refuseRebuild, replicatedIn } from "../../store/schema/rebui
 import { describeSchemaChange } from "../../store/schema/change-summary.ts";
 import {
   type SchemaObject,
+  type SchemaRefusal,
   type SchemaSource,
   splitSchema,
 } from "../../../../core/schema/schema-source.ts";
@@ -38,6 +39,8 @@ import {
 import type { Undoable } from "../../store/migration/undo-choice.ts";
 import { parentsIn } from "../../store/schema/table-shapes.ts";
 import { changedTables, columnById } from "../../store/migration/conversion/redefinitions.ts";
+import { ColumnOrders } from "../../store/tables/column-order.ts";
+import { withOrderMarks } from "./order-marks.ts";
 
 /** A hash of the schema that does not depend on the order in which its parts were created. */
 function schemaState(store: SqliteStore): string {
@@ -58,7 +61,8 @@ export function planId(store: SqliteStore, schema: readonly SchemaSource[]): str
 export const stateDigits = 6;
 
 /** @throws SchemaRefusedError */
-export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]): SchemaPlan {
+export function planSchema(store: SqliteStore, files: readonly SchemaSource[]): SchemaPlan {
+  const schema = withOrderMarks(store, files);
   refuseChange(store, schema);
   const { steps, rewrites: always, touched: names, statements } = tryOnEmptyCopy(store, schema);
   const rewrites = rewritesOf(store, schema, always);
@@ -68,7 +72,7 @@ export function planSchema(store: SqliteStore, schema: readonly SchemaSource[]):
   });
   const { effects, notes, renames } = effectsOf(store, schema, rewrites);
   return {
-    state: planId(store, schema),
+    state: planId(store, files),
     steps,
     loses: effects.map(({ text }) => text),
     effects: effects.map(({ kind, table, column, count }) => ({ kind, table, column, count })),
@@ -231,7 +235,8 @@ export function refuseChange(
   if (!isOld) refuseMisspelt(storedStatements(store.engine.db), after);
   const quoted = isOld ? undefined : addedQuotedJson(before, after);
   if (quoted !== undefined) throw new SchemaRefusedError(quoted);
-  if (!isOld) refuseCounterTriggers(before, after);
+  if (!isOld) refuseNewlyFailing(before, after, failingCounterTriggers);
+  if (!isOld) refuseNewlyFailing(before, after, (all) => new ColumnOrders(all, null).failingTriggers());
   refuseDeadReferences(before, after);
   refuseLocalParent(before, after);
   refuseCanaries(store, before, after);
@@ -378,12 +383,13 @@ function refuseDeadReferences(
 }
 
 /** @throws SchemaRefusedError for a trigger that would fail, unless it does so already */
-function refuseCounterTriggers(
+export function refuseNewlyFailing(
   before: readonly SchemaObject[],
   after: readonly SchemaObject[],
+  failingIn: (objects: readonly SchemaObject[]) => readonly SchemaRefusal[],
 ): void {
-  const failing = failingCounterTriggers(after);
-  const known = failing.length === 0 ? [] : failingCounterTriggers(before);
+  const failing = failingIn(after);
+  const known = failing.length === 0 ? [] : failingIn(before);
   const added = failing.find(({ name }) => !known.some((one) => one.name === name));
   if (added !== undefined) throw new SchemaRefusedError(added);
 }

@@ -12,7 +12,7 @@ import type { CopyIn, CopyOptions } from "./statement.ts";
 import { as, constantText, only, open, strings, unsupported } from "./tree.ts";
 import { pgType } from "./typed.ts";
 import { defaultFor, refuseUtcClock } from "./session-time/fill-in.ts";
-import { caseMarkFor, distinctColumns, refuseGenerated, writable, nullsMarkFor } from "./writes.ts";
+import { caseMarkFor, distinctColumns, impliedColumns, refuseGenerated, writable, nullsMarkFor } from "./writes.ts";
 import { aroundInserted } from "./unique-keys.ts";
 
 export function copyOptions(statement: CopyStmt): CopyOptions {
@@ -63,7 +63,7 @@ export function copyIn(context: Context, statement: CopyStmt): CopyIn {
   const relation = writable(relationOf(context, statement.relation ?? {}, "write"));
   const columns = statement.attlist
     ? distinctColumns(relation, strings(statement.attlist))
-    : relation.columns.filter(({ generated }) => !generated);
+    : impliedColumns(relation).filter(({ generated }) => !generated);
   columns.forEach(refuseGenerated);
   refuseUtcClock(context, relation);
   const defaults = leftToConvert(relation, columns);

@@ -1,5 +1,6 @@
 /** The node's tables and views as the translator of PostgreSQL's SQL sees them: their columns, types and constraints. */
 import { foldCase, parseSchema } from "../../../../core/schema/parse-schema.ts";
+import { namedColumnsMark } from "../../../../core/schema/schema-text.ts";
 import { isWord, quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import type { Modifier } from "../../../base/sqlite/pg-values/modifiers.ts";
@@ -73,6 +74,8 @@ export interface RelationColumn {
 export interface Relation {
   readonly name: string;
   readonly columns: readonly RelationColumn[];
+  /** The schema files declare the columns in another order (SC26). */
+  readonly isReordered: boolean;
   readonly uniqueKeys: readonly (readonly RelationColumn[])[];
   /** The terms of each unique index that has an expression and no WHERE, in SQLite's SQL. */
   readonly uniqueExpressions: readonly (readonly string[])[];
@@ -302,6 +305,7 @@ export class Relations {
     const table = {
       name,
       columns,
+      isReordered: !isView && sql.includes(namedColumnsMark),
       uniqueKeys,
       uniqueExpressions: this.#uniqueExpressions(name),
       constraints,

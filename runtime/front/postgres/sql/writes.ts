@@ -10,6 +10,7 @@ import type {
   UpdateStmt,
 } from "libpg-query";
 import { holds } from "../../../engine/rights/authenticator.ts";
+import { whyColumnsAreNamed } from "../../../engine/store/tables/column-order.ts";
 import { foldCase } from "../../../../core/schema/parse-schema.ts";
 import { keepNullsMark } from "../../../../core/schema/sequences.ts";
 import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
@@ -93,6 +94,14 @@ export function writable(relation: Relation): Relation {
   throw unsupported(`writing to the view "${relation.name}"`, "Write to its tables.");
 }
 
+/** The first `count` columns, for a write that names none. */
+export function impliedColumns(relation: Relation, count = Infinity): RelationColumn[] {
+  if (count === 0 || !relation.isReordered) return relation.columns.slice(0, count);
+  throw new PgError("42702", whyColumnsAreNamed(relation.name), {
+    hint: "List them after the table's name.",
+  });
+}
+
 export function distinctColumns(
   relation: Relation,
   names: readonly string[],
@@ -151,7 +160,7 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
   const names = statement.cols?.map((node) => open(node, "ResTarget", "name").name ?? "");
   const given = (count: number): readonly RelationColumn[] => {
     const columns =
-      names === undefined ? relation.columns.slice(0, count) : distinctColumns(relation, names);
+      names === undefined ? impliedColumns(relation, count) : distinctColumns(relation, names);
     if (count === columns.length) return columns;
     const more =
       count > columns.length
