@@ -61,7 +61,7 @@ function tableChange(now: TableSchema, next: TableSchema, mayAddNotNull: boolean
     const what = `column ${name} of ${now.name} is new and NOT NULL`;
     return defaultExpression === undefined
       ? `${what}, so existing rows need a value; add a literal DEFAULT, or remove NOT NULL`
-      : `${what}, but DEFAULT ${oneLine(defaultExpression)} would not give existing rows the same value on all nodes; use a literal, or remove NOT NULL so that they get NULL`;
+      : `${what}, but DEFAULT ${oneLine(defaultExpression)} would not give existing rows the same value on all nodes; use a literal`;
   }
   return null;
 }

@@ -280,10 +280,9 @@ function absentRefusal(tables: readonly string[], absent: readonly Absentee[]): 
   return new ServiceError("schema_refused", `${why}; to go on without them, ${way}`);
 }
 
-function uncountedRefusal(tables: readonly string[]): ServiceError {
-  const why = `a new UNIQUE index may set aside rows of ${tables.join(", ")} in other regions`;
+function uncountedRefusal(effects: readonly string[]): ServiceError {
   const way = "make a plan in each region, and then go ahead with --allow-destructive";
-  return new ServiceError("schema_refused", `${why}; ${way}`);
+  return new ServiceError("schema_refused", [...effects, way].join("; "));
 }
 
 function absentNote(absent: readonly Absentee[]): string {

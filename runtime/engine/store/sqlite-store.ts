@@ -27,7 +27,7 @@ import { closing } from "../../base/closing.ts";
 import type { ApplyOptions } from "./schema/apply-schema.ts";
 import { addHoldingsFunction } from "./schema/corrosion-views.ts";
 import { MisspeltPolicyError } from "./schema/misspelt-policies.ts";
-import { RowsAsideError, SchemaRefusedError } from "./schema/schema-refusal.ts";
+import { SchemaRefusedError, UnfitRowsError } from "./schema/schema-refusal.ts";
 import { ClusterSchema } from "./schema/cluster-schema.ts";
 import type { Conflict } from "./schema/constraints.ts";
 import { Capture } from "./capture/capture.ts";
@@ -276,7 +276,7 @@ export class SqliteStore implements Store {
       if (isRestored) setRestoredMark(db, false);
       return changed;
     } catch (error) {
-      if (error instanceof RowsAsideError) {
+      if (error instanceof UnfitRowsError) {
         // The node starts all the same: the rows may be corrected by versions that it has yet to receive.
         options.unfitFiles?.(error);
         return this.schemaChanges.follower.apply(

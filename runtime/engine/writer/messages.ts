@@ -449,6 +449,6 @@ export interface CommandTables {
   readonly converted: readonly string[];
   /** The names of the tables whose rows are inserted anew, by a new primary key or an undo. */
   readonly copied: readonly string[];
-  /** The names of the regional tables whose rows it may set aside in other regions, where no plan counts them. */
+  /** What it may do to the rows of other regions, where no plan counts them; one line each. */
   readonly uncounted: readonly string[];
 }

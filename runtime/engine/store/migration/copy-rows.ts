@@ -9,7 +9,7 @@ import type { RowChange } from "../../../../core/wire/changes.ts";
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import type { Engine } from "../database/engine.ts";
 import { allRows } from "../merge/key-range.ts";
-import { withConstants } from "../schema/expression-defaults.ts";
+import { hasVaryingDefault, withConstants } from "../schema/expression-defaults.ts";
 import { fromSqlExact, toSqlExact } from "../../../base/sqlite/sql-value.ts";
 import { statementOf } from "../schema/constraints.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
@@ -30,6 +30,7 @@ import type { MadeUp } from "./local-tables.ts";
  * would be another generation.
  * @param table its new definition
  * @param wanted `table` with the ids that its parts had before they were recreated
+ * @param fillsNullable false if the caller gives those of the new columns that allow NULL their defaults
  */
 export function copyRows(
   engine: Engine,
@@ -37,11 +38,14 @@ export function copyRows(
   wanted: TableSchema,
   table: TableSchema,
   successor: Successor | undefined,
+  fillsNullable: boolean,
 ): void {
   const plan = engine.byId.get(idOf(wanted));
   if (plan === undefined) return;
   const schema = withConstants(wanted);
-  const filled = filledColumns(engine, plan, schema);
+  const filled = filledColumns(engine, plan, schema).filter(
+    ({ column, wasGenerated }) => fillsNullable || wasGenerated || column.notNull,
+  );
   if (successor === undefined && filled.length === 0) return;
   const idAt = ({ columns }: TableSchema, at: number): string => idOf(columns[at] as ColumnSchema);
   const keys = table.keyColumns.map((at) => [idAt(schema, at), idAt(table, at)] as const);
@@ -66,7 +70,7 @@ interface Filled {
 }
 
 /**
- * A generated column that becomes an ordinary one keeps its values. A new NOT NULL column whose default is not constant
+ * A generated column that becomes an ordinary one keeps its values. A new column whose default is not constant
  * gets that default, evaluated for each row. @param table the new definition, after `withConstants`
  */
 export function filledColumns(engine: Engine, plan: TablePlan, table: TableSchema): Filled[] {
@@ -88,9 +92,15 @@ export function filledColumns(engine: Engine, plan: TablePlan, table: TableSchem
         { column, wasGenerated: true, valueOf: (row) => (shown?.(row) ?? aside?.(row))?.[0] },
       ];
     }
-    if (!column.notNull || column.defaultExpression === undefined) return [];
-    return [{ column, wasGenerated: false, valueOf: evaluator(engine, column.defaultExpression) }];
+    const { defaultExpression } = column;
+    if (defaultExpression === undefined || !needsFilling(column)) return [];
+    return [{ column, wasGenerated: false, valueOf: evaluator(engine, defaultExpression) }];
   });
+}
+
+/** Whether no constant default gives existing rows their value in this new column. Call after `withConstants`. */
+export function needsFilling(column: ColumnSchema): boolean {
+  return !column.hasDefault && (column.notNull || hasVaryingDefault(column));
 }
 
 function evaluator({ db }: Engine, expression: string): () => Value {

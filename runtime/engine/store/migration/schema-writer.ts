@@ -125,7 +125,8 @@ export class SchemaWriter {
         if (unfilled !== null) backfill(this.#engine, writer, unfilled);
         if (undone !== undefined) continue;
         const successor = anew.find(({ to }) => to === idOf(table));
-        copyRows(this.#engine, writer, wanted.get(table.name) as TableSchema, table, successor);
+        const asWanted = wanted.get(table.name) as TableSchema;
+        copyRows(this.#engine, writer, asWanted, table, successor, options.fillsDefaults !== false);
       }
     });
   }

@@ -17,6 +17,7 @@ import type { Db } from "../../../base/sqlite/db.ts";
 import { isAboutRow } from "../../../base/sqlite/store-error.ts";
 import { storedSchema } from "../file/stored-statements.ts";
 import { keptDefault } from "../migration/backfill.ts";
+import { needsFilling } from "../migration/copy-rows.ts";
 import type { UndoCopies } from "../migration/undo-trial.ts";
 import { addColumns, workOutColumns } from "../schema/add-columns.ts";
 import { hasUnwritten, losesNulls } from "../schema/column-contents.ts";
@@ -115,7 +116,7 @@ function keepsValues(
     haveSameKey(from, to) &&
     to.columns.every((column) => {
       const old = known.get(idOf(column));
-      if (old === undefined) return copies === undefined && (column.hasDefault || !column.notNull);
+      if (old === undefined) return copies === undefined && !needsFilling(column);
       return (
         old.affinity === column.affinity &&
         mergeAlike(old, column) &&

@@ -6,7 +6,7 @@ import { plural } from "../../../base/plural.ts";
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import type { Engine } from "../database/engine.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
-import { generatedColumns } from "../migration/copy-rows.ts";
+import { generatedColumns, needsFilling } from "../migration/copy-rows.ts";
 import { declaredColumns, idOfTable, type MadeUp } from "../migration/local-tables.ts";
 import { literal } from "../schema/aside-schema.ts";
 import { statementOf } from "../schema/constraints.ts";
@@ -101,8 +101,8 @@ export function changedData(
   ]);
   // An undo fills only the rows that have no saved values, and counts them itself.
   for (const one of next.copies === undefined ? schema.columns : []) {
-    const { name: column, notNull, hasDefault, defaultExpression, defaultValue } = one;
-    if (known.has(idOf(one)) || !notNull || hasDefault || rows === 0) continue;
+    const { name: column, defaultExpression, defaultValue } = one;
+    if (known.has(idOf(one)) || !needsFilling(one) || rows === 0) continue;
     const value = defaultExpression === undefined ? defaultValue : undefined;
     effects.push(filledData(db, { table, column, count: rows, value }));
   }

@@ -49,6 +49,16 @@ function addColumn(db: Db, table: string, definition: string): void {
   }
 }
 
+/** Gives the rows of a local table the defaults of these new columns, where SQLite has left NULL. */
+export function fillVaryingDefaults(db: Db, table: string, definitions: readonly string[]): void {
+  const assignments = definitions.flatMap((definition) => {
+    const expression = defaultClause(definition)?.expression;
+    if (expression === undefined || constantOf(expression) !== undefined) return [];
+    return `${quoteName(nameIn(definition))} = (${expression}\n)`;
+  });
+  if (assignments.length > 0) db.exec(`UPDATE ${quoteName(table)} SET ${assignments.join(", ")}`);
+}
+
 /**
  * Replaces the definitions of columns, all at once because SQLite reads the whole schema again after each edit. The new
  * ones must not change how any existing row is stored.

@@ -8,7 +8,13 @@ import { checkExpressions } from "../../../base/sqlite/text/check-expressions.ts
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { type SchemaObject, splitSchema } from "../../../../core/schema/schema-source.ts";
 import { birthsAfter } from "../tables/table-plan.ts";
-import { addColumns, changeChecks, redefine, workOutColumns } from "./add-columns.ts";
+import {
+  addColumns,
+  changeChecks,
+  fillVaryingDefaults,
+  redefine,
+  workOutColumns,
+} from "./add-columns.ts";
 import { literal } from "./aside-schema.ts";
 import { countDefaults, hasUnwritten, losesNulls } from "./column-contents.ts";
 import { defaultClause, givesNull } from "./expression-defaults.ts";
@@ -164,7 +170,10 @@ export class TableAlterer {
     const add = () => addColumns(this.#engine.db, object.name, added);
     const plan = this.#engine.plans.get(object.name);
     if (schema === null || plan === undefined) {
-      attempt(object, add);
+      attempt(object, () => {
+        add();
+        fillVaryingDefaults(this.#engine.db, object.name, added);
+      });
       return;
     }
     this.#despiteRows(object, schema, plan.schema, () => {

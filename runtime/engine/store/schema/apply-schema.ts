@@ -5,7 +5,7 @@
 import { allColumnNames } from "../../../base/sqlite/table-info.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import { foldCase, parseTable } from "../../../../core/schema/parse-schema.ts";
-import { type TableSchema } from "../../../../core/crdt/schema.ts";
+import { idOf, type TableSchema } from "../../../../core/crdt/schema.ts";
 import { tokenize } from "../../../../core/sql/sql-tokens.ts";
 import { schemaTable, schemaTableSql } from "../../../../core/schema/schema-rows.ts";
 import type { Row } from "../../../../core/crdt/row.ts";
@@ -18,6 +18,7 @@ import {
   refuseObject,
   RowsAsideError,
   SchemaRefusedError,
+  UnfitRowsError,
   withObjectName,
 } from "./schema-refusal.ts";
 import { guardsOf } from "../capture/capture-triggers.ts";
@@ -45,7 +46,8 @@ import type {
   SchemaSource,
 } from "../../../../core/schema/schema-source.ts";
 import { hasAside, leaveReentrantRowids, leaveRowids, MovingRows } from "./aside-tables.ts";
-import { whyNoExpression, withConstants } from "./expression-defaults.ts";
+import { hasRows, whyUnnumbered } from "./column-contents.ts";
+import { hasVaryingDefault, whyNoExpression, withConstants } from "./expression-defaults.ts";
 import { isAboutRow } from "../../../base/sqlite/store-error.ts";
 import { birthsAfter, clockTableSql, type TablePlan } from "../tables/table-plan.ts";
 import { mayHaveRowids, rowidClockTableSql } from "../tables/rowid-clocks.ts";
@@ -101,6 +103,8 @@ export interface ApplyOptions {
   readonly undoes?: string;
   /** Whether earlier versions of this node prepare the change, so that other nodes must have those first. */
   readonly isBackfilled?: boolean;
+  /** False if the caller updates existing rows with the defaults of new columns that allow NULL. */
+  readonly fillsDefaults?: boolean;
   /** Whether other nodes may have gone further meanwhile. The change then loses to theirs, whatever the clocks say (TU07). */
   readonly isCutOff?: boolean;
   readonly localUndo?: LocalUndo;
@@ -121,7 +125,7 @@ export interface ApplyOptions {
    * throws. If absent, such rows stand aside, like those merged later.
    */
   readonly unfit?: ((why: SchemaRefusedError) => void) | undefined;
-  /** Whether to refuse this object, with a `RowsAsideError`, if existing rows do not fit it. By default they stand aside. */
+  /** Whether to refuse this object, with an `UnfitRowsError`, if existing rows do not fit it. By default they stand aside. */
   readonly keepsRows?: ((object: SchemaObject) => boolean) | undefined;
 }
 
@@ -450,6 +454,7 @@ class Applying {
 
   #alterTable(object: SchemaObject, stored: StoredObject, schema: TableSchema | null): void {
     this.#changedTables.add(foldCase(object.name));
+    if (this.#keepsRows?.(object) === true) this.#refuseUnfilled(object, stored, schema);
     const alterer = new TableAlterer(
       this.#engine,
       this.#isForCluster && schema !== null,
@@ -458,6 +463,22 @@ class Applying {
     alterer.alter(object, stored, schema);
     if (schema !== null && this.#keepsRows?.(object) === true) this.#tryNewChecks(object, stored);
     this.#changed = true;
+  }
+
+  /** One node cannot give existing rows a value that all others would give them too (SC25). */
+  #refuseUnfilled(object: SchemaObject, stored: StoredObject, schema: TableSchema | null): void {
+    const { db, plans } = this.#engine;
+    const unnumbered = whyUnnumbered(db, stored, object);
+    if (unnumbered !== null) throw new UnfitRowsError(object, unnumbered);
+    const known = plans.get(object.name)?.schema.columns.map(idOf) ?? [];
+    const added = schema?.columns.find(
+      (one) => !known.includes(idOf(one)) && hasVaryingDefault(one),
+    );
+    if (added === undefined || !hasRows(db, object.name)) return;
+    throw new UnfitRowsError(
+      object,
+      `existing rows would not get the DEFAULT of the new column ${added.name}, which is not constant; fill them with patina schema apply --allow-destructive, or add the DEFAULT in a second reload to leave them NULL`,
+    );
   }
 
   /** A row that breaks a CHECK stays in its table, but one for which SQLite cannot evaluate it would be moved aside. */

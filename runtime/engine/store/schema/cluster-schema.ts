@@ -18,7 +18,7 @@ import {
 } from "../../../../core/schema/schema-source.ts";
 import { type ApplyOptions } from "./apply-schema.ts";
 import { yieldsTo } from "./yielding-tables.ts";
-import { declaredIn, RowsAsideError, SchemaRefusedError } from "./schema-refusal.ts";
+import { declaredIn, SchemaRefusedError, UnfitRowsError } from "./schema-refusal.ts";
 import {
   type ClusterSource,
   clusterSources,
@@ -276,7 +276,7 @@ function applyAll(
     try {
       return apply(list);
     } catch (error) {
-      if (!(error instanceof SchemaRefusedError) || error instanceof RowsAsideError) throw error;
+      if (!(error instanceof SchemaRefusedError) || error instanceof UnfitRowsError) throw error;
       const { source, why } = error.refusal;
       const at = list.findIndex(({ name }) => name === source);
       left.push(why);

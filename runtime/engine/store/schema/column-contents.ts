@@ -1,8 +1,11 @@
 /** Examines a column's stored values, to decide whether its definition can change without rewriting the table. */
 import type { ColumnSchema } from "../../../../core/crdt/schema.ts";
+import type { SchemaObject } from "../../../../core/schema/schema-source.ts";
+import { nameInSql, takeApart } from "../../../../core/schema/schema-text.ts";
+import { sequenceColumns, sequencesOf } from "../../../../core/schema/sequences.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { toSqlExact } from "../../../base/sqlite/sql-value.ts";
-import { quoteName } from "../../../../core/sql/quoting.ts";
+import { quoteName, quoteText } from "../../../../core/sql/quoting.ts";
 import { type ClockCell, isUnwritten } from "../clocks/clock-cell.ts";
 import { commonOffset } from "../log/generation-names.ts";
 import type { ClockTable } from "../clocks/clock-ranges.ts";
@@ -77,4 +80,30 @@ export function countDefaults(db: Db, { table }: TablePlan, column: ColumnSchema
   const isSame = `typeof(${name}) = typeof(:value) AND ${name} IS :value COLLATE BINARY`;
   const count = db.prepare(`SELECT count(*) FROM ${table} NOT INDEXED WHERE ${isSame}`).pluck();
   return count.get({ value: toSqlExact(column.defaultValue) }) as number;
+}
+
+export function hasRows(db: Db, table: string): boolean {
+  return db.prepare(`SELECT 1 FROM ${quoteName(table)}`).get() !== undefined;
+}
+
+/**
+ * Why a table cannot get the definition `next`: its rows would have no number in a new serial column. A schema change cannot take
+ * numbers, since the sequence does not exist before it. Null if there is no such column, or no row.
+ */
+export function whyUnnumbered(
+  db: Db,
+  stored: Pick<SchemaObject, "name" | "sql">,
+  next: SchemaObject,
+): string | null {
+  const known = new Set(takeApart(stored.sql).parts.map(({ column, was }) => was ?? column));
+  const { parts } = takeApart(next.sql);
+  const added = parts.flatMap(({ column, was }) => (known.has(was ?? column) ? [] : column));
+  const serials = sequenceColumns(sequencesOf([next]), next.name);
+  const serial = serials.find(({ name }) => added.includes(name));
+  if (serial === undefined || !hasRows(db, stored.name)) return null;
+  const update = `UPDATE ${nameInSql(next.name)} SET ${nameInSql(serial.name)} = nextval(${quoteText(serial.sequence.name)})`;
+  const steps = next.local
+    ? ""
+    : `, or add it as INTEGER, change its type with patina schema apply --allow-destructive, and run ${update}`;
+  return `existing rows would have no number in the new serial column ${serial.name}; add it with ALTER TABLE in PostgreSQL's dialect${steps}`;
 }

@@ -1,6 +1,6 @@
 /**
  * Handles column defaults that are expressions. SQLite evaluates one for each row inserted without the column, and the result
- * replicates like any other value. Some rows never got a value for the column, such as rows older than it. So that all nodes
+ * replicates like any other value. Some rows never got a value for the column, such as those from nodes that lacked it. So that all nodes
  * agree, these show the expression's result if it is constant, as for `json_array()`, and otherwise NULL.
  */
 import { quoteText } from "../../../../core/sql/quoting.ts";
@@ -63,6 +63,11 @@ function isConstant(db: Db, expression: string): boolean {
 export function constantOf(expression: string): Value | undefined {
   const worked = evaluate(expression);
   return worked instanceof Error || !worked.isConstant ? undefined : worked.value;
+}
+
+/** Whether the column's default must be evaluated for each row, like CURRENT_TIMESTAMP. */
+export function hasVaryingDefault({ defaultExpression }: ColumnSchema): boolean {
+  return defaultExpression !== undefined && constantOf(defaultExpression) === undefined;
 }
 
 /** The table with each constant default expression replaced by its value. */

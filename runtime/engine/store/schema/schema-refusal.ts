@@ -40,14 +40,20 @@ export function withObjectName({ kind, name }: SchemaObject, why: string): strin
   return `${kind === "virtual" ? "virtual table" : kind} ${name}: ${why}`;
 }
 
-/** The node's schema files would move rows out of their table (SC25). */
-export class RowsAsideError extends SchemaRefusedError {
+/** The existing rows do not fit the node's schema files (SC25). */
+export class UnfitRowsError extends SchemaRefusedError {
+  constructor(object: SchemaObject, why: string) {
+    super({ source: object.source, line: object.line, why: withObjectName(object, why) });
+  }
+}
+
+/** The files would move rows out of their table. */
+export class RowsAsideError extends UnfitRowsError {
   /** @param what the rows, and SQLite's error for the first */
   constructor(object: SchemaObject, what: string) {
-    const { source, line } = object;
     const way =
       "correct the rows and reload, or go ahead with patina schema apply --allow-destructive";
-    super({ source, line, why: withObjectName(object, `would set aside ${what}; ${way}`) });
+    super(object, `would set aside ${what}; ${way}`);
   }
 }
 

@@ -33,7 +33,7 @@ export function destructiveChange(
   const list = loses.join("; ");
   const messages = {
     drop: `the new schema omits objects that the cluster has, which would be dropped: ${list}; put them back, or drop them with --allow-destructive`,
-    fill: `this would fill in existing rows: ${list}; allow NULL, give a constant DEFAULT, or go ahead with --allow-destructive`,
+    fill: `this would fill in existing rows: ${list}; give a constant DEFAULT, allow NULL and give none, or go ahead with --allow-destructive`,
     change: `this would drop or change data: ${list}; correct the rows or the schema, or go ahead with --allow-destructive`,
   };
   return new CommandRefusedError("destructive", [messages[by], ...hints].join("; "));

@@ -58,7 +58,8 @@ import {
   refuseChange,
   refuseNewlyFailing,
   rekeyedTables,
-  restrictedRegionalTables,
+  refuseUnnumbered,
+  uncountedEffects,
   tablesToFence,
   tryOnEmptyCopy,
 } from "./schema-plan.ts";
@@ -245,7 +246,7 @@ export class NodeStore {
         fenced: tablesToFence(this.sqlite, schema, isOld),
         converted: convertedTables(this.sqlite, schema, isOld),
         copied: isOld ? [] : rekeyedTables(this.sqlite, schema),
-        uncounted: isOld ? [] : restrictedRegionalTables(this.sqlite, schema),
+        uncounted: isOld ? [] : uncountedEffects(this.sqlite, schema),
       }));
     if (command.type === "changeSchema") return changedBy(command.schema, false);
     if (command.type === "applyLeftOut")
@@ -296,6 +297,7 @@ export class NodeStore {
     const schema = this.sqlite.schemaChanges.trial(() => withOrderMarks(this.sqlite, files));
     const { effects, renames } = this.sqlite.schemaChanges.trial(() => {
       refuseChange(this.sqlite, schema);
+      refuseUnnumbered(this.sqlite, schema);
       return destructive ? { effects: [], renames: [] } : effectsOf(this.sqlite, schema);
     });
     if (effects.length > 0) {

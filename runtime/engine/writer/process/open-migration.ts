@@ -152,6 +152,7 @@ export class OpenMigration implements KeptRehearsal {
         store.changeSchema(Date.now(), sources, {
           mayDrop: () => true,
           isBackfilled: true,
+          fillsDefaults: false,
           isCutOff: this.isCutOff,
         }),
       );

@@ -32,7 +32,8 @@ export function withOrderMarks(
   return files.map((file) => {
     if (file.builtIn === true) return file;
     let { text } = file;
-    for (const head of heads) text = text.replaceAll(`${head}(`, () => `${head}${namedColumnsMark} (`);
+    for (const head of heads)
+      text = text.replaceAll(`${head}(`, () => `${head}${namedColumnsMark} (`);
     return { ...file, text };
   });
 }

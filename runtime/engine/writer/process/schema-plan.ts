@@ -12,7 +12,12 @@ import { storedSchema, storedStatements } from "../../store/file/stored-statemen
 import { addedQuotedJson } from "../../../../core/schema/nested-json.ts";
 import { failingCounterTriggers } from "../../store/schema/counter-triggers.ts";
 import { refuseMisspelt } from "../../store/schema/misspelt-policies.ts";
-import { declaredIn, SchemaRefusedError } from "../../store/schema/schema-refusal.ts";
+import {
+  declaredIn,
+  refuseObject,
+  SchemaRefusedError,
+  withObjectName,
+} from "../../store/schema/schema-refusal.ts";
 import { newDeadReferences } from "../../store/schema/dead-references.ts";
 import { rebuiltBy, refuseRebuild, replicatedIn } from "../../store/schema/rebuilt.ts";
 import { describeSchemaChange } from "../../store/schema/change-summary.ts";
@@ -23,11 +28,12 @@ import {
   splitSchema,
 } from "../../../../core/schema/schema-source.ts";
 import { SqliteStore } from "../../store/sqlite-store.ts";
-import { type Backfill, backfillFor } from "../../store/migration/backfill.ts";
+import { type Backfill, backfillFor, keptDefault } from "../../store/migration/backfill.ts";
 import { renameHints } from "../../store/plan/rename-hints.ts";
 import { rewritePauseMs } from "../../store/plan/rewrite-pause.ts";
-import { losesNulls } from "../../store/schema/column-contents.ts";
-import { filledColumns } from "../../store/migration/copy-rows.ts";
+import { losesNulls, whyUnnumbered } from "../../store/schema/column-contents.ts";
+import { idOfTable } from "../../store/migration/local-tables.ts";
+import { filledColumns, needsFilling } from "../../store/migration/copy-rows.ts";
 import { withConstants } from "../../store/schema/expression-defaults.ts";
 import { affectedTables } from "../../store/plan/affected-tables.ts";
 import {
@@ -64,6 +70,7 @@ export const stateDigits = 6;
 export function planSchema(store: SqliteStore, files: readonly SchemaSource[]): SchemaPlan {
   const schema = withOrderMarks(store, files);
   refuseChange(store, schema);
+  refuseUnnumbered(store, schema);
   const { steps, rewrites: always, touched: names, statements } = tryOnEmptyCopy(store, schema);
   const rewrites = rewritesOf(store, schema, always);
   const backfilled = backfillsOf(store, schema).map(({ table }) => {
@@ -165,11 +172,8 @@ export function rekeyedTables(store: SqliteStore, schema: readonly SchemaSource[
   return rebuiltBy(before, after).flatMap(({ to, columns }) => (columns === null ? to.name : []));
 }
 
-/** The names of the existing regional tables that get a UNIQUE index. @throws SchemaRefusedError */
-export function restrictedRegionalTables(
-  store: SqliteStore,
-  schema: readonly SchemaSource[],
-): string[] {
+/** What the change may do to regional rows in other regions, which this node can neither count nor write. @throws SchemaRefusedError */
+export function uncountedEffects(store: SqliteStore, schema: readonly SchemaSource[]): string[] {
   const { before, after } = settled(store, schema);
   const known = new Set(before.map(({ name }) => foldCase(name)));
   const texts = new Set(before.map(({ sql }) => oneLine(sql)));
@@ -179,10 +183,23 @@ export function restrictedRegionalTables(
   const indexed = after
     .filter((one) => one.unique && isNew(one))
     .map(({ table }) => foldCase(table));
-  return replicatedIn(after)
-    .filter((table) => store.engine.byId.get(idOf(table))?.schema.regional === true)
-    .map(({ name }) => name)
-    .filter((name) => indexed.includes(foldCase(name)));
+  return replicatedIn(after).flatMap((table) => {
+    const old = store.engine.byId.get(idOf(table))?.schema;
+    if (old?.regional !== true) return [];
+    const rows = `rows of ${table.name} in other regions`;
+    const columns = withConstants(table).columns.flatMap((column) => {
+      const was = columnById(old, idOf(column));
+      if (was === undefined)
+        return needsFilling(column)
+          ? `${rows} are not filled in for the new column ${column.name}`
+          : [];
+      return keptDefault(was, column)
+        ? `${rows} that are older than the column ${column.name} get its new default, unless you first write the old one into them there`
+        : [];
+    });
+    const isIndexed = indexed.includes(foldCase(table.name));
+    return isIndexed ? [`a new UNIQUE index may set aside ${rows}`, ...columns] : columns;
+  });
 }
 
 /** @throws SchemaRefusedError */
@@ -236,13 +253,27 @@ export function refuseChange(
   const quoted = isOld ? undefined : addedQuotedJson(before, after);
   if (quoted !== undefined) throw new SchemaRefusedError(quoted);
   if (!isOld) refuseNewlyFailing(before, after, failingCounterTriggers);
-  if (!isOld) refuseNewlyFailing(before, after, (all) => new ColumnOrders(all, null).failingTriggers());
+  if (!isOld)
+    refuseNewlyFailing(before, after, (all) => new ColumnOrders(all, null).failingTriggers());
   refuseDeadReferences(before, after);
   refuseLocalParent(before, after);
   refuseCanaries(store, before, after);
   for (const one of isOld ? [] : rebuiltBy(before, after)) {
     const object = after.find(({ name }) => name === one.to.name) as SchemaObject;
     refuseRebuild(store.engine, one, object);
+  }
+}
+
+/** Not for PostgreSQL's DDL, which numbers the rows after the change. @throws SchemaRefusedError */
+export function refuseUnnumbered(store: SqliteStore, schema: readonly SchemaSource[]): void {
+  const { before, after } = settled(store, schema);
+  const tables = before.filter(({ kind }) => kind === "table");
+  const stored = new Map(tables.map((table) => [idOfTable(table), table]));
+  for (const object of after) {
+    const old = object.kind === "table" ? stored.get(idOfTable(object)) : undefined;
+    if (old === undefined || old.sql === object.sql) continue;
+    const why = whyUnnumbered(store.engine.db, old, object);
+    if (why !== null) refuseObject(object, withObjectName(object, why));
   }
 }
 

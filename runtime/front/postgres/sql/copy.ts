@@ -12,7 +12,14 @@ import type { CopyIn, CopyOptions } from "./statement.ts";
 import { as, constantText, only, open, strings, unsupported } from "./tree.ts";
 import { pgType } from "./typed.ts";
 import { defaultFor, refuseUtcClock } from "./session-time/fill-in.ts";
-import { caseMarkFor, distinctColumns, impliedColumns, refuseGenerated, writable, nullsMarkFor } from "./writes.ts";
+import {
+  caseMarkFor,
+  distinctColumns,
+  impliedColumns,
+  refuseGenerated,
+  writable,
+  nullsMarkFor,
+} from "./writes.ts";
 import { aroundInserted } from "./unique-keys.ts";
 
 export function copyOptions(statement: CopyStmt): CopyOptions {

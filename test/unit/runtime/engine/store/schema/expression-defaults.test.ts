@@ -216,7 +216,7 @@ describe("a column that comes later with an expression for its default", () => {
     sql(store, "INSERT INTO t VALUES (1, 'x')");
     const grown = (column: string) => [old.replace("a TEXT", `a TEXT, ${column}`)];
     expect(() => store.migrate(t0, grown("at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP"))).toThrow(
-      "column at of t is new and NOT NULL, but DEFAULT CURRENT_TIMESTAMP would not give existing rows the same value on all nodes; use a literal, or remove NOT NULL so that they get NULL",
+      "column at of t is new and NOT NULL, but DEFAULT CURRENT_TIMESTAMP would not give existing rows the same value on all nodes; use a literal",
     );
     store.migrate(t0, grown("at TEXT DEFAULT CURRENT_TIMESTAMP"));
     store.migrate(
@@ -274,14 +274,14 @@ describe("a column that comes later with an expression for its default", () => {
     expect(rows(store, "t")).toEqual([[1, "x", "", "none"]]);
   });
 
-  test("BK30: local tables too", () => {
+  test("BK30: the rows of a local table get any default", () => {
     const local = (columns: string) => [old, `CREATE TABLE here /* patina: local */ (a${columns})`];
     const store = open("a", local(""));
     sql(store, "INSERT INTO here VALUES (1)");
     store.migrate(t0, local(" DEFAULT (random()), b DEFAULT CURRENT_TIMESTAMP, c DEFAULT (1 + 1)"));
     sql(store, "INSERT INTO here DEFAULT VALUES");
     expect(ask(store, "SELECT typeof(a), b, c FROM here")).toEqual([
-      ["integer", null, 2],
+      ["integer", expect.stringMatching(time), 2],
       ["integer", expect.stringMatching(time), 2],
     ]);
   });

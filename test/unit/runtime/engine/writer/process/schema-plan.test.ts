@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
+import { uncountedEffects } from "../../../../../../runtime/engine/writer/process/schema-plan.ts";
 import { ask, sync, sql } from "../../store/stores.ts";
 
 const hosts = "CREATE TABLE hosts (id INTEGER PRIMARY KEY, name TEXT, cores TEXT, seen INTEGER)";
@@ -32,6 +33,19 @@ describe("the plan of a schema", () => {
     expect(node.planSchema(next)).toMatchObject({ steps: [step], rewrites: ["hosts"] });
     expect(() => node.changeSchema(next)).toThrow("--allow-destructive");
     expect(node.changeSchema(next, { destructive: true }).news).toEqual([step]);
+  });
+
+  test.each([
+    ["v TEXT DEFAULT 'b'", ["that are older than the column v get its new default"]],
+    ["v TEXT DEFAULT 'a', w DEFAULT CURRENT_TIME", ["are not filled in for the new column w"]],
+    ["v TEXT DEFAULT 'a', w DEFAULT (json_array())", []],
+  ])("SC20: says what «%s» does to the rows of other regions", (columns, effects) => {
+    const near = (all: string) =>
+      `CREATE TABLE near /* patina: regional */ (k INT PRIMARY KEY, ${all})`;
+    const { sqlite } = open("b", near("v TEXT DEFAULT 'a'"));
+    expect(uncountedEffects(sqlite, files(near(columns)))).toEqual(
+      effects.map((effect) => expect.stringContaining(effect)),
+    );
   });
 
   test("CR30: refuses a trigger that assigns to a counter, unless the database has it already", () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { actorId } from "../../../../../../core/base/ids.ts";
 import { NodeStore } from "../../../../../../runtime/engine/writer/process/node-store.ts";
-import { ask, sql, t0 } from "../../store/stores.ts";
+import { ask, sql, sync, t0 } from "../../store/stores.ts";
 
 const users = "CREATE TABLE users (id INTEGER PRIMARY KEY, mail TEXT)";
 const unique = `${users}; CREATE UNIQUE INDEX by_mail ON users (mail)`;
@@ -56,6 +56,62 @@ describe.each([
     expect([shown(), node.schemaTrouble()]).toEqual([3, [expect.stringContaining("set aside")]]);
     correct();
     expect([node.migrate(files(text)).changed, node.schemaTrouble()]).toEqual([true, []]);
+  });
+});
+
+describe("a new column that existing rows have no value for", () => {
+  const token = "token TEXT DEFAULT (hex(randomblob(8)))";
+  const tokens = ({ sqlite } = node) => ask(sqlite, "SELECT token FROM users ORDER BY id").flat();
+
+  test.each([
+    [token, "would not get the DEFAULT"],
+    ["n SERIAL", "would have no number"],
+  ])("SC25: files with «%s» are refused while the table has rows", (column, why) => {
+    expect(() => node.migrate(files(withPart(column)))).toThrow(why);
+    restart(withPart(column));
+    expect(node.schemaTrouble()).toEqual([expect.stringContaining(why)]);
+    sql(node.sqlite, "DELETE FROM users");
+    expect(node.migrate(files(withPart(column))).changed).toBe(true);
+  });
+
+  test("SC20: a change of the cluster fills it in on all nodes, with permission", () => {
+    const next = files(withPart(token));
+    expect(() => node.changeSchema(next)).toThrow("3 rows filled with its DEFAULT");
+    const peer = open("b", users);
+    sync(node.sqlite, peer.sqlite);
+    node.changeSchema(next, { destructive: true });
+    sync(node.sqlite, peer.sqlite);
+    expect([new Set(tokens()).size, tokens(peer), peer.sqlite.check()]).toEqual([3, tokens(), []]);
+    peer.sqlite.close();
+  });
+
+  test.each(["migrate", "changeSchema"] as const)("SC25: %s leaves NULL in two steps", (how) => {
+    for (const column of ["token TEXT", token]) node[how](files(withPart(column)));
+    expect(tokens()).toEqual([null, null, null]);
+  });
+
+  test.each(["migrate", "changeSchema"] as const)("SC25: %s fills a local table", (how) => {
+    const local = (more: string) =>
+      files(`${users}; CREATE TABLE own /* patina: local */ (k${more});
+        CREATE TRIGGER fires AFTER UPDATE ON own BEGIN DELETE FROM users; END`);
+    node[how](local(""));
+    sql(node.sqlite, "INSERT INTO own VALUES (1), (2)");
+    node[how](local(`, ${token}`));
+    expect([ask(node.sqlite, "SELECT count(DISTINCT token) FROM own"), shown()]).toEqual([
+      [[2]],
+      3,
+    ]);
+  });
+
+  test("SC20: a change of the cluster refuses a serial column, and its hint works", () => {
+    const update = "UPDATE users SET n = nextval('users_n_seq')";
+    const serial = files(withPart("n SERIAL"));
+    expect(() => node.planSchema(serial)).toThrow(update);
+    expect(() => node.changeSchema(serial, { destructive: true })).toThrow(update);
+    node.changeSchema(files(withPart("n INTEGER")));
+    node.changeSchema(serial, { destructive: true });
+    sql(node.sqlite, update);
+    expect(ask(node.sqlite, "SELECT count(DISTINCT n) FROM users")).toEqual([[3]]);
   });
 });
 
