@@ -192,13 +192,15 @@ export class OpenTransaction {
   migrate(claim: Claim, client?: MigratingClient): Migration {
     const { entries } = this.#log;
     // Other nodes have written since these ran, and the migration must cover those rows too (TU13).
+    // Above READ COMMITTED the client may rely on every count, so the transaction fails instead.
+    const mayCountAnew = this.#options.isolation === "read committed";
     const log = entries.flatMap(({ logged: { reads, ...logged }, writes, onlyCounts }) => {
       const hasFoundNoRows = reads !== undefined && writes && onlyCounts === true;
       if (logged.undone || (reads !== undefined && !hasFoundNoRows)) return [];
       return {
         ...logged,
         digest: hasFoundNoRows ? "0" : logged.digest,
-        takesAllRows: onlyCounts === true,
+        takesAllRows: onlyCounts === true && mayCountAnew,
       };
     });
     const schema = entries.length > 0 ? this.#schema : this.#host.node.schema().statements;

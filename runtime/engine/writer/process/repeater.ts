@@ -88,7 +88,7 @@ export class Repeater implements StatementRunner {
     this.#hasRecomputed = true;
     if (reach.isClosed) return now.sum.hex() !== first;
     if (!locks.holdsRowsMet()) return false;
-    if (!reach.queries && !reach.isRandom) return true;
+    if (!reach.queries && !reach.isRandom && reach.watched === null) return true;
     return !!kept && !!now.changes && isSameWrite(this.#engine, kept.changes, now.changes);
   }
 

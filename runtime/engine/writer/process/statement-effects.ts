@@ -6,7 +6,7 @@ import { ownPrefix } from "../../../../core/schema/schema-source.ts";
 import { quoteName } from "../../../../core/sql/quoting.ts";
 import type { Db } from "../../../base/sqlite/db.ts";
 import { fromSql, fromSqlExact } from "../../../base/sqlite/sql-value.ts";
-import { columnNames } from "../../../base/sqlite/table-info.ts";
+import { columnNames, keyOf } from "../../../base/sqlite/table-info.ts";
 import { resetFunction } from "../../../base/sqlite/text/counter-reset.ts";
 import type { StatementRecord } from "../../service/node-service.ts";
 import type { Engine } from "../../store/database/engine.ts";
@@ -56,9 +56,11 @@ export class Effects {
   }
 
   /** Adds the rows that `work` writes to a local table. BEFORE, since SQLite may generate other keys in each run. */
-  watch<T>(db: Db, { event, table }: NonNullable<Reach["watched"]>, work: () => T): T {
-    const side = event === "DELETE" ? "OLD" : "NEW";
-    const row = columnNames(db, table).map((name) => `${side}.${quoteName(name)}`);
+  watch<T>(db: Db, { event, table, onlyKeys }: NonNullable<Reach["watched"]>, work: () => T): T {
+    const side = event === "DELETE" || onlyKeys ? "OLD" : "NEW";
+    const key = onlyKeys ? keyOf(db, table) : [];
+    const names = key.length > 0 ? key : columnNames(db, table);
+    const row = names.map((name) => `${side}.${quoteName(name)}`);
     db.function("patina_watch", { varargs: true, safeIntegers: true }, (...args: unknown[]) =>
       this.#add([table, event, ...args.map(fromSqlExact)]),
     );

@@ -26,8 +26,12 @@ export interface Reach {
   /** Whether it may write a local table, which the store does not capture. */
   readonly writesLocal: boolean;
   readonly writesReplicated: boolean;
-  /** Set if it writes a local table itself, from a query. */
-  readonly watched: { readonly event: string; readonly table: string } | null;
+  /** Set if it writes a local table itself, and either from a query or in rows that no lock chooses (then only keys count). */
+  readonly watched: {
+    readonly event: string;
+    readonly table: string;
+    readonly onlyKeys: boolean;
+  } | null;
 }
 
 type Finder = (sql: string) => Reach;
@@ -72,6 +76,7 @@ function finder({ db, plans }: Engine): Finder {
     const choosesRows = calls("PG_MAY_CHOOSE");
     const isRandom = choosesRows && (calls("RANDOM") || calls("RANDOMBLOB"));
     const keepsToRows = event === "INSERT" ? !maySkipRows(write) : choosesRows;
+    const isWatched = queries || (event !== "INSERT" && !choosesRows);
     return {
       target,
       event,
@@ -80,7 +85,10 @@ function finder({ db, plans }: Engine): Finder {
       isClosed: keepsToRows && !queries && !isRandom && fired.length === 0,
       writesLocal: [...written].some((table) => types.get(table) === "table"),
       writesReplicated: [...written].some((table) => types.get(table) === "replicated"),
-      watched: queries && types.get(target) === "table" ? { event, table: target } : null,
+      watched:
+        isWatched && target !== null && types.get(target) === "table"
+          ? { event, table: target, onlyKeys: !queries }
+          : null,
     };
   };
   const known = new Map<string, Reach>();

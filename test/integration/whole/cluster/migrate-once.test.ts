@@ -161,6 +161,11 @@ test("TU13: a transaction that turns out to be a migration covers the rows that 
     await a.query("BEGIN; UPDATE items SET price = 20 WHERE price = 10");
     await b.query("DELETE FROM items WHERE id = 3");
     expect(await outcomeOf(a, record("gone"), "COMMIT")).toMatch(/^40001/);
+
+    await a.query("ROLLBACK");
+    await a.query("BEGIN ISOLATION LEVEL REPEATABLE READ; UPDATE items SET price = price + 1");
+    await b.query("INSERT INTO items VALUES (4, 0)");
+    expect(await outcomeOf(a, record("counted"), "COMMIT")).toMatch(/^40001/);
   }));
 
 test("TU13: under an advisory lock the migration lock outlasts a pause after a mark, but not a life of ordinary writes", () =>

@@ -74,6 +74,21 @@ test.each([
 });
 
 test.each([
+  ["DELETE FROM own WHERE n < 5", "UPDATE own SET n = 10 - n", "conflict"],
+  ["UPDATE own SET n = 0 WHERE n < 5", "UPDATE own SET n = 10 - n", "conflict"],
+  ["DELETE FROM own WHERE n < 5", "UPDATE own SET n = n + 1", "ok"],
+  ["UPDATE own SET n = n + 1 WHERE id = 1", "UPDATE own SET n = n + 1", "ok"],
+])("in a local table, %s keeps to its rows after %s: %s", async (write, other, end) => {
+  const writer = await filled();
+  await commit(writer.begin(), "INSERT INTO own VALUES (1, 1), (2, 9)");
+  const open = writer.begin();
+  await shown(open, write);
+  writer.store.groups.endRehearsal();
+  sql(writer.store.sqlite, other);
+  expect(await commit(open)).toBe(end);
+});
+
+test.each([
   ["UPDATE audited SET n = n + 1", "UPDATE audited SET n = 7", "ok"],
   [`UPDATE t SET hits = hits + ${least}`, "UPDATE t SET hits = counter_reset(7)", "ok"],
   [
