@@ -75,6 +75,8 @@ describe("the same answer as PostgreSQL", () => {
     SELECT 'now' = now(), ' NOW '::timestamp(0) = localtimestamp(0), 'now'::text::date = 'today', 'now'::time(1) = localtime(1), 'now' = current_time, 'now()'::timestamptz(2) = current_timestamp(2)
     SELECT 'tomorrow 10:00'::timestamp - 'yesterday', 'epoch'::date, '-1.5 s'::interval(0), interval(1) '1 day 0.25 s', 'allballs'::time, 'allballs'::timetz, timestamp '2000-01-01' + time '0:00:01', time '1:00' + date '2000-01-01'
     INSERT INTO b (id, k) VALUES (30, 'a'), (31, 'new') ON CONFLICT ON CONSTRAINT b_k_key DO UPDATE SET i = 9 RETURNING id
+    INSERT INTO b (id, i) VALUES (1, 1), (1, 2), (1, 7), (30, 1) ON CONFLICT (id) DO UPDATE SET i = excluded.i WHERE excluded.i > $1 RETURNING id, i <- ["5"]
+    INSERT INTO b (id) VALUES (1), (1) ON CONFLICT (id) DO UPDATE SET i = 5 WHERE excluded.s = b.s AND b.id < 0 RETURNING id
     WITH w AS (SELECT id, i FROM a ORDER BY i, id LIMIT 2 FOR UPDATE) UPDATE a SET i = 999, id = -a.id FROM w WHERE w.id = a.id RETURNING w.*, a.i
     UPDATE a SET i = old.id + 1 FROM a old LEFT JOIN b z ON z.id = old.i WHERE old.id = a.id + 1 RETURNING old.i, a.i, to_json(z), k
     UPDATE a SET i = n.n % 2 FROM unnest(ARRAY[1, 3, 5]) n RETURNING id, n.n % 2
@@ -221,6 +223,9 @@ describe("the same SQLSTATE as PostgreSQL", () => {
     UPDATE b SET price = 999.995
     SELEC 1
     INSERT INTO b (id) VALUES (1), (1) ON CONFLICT (id) DO UPDATE SET i = 5
+    INSERT INTO b (id, i) VALUES (1, 7), (1, 1) ON CONFLICT (id) DO UPDATE SET i = excluded.i WHERE excluded.i > 5
+    INSERT INTO b (id) VALUES (30), (30) ON CONFLICT (id) DO UPDATE SET i = 5 WHERE b.id < 0
+    INSERT INTO b (id) VALUES (30), (30) ON CONFLICT (id) WHERE i IS NOT NULL DO UPDATE SET i = 5
     SELECT sum(1e308::float8) FROM a
     UPDATE c SET small = small + 1
     INSERT INTO c (id) VALUES ($1) <- ["2147483648"]

@@ -205,7 +205,8 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
   outer.context.overrides = false;
   columns = [...columns, ...leftToConvert(relation, columns)];
   const list = columns.map(({ name }) => quoteName(name)).join(", ");
-  const conflict = statement.onConflictClause ? onConflict(target, statement.onConflictClause) : "";
+  const { onConflictClause: clause } = statement;
+  const { sql: conflict = "", update: upsert } = clause ? onConflict(target, clause) : {};
   const onlyCompared = columns.filter(
     ({ name }) => conflict !== "" && !conflict.includes(`excluded.${quoteName(name)}`),
   );
@@ -214,7 +215,7 @@ export function insert(statement: InsertStmt, outer: Scope): Write {
     // SQLite's subquery would see the statement's earlier rows.
     if (conflict.split(` ${target.sql} AS "#`).some((rest) => /^\d/.test(rest)))
       throw unsupported("a subquery of the written table in ON CONFLICT of several rows");
-    source = oncePerKey(relation, columns, source, statement.onConflictClause);
+    if (upsert !== undefined) source = oncePerKey(relation, columns, source, upsert);
   }
   const mark = nullsMarkFor(columns);
   return target.returning(
@@ -228,20 +229,55 @@ export function nullsMarkFor(columns: readonly RelationColumn[]): string {
   return columns.some(({ sequence }) => sequence !== undefined) ? keepNullsMark : "";
 }
 
-/** PostgreSQL refuses to upsert a row twice, where SQLite would let the last value win. */
+/** The parts of an ON CONFLICT DO UPDATE, in SQLite's SQL. */
+interface Upsert {
+  readonly key: readonly string[];
+  /** The condition of a partial index; empty if there is none. */
+  readonly predicate: string;
+  /** The condition of DO UPDATE; empty if there is none. */
+  readonly guard: string;
+}
+
+/** PostgreSQL refuses to upsert a row that the statement has already written, where SQLite would let the last value win. */
 function oncePerKey(
   relation: Relation,
   columns: readonly RelationColumn[],
   source: string,
-  { action, infer, whereClause }: OnConflictClause = {},
+  upsert: Upsert,
 ): string {
-  if (action !== "ONCONFLICT_UPDATE" || whereClause || infer?.whereClause) return source;
+  const { key, predicate, guard } = upsert;
   const names = columns.map(({ name }) => quoteName(name));
-  const key = conflictKey(relation, infer);
   if (!key.every((part) => names.some((name) => part.includes(name)))) return source;
   const error = "pg_fail('21000', 'ON CONFLICT DO UPDATE command cannot affect row a second time')";
-  const twice = `SELECT ${error} FROM "#upserted" WHERE ${key.join(" IS NOT NULL AND ")} IS NOT NULL GROUP BY ${key.join(", ")} HAVING count(*) > 1`;
-  return `WITH "#upserted" (${names.join(", ")}) AS MATERIALIZED (${source}) SELECT * FROM "#upserted" WHERE (${twice}) IS NULL`;
+  const hasKey = `${key.join(" IS NOT NULL AND ")} IS NOT NULL`;
+  const twice =
+    predicate + guard === ""
+      ? `"#upserted" WHERE ${hasKey} GROUP BY ${key.join(", ")} HAVING count(*) > 1`
+      : writtenBeforeAnother(relation, columns, hasKey, upsert);
+  return `WITH "#upserted" (${names.join(", ")}) AS MATERIALIZED (${source}) SELECT * FROM "#upserted" WHERE (SELECT ${error} FROM ${twice}) IS NULL`;
+}
+
+/** A FROM clause for the rows that are inserted or pass the guard, and whose key comes again in a later row. */
+function writtenBeforeAnother(
+  relation: Relation,
+  columns: readonly RelationColumn[],
+  hasKey: string,
+  { key, predicate, guard }: Upsert,
+): string {
+  const table = quoteName(relation.name);
+  // A check must not take a number from a sequence.
+  const defaults = relation.columns
+    .filter((one) => !columns.includes(one) && (predicate + guard).includes(quoteName(one.name)))
+    .map((one) => `${one.sequence ? "NULL" : one.default} AS ${quoteName(one.name)}`);
+  const numbered = `SELECT ${["*", ...defaults].join(", ")}, row_number() OVER () AS "#n" FROM "#upserted"`;
+  const isIndexed = `(${predicate || "1"})`;
+  const keys = key.map((part, i) => `${part} AS "#key${i}"`).join(", ");
+  const last = `max("#n") OVER (PARTITION BY ${key.join(", ")}) AS "#last"`;
+  const rows = `SELECT *, ${keys}, ${last} FROM (${numbered}) AS ${table} WHERE ${hasKey} AND ${isIndexed}`;
+  const repeated = `(${rows}) AS excluded WHERE "#n" < "#last"`;
+  if (guard === "") return repeated;
+  const isSame = key.map((part, i) => `${part} = excluded."#key${i}"`).join(" AND ");
+  return `${repeated} AND NOT EXISTS (SELECT 1 FROM ${table} WHERE ${isSame} AND ${isIndexed} AND (${guard}) IS NOT TRUE)`;
 }
 
 function conflictKey(relation: Relation, { indexElems, conname = "" }: InferClause = {}): string[] {
@@ -257,18 +293,16 @@ function conflictKey(relation: Relation, { indexElems, conname = "" }: InferClau
   return found.columns.map((name) => quoteName(name as string));
 }
 
-function onConflict(target: Target, clause: OnConflictClause): string {
+function onConflict(target: Target, clause: OnConflictClause): { sql?: string; update?: Upsert } {
   const { action, infer, targetList, whereClause } = only(
     clause,
     "action infer targetList whereClause",
   );
   const { relation } = target;
-  let index = "";
-  if (infer !== undefined) {
-    const parts = conflictKey(relation, only(infer, "indexElems whereClause conname"));
-    index = ` (${parts.join(", ")})${where(target.scope("index predicates"), infer.whereClause)}`;
-  }
-  if (action === "ONCONFLICT_NOTHING") return ` ON CONFLICT${index} DO NOTHING`;
+  const key = infer ? conflictKey(relation, only(infer, "indexElems whereClause conname")) : [];
+  const partial = where(target.scope("index predicates"), infer?.whereClause);
+  const index = infer ? ` (${key.join(", ")})${partial}` : "";
+  if (action === "ONCONFLICT_NOTHING") return { sql: ` ON CONFLICT${index} DO NOTHING` };
   if (infer === undefined) {
     throw new PgError(
       "42601",
@@ -287,7 +321,10 @@ function onConflict(target: Target, clause: OnConflictClause): string {
   scope.context.assigned = new Map(inserted.filter(([name]) => copied.has(name)));
   const guard = where(scope, whereClause).slice(" WHERE ".length) || "1";
   const { locking } = chosenRows(scope.context, relation, "update", "");
-  return ` ON CONFLICT${index} DO UPDATE SET ${set} WHERE ${locking(guard)}`;
+  return {
+    sql: ` ON CONFLICT${index} DO UPDATE SET ${set} WHERE ${locking(guard)}`,
+    update: { key, predicate: partial.slice(" WHERE ".length), guard: whereClause ? guard : "" },
+  };
 }
 
 /** The column of `c = excluded.c`. */
