@@ -94,7 +94,7 @@ export interface ClientOptions extends ConnectionOptions {
 
 /** The options of `PatinaClient.execute` and `PatinaClient.transaction`. */
 export interface TransactOptions extends ValueOptions {
-  /** Reads an infinite REAL as `Infinity` instead of `null`. */
+  /** False reads an infinite REAL as `null` instead of `Infinity`. */
   readonly infinity?: boolean;
   /** Timeout in seconds; 0 means no limit. */
   readonly timeout?: number;
@@ -141,7 +141,7 @@ export interface Executed extends StatementAnswer, Written {}
 
 /** The options of `PatinaClient.query`. */
 export interface QueryOptions extends ValueOptions {
-  /** Reads an infinite REAL as `Infinity` instead of `null`. */
+  /** False reads an infinite REAL as `null` instead of `Infinity`. */
   readonly infinity?: boolean;
   /** Timeout in seconds; 0 means no limit. */
   readonly timeout?: number;
@@ -212,7 +212,7 @@ export class PatinaClient {
       wait_timeout: options.waitTimeout,
       must_change: options.mustChange,
       cancel_on_close: options.cancelOnClose,
-      infinity: options.infinity,
+      infinity: options.infinity ?? true,
     });
     const body = statementsText(statements);
     // A request that is never retried needs no key, but a browser retries by itself if a reused connection is reset.
@@ -259,7 +259,7 @@ export class PatinaClient {
     options: QueryOptions,
     use: (rows: QueryRows) => Promise<T>,
   ): Promise<T> {
-    const { minVersion, signal, timeout, infinity } = options;
+    const { minVersion, signal, timeout, infinity = true } = options;
     const { actor_id: actor, version = null } = minVersion ?? {};
     const request: Request = {
       method: "POST",

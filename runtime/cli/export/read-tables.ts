@@ -1,5 +1,4 @@
 /** Reads the rows of several tables for an export. It uses a single query, so that all rows come from one snapshot. */
-import { randomUUID } from "node:crypto";
 import type { Value } from "../../../core/crdt/value.ts";
 import type { PatinaClient } from "../../client/client.ts";
 import { quoteName } from "../../../core/sql/quoting.ts";
@@ -7,7 +6,7 @@ import type { ExportedTable } from "./export-plan.ts";
 
 export type TableRow = readonly [table: ExportedTable, values: readonly Value[]];
 
-/** SQLite allows 500 terms in a compound SELECT. A node allows 6,000 column references, and each column takes two. */
+/** SQLite allows 500 terms in a compound SELECT. A node allows 6,000 column references. */
 const [maxTables, maxColumns] = [400, 2500];
 
 /** The tables of each query. There is only one query unless the schema is very large. */
@@ -30,16 +29,10 @@ export async function* readTables(
   client: PatinaClient,
   tables: readonly ExportedTable[],
 ): AsyncGenerator<readonly TableRow[]> {
-  // The API writes an infinity as null, so the query replaces it with text that no row contains.
-  const [plus, minus] = [randomUUID(), randomUUID()];
-  const encoded = (name: string): string =>
-    `CASE +t.${name} WHEN 9e999 THEN '${plus}' WHEN -9e999 THEN '${minus}' ELSE t.${name} END`;
-  const decoded = (value: Value): Value =>
-    value === plus ? { real: Infinity } : value === minus ? { real: -Infinity } : value;
   for (const group of tablesByQuery(tables)) {
     const width = Math.max(...group.map(({ columns }) => columns.length));
     const selects = group.map(({ columns, from }, i) => {
-      const list = columns.map((name) => encoded(quoteName(name))).join(", ");
+      const list = columns.map((name) => `+t.${quoteName(name)}`).join(", ");
       return `SELECT ${i}, ${list}${", NULL".repeat(width - columns.length)} FROM ${from} AS t`;
     });
     const options = { exact: true, timeout: 0 };
@@ -47,7 +40,7 @@ export async function* readTables(
     for await (const rows of result.batches()) {
       yield rows.map((row) => {
         const table = group[row[0] as number] as ExportedTable;
-        return [table, row.slice(1, table.columns.length + 1).map(decoded)];
+        return [table, row.slice(1, table.columns.length + 1)];
       });
     }
   }

@@ -36,7 +36,6 @@ export async function queryCommand(
     const answer = await client.query(await typedStatement(client, sql, parameters, flags), {
       ...timeoutOption(timeout),
       exact: true,
-      infinity: true,
     });
     const { columns } = answer;
     if (json === true) {
@@ -68,7 +67,6 @@ export async function execCommand(
       ...(waitTimeout === undefined ? {} : { waitTimeout }),
       ...(mustChange === undefined ? {} : { mustChange }),
       exact: true,
-      infinity: true,
     });
     const { peers, results, version } = answer;
     if (json === true) terminal.print(answerText(answer));

@@ -261,9 +261,9 @@ export class Session {
     return count;
   }
 
-  #requestOptions(): Pick<QueryOptions, "exact" | "infinity" | "timeout"> {
+  #requestOptions(): Pick<QueryOptions, "exact" | "timeout"> {
     const { timeout } = this.#options;
-    return { exact: true, infinity: true, ...(timeout === undefined ? {} : { timeout }) };
+    return { exact: true, ...(timeout === undefined ? {} : { timeout }) };
   }
 
   /** Prints a status message, but only for a statement typed at the prompt. Scripts print only their rows. */

@@ -85,7 +85,7 @@ describe("the client", () => {
       [{ real: 4 }, "real", 4],
       [2 ** 60, "integer", 2n ** 60n],
       [2 ** 70, "real", 2 ** 70],
-      [Infinity, "real", null],
+      [Infinity, "real", Infinity],
       [new Date(0), "text", "1970-01-01T00:00:00.000Z"],
       [[1, 2], "text", "[1,2]"],
       [{ a: 1.5 }, "text", '{"a":1.5}'],
