@@ -332,7 +332,11 @@ test("TU13: DDL and the declaration of a migration need an admin token", async (
 
   const named = await connect(0, token, { user: "migrate" });
   expect(await codeOf("SET patina.migration = on", named)).toBe("42501");
-  expect(await codeOf("SET patina.migration = off; RESET patina.migration", named)).toBe("ok");
+  const write = "DELETE FROM filed WHERE id < 0";
+  expect([await codeOf("TABLE filed", named), await codeOf(write, named)]).toEqual(["ok", "42501"]);
+  expect(await codeOf(`SET patina.migration = off; ${write}; RESET patina.migration`, named)).toBe(
+    "ok",
+  );
   expect(await rows("SHOW patina.migration", named)).toEqual(["off"]);
   await expect(connect(0, token, { options: "-c patina.migration=on" })).rejects.toMatchObject({
     code: "42501",

@@ -262,12 +262,22 @@ export class Settings {
         warnings.push(new PgError("01000", `${key} is ignored: floats have all their digits`));
       else this.atStart.set(key, this.#permitted(key, parsed(key, value)));
     }
-    // An application may have this user name by chance, so the name alone is not refused.
-    if (this.atStart.get(declaration) === "on" && !this.#mayMigrate()) {
+    // A tool may only want to show its status, so the name alone is not refused.
+    if (this.isDeclaredInVain) {
       const why = "that needs an admin token, and a listener that is not read-only";
       warnings.push(new PgError("01000", `this session cannot migrate: ${why}`));
     }
     return warnings;
+  }
+
+  /** Whether the session has declared that it migrates, but may not. */
+  get isDeclaredInVain(): boolean {
+    return this.#valueOf(declaration) === "on" && !this.#mayMigrate();
+  }
+
+  #valueOf(key: string): string | undefined {
+    const { local, session } = this.changes;
+    return local.get(key) ?? session.get(key) ?? this.atStart.get(key);
   }
 
   /** For a value that the client has given itself. @throws PgError */
@@ -280,9 +290,8 @@ export class Settings {
 
   /** @param key in lower case. @returns null if there is no such parameter. */
   get(key: string): string | null {
-    const { local, session } = this.changes;
-    const value = local.get(key) ?? session.get(key) ?? this.atStart.get(key);
-    if (key === declaration && value === "on" && !this.#mayMigrate()) return "off";
+    if (key === declaration && this.isDeclaredInVain) return "off";
+    const value = this.#valueOf(key);
     if (value !== undefined) return value;
     if (key.startsWith("transaction_")) return this.get(`default_${key}`);
     return definitions.get(key)?.initial ?? null;

@@ -189,9 +189,15 @@ export class SessionState implements SessionFacts {
 
   /** @throws PgError */
   checkWritable(command: string): void {
-    if (!this.#isListenerReadOnly && !this.transaction.isReadOnly) return;
-    const fields = this.#isListenerReadOnly ? { hint: "This listener has readonly = true." } : {};
-    throw new PgError("25006", `cannot execute ${command} in a read-only transaction`, fields);
+    if (this.#isListenerReadOnly || this.transaction.isReadOnly) {
+      const fields = this.#isListenerReadOnly ? { hint: "This listener has readonly = true." } : {};
+      throw new PgError("25006", `cannot execute ${command} in a read-only transaction`, fields);
+    }
+    // As an ordinary write, a migration of rows could run once on each node.
+    if (this.settings.isDeclaredInVain)
+      throw new PgError("42501", `permission denied to execute ${command} in a migration`, {
+        hint: "Connect with an admin token. If this session does not migrate, use another user name than migrate, or SET patina.migration = off.",
+      });
   }
 
   warn(code: string, message: string): void {
