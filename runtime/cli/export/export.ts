@@ -134,7 +134,7 @@ export async function exportCommand(
       const plan = await planOf(client, format, flags);
       async function* rows(): AsyncGenerator<readonly TableRow[]> {
         yield* read(plan.tables);
-        if (format === "sql" || format === "sqlite") await addPositions(client, plan, warn);
+        if (format === "sql" || format === "sqlite") await addPositions(client, plan, leaveOutData);
       }
       if (format !== "sqlite") return await write(textOf(format, plan, rows()));
       await writeDatabase(join(folder, "database"), plan, rows());

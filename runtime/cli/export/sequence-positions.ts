@@ -24,11 +24,14 @@ async function currentSequences(client: PatinaClient): Promise<Status["sequences
   return undefined;
 }
 
+/** Reports what an export lacks. @throws CliError unless an option accepts that */
+type LeaveOut = (what: readonly string[]) => void;
+
 /** The last value of each sequence. Call after the rows were read, so that the positions cover their numbers. */
 export async function positionsOf(
   client: PatinaClient,
   sequences: readonly Sequence[],
-  warn: (text: string) => void,
+  leaveOut: LeaveOut,
 ): Promise<[Sequence, number][]> {
   if (sequences.length === 0) return [];
   const known = new Map((await currentSequences(client))?.map((one) => [one.name, one]));
@@ -40,9 +43,9 @@ export async function positionsOf(
     const bound = last === undefined || (isVague && columns.length > 0) ? next - 1 : last;
     const value = start + Math.floor((bound - start) / increment) * increment;
     if (isVague)
-      warn(
-        `cannot tell how far other nodes have counted in sequence ${name}; an import goes on after ${value} and the imported keys`,
-      );
+      leaveOut([
+        `a safe position: cannot tell how far other nodes have counted in sequence ${name}; an import goes on after ${value} and the imported keys`,
+      ]);
     return [sequence, value];
   });
 }
@@ -50,11 +53,12 @@ export async function positionsOf(
 export async function addPositions(
   client: PatinaClient,
   { sequences = [], after }: ExportPlan,
-  warn: (text: string) => void,
+  leaveOut: LeaveOut,
 ): Promise<void> {
   if (sequences.length === 0) return;
-  const inserts = (await positionsOf(client, sequences, warn)).flatMap(([{ name, start }, last]) =>
-    last < start ? [] : `INSERT INTO ${exportedPositions} VALUES (${quoteText(name)}, ${last})`,
+  const inserts = (await positionsOf(client, sequences, leaveOut)).flatMap(
+    ([{ name, start }, last]) =>
+      last < start ? [] : `INSERT INTO ${exportedPositions} VALUES (${quoteText(name)}, ${last})`,
   );
   after.push(
     `CREATE TABLE IF NOT EXISTS ${exportedPositions} (name TEXT, last INTEGER)`,

@@ -108,7 +108,7 @@ export const dotCommands: Readonly<Record<string, DotCommand>> = {
       const writer = exportWriter("sql", plan, (line) => terminal.printExact(line));
       if (first.done !== true) for (const row of first.value) writer.row(row);
       for await (const some of rows) for (const row of some) writer.row(row);
-      await addPositions(client, plan, (text) => terminal.complain(text));
+      await addPositions(client, plan, missing);
       writer.end();
     },
   },

@@ -162,9 +162,7 @@ async function setPositions(
     `(SELECT max(${quoteName(column)}) FROM public.${quoteName(table)} WHERE ${quoteName(column)} < ${below})`;
   const set = (sequence: string, start: number, values: readonly (string | number)[]): string =>
     `SELECT setval(${sequence}, n) FROM greatest(${values.join(", ")}) AS n WHERE n >= ${start}`;
-  const positions = await positionsOf(host.client, sequences, (why) =>
-    host.leaveOutData([`a safe position: ${why}`]),
-  );
+  const positions = await positionsOf(host.client, sequences, host.leaveOutData);
   const statements = positions.map(([{ name, start, maxvalue, columns }, last]) =>
     set(quoteText(quoteName(name)), start, [
       last,

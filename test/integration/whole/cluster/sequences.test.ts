@@ -57,7 +57,10 @@ test("an export covers the numbers that another node gave, and leaves a SMALLSER
     await cluster.agree();
     for (const i of [0, 1]) {
       const file = `${i}.db`;
-      await cluster.run(i, "export", file);
+      // Only the first node owns most of the small numbers, and so knows that no other has given them.
+      const { status, stderr } = await cluster.run(i, "export", file);
+      expect([status, /small_id_seq.*--allow-partial/s.test(stderr)]).toEqual([i, i === 1]);
+      if (i === 1) await cluster.run(i, "export", file, "--allow-partial");
       copyFileSync(join(cluster.dir, file), join(target.dir, file));
       await target
         .node(0)
